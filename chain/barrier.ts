@@ -9,7 +9,7 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { Seq, ServerId } from '../protocol/ids.ts'
 import { commitAtTail } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
-import { answerReadsOfQuery, beginQueryForWaitingReads, sendQueryInFlightToTail } from './read-path.ts'
+import { answerReadsAwaitingQuery, beginQueryForWaitingReads, sendQueryInFlightToTail } from './read-path.ts'
 import {
   isHead,
   isLeaseValid,
@@ -114,5 +114,5 @@ export function onReadBarrierReply(replica: Replica, id: number, commit: Seq, ou
   const { query } = replica
   if (query?.id !== id || query.kind !== 'barrier') return
   replica.query = null
-  answerReadsOfQuery(replica, query, commit, out)
+  answerReadsAwaitingQuery(replica, query, commit, out)
 }

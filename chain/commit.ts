@@ -7,11 +7,11 @@
  * durable.
  */
 
-import { type Entry, writeResultBytes } from '../protocol/entry.ts'
+import { bytesOfWriteResult, type Entry } from '../protocol/entry.ts'
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import type { ReplicaEvent, ReplicaOutbox } from './events.ts'
-import { chainDurableSeq, isHead, isTail, type Replica } from './state.ts'
+import { durableSeqFromHeadToHere, isHead, isTail, type Replica } from './state.ts'
 
 /**
  * Appends the next entry to the log, and starts writing it to the disk. The entry is dirty until it commits.
@@ -43,7 +43,7 @@ export function recordDurablePosition(
  */
 export function commitAtTail(replica: Replica, out: ReplicaOutbox): void {
   if (!replica.serving || !isTail(replica)) return
-  const commit = asSeq(Math.min(chainDurableSeq(replica), replica.log.last))
+  const commit = asSeq(Math.min(durableSeqFromHeadToHere(replica), replica.log.last))
   if (commit > replica.log.commit.seq) advanceCommitPoint(replica, commit, out)
 }
 
@@ -83,7 +83,7 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
     if (waiters === undefined) continue
     replica.waiters.delete(entry.seq)
     for (const { request, result } of waiters) {
-      replica.waiterBytes -= writeResultBytes(result)
+      replica.waiterBytes -= bytesOfWriteResult(result)
       out.reply(request, result)
     }
   }

@@ -6,7 +6,7 @@ import { type ChainConfig, findMember, servingMembers } from '../protocol/chain-
 import { asMillis, type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
 import { commitAtTail } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
-import type { PreviousConfig } from './hooks.ts'
+import type { PreviousConfigAndRole } from './hooks.ts'
 import { reconnectUpstream } from './link-upstream.ts'
 import { cancelQueriesOfOldEpoch, failAllWaitingReads } from './read-path.ts'
 import { hasCorruptLog } from './recovery/decode-failures.ts'
@@ -25,7 +25,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
   if (config.chain !== replica.chain) return
   if (replica.config !== null && config.epoch <= replica.config.epoch) return // outdated or already known
   const { hooks } = replica
-  const previous: PreviousConfig = { config: replica.config, wasHead: isHead(replica) }
+  const previous: PreviousConfigAndRole = { config: replica.config, wasHead: isHead(replica) }
   replica.config = config
   replica.reportState = 'member'
   replica.suspects = null
@@ -46,7 +46,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
 }
 
 /** Starts or stops serving, according to the new configuration. */
-function takeRole(replica: Replica, previous: PreviousConfig, out: ReplicaOutbox): void {
+function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void {
   const member = ownMemberRecord(replica)
   if (member === null) {
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
@@ -187,7 +187,7 @@ function retire(replica: Replica, reason: string, out: ReplicaOutbox): void {
  * chain and must join again, even if the change was too fast for the other members to notice
  * (docs/PROTOCOL.md, trap 9).
  */
-export function onNewIncarnation(replica: Replica, incarnation: Incarnation, out: ReplicaOutbox): void {
+export function beginOwnIncarnation(replica: Replica, incarnation: Incarnation, out: ReplicaOutbox): void {
   if (replica.storageFailed || incarnation <= replica.incarnation) return
   if (replica.alive) onCoordinatorSessionLost(replica, out)
   replica.incarnation = incarnation

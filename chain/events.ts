@@ -164,7 +164,7 @@ type Asked<Type> = Omit<Extract<ReplicaEvent, { type: Type }>, 'type'>
 export type ClientRead = Asked<'read'>
 export type ClientWrite = Asked<'write'>
 export type ClientRequest = ClientRead | ClientWrite
-export type ReadyReadEvent = Asked<'cleared-read'>
+export type ReadClearedToAnswerEvent = Asked<'cleared-read'>
 
 /** A read that waits in the replica. */
 export interface WaitingRead {

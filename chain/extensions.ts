@@ -12,16 +12,16 @@ import { asSessionId } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
 import {
   resetBackgroundStepLimits,
-  restartBackgroundWork,
+  resetBackgroundWorkProgress,
   runBackgroundWork,
 } from './background/background.ts'
 import { newBackgroundThrottles } from './background/background-state.ts'
 import {
-  answerChangesRequests,
-  failChangesRequests,
+  answerChangefeedRequests,
+  failChangefeedRequests,
   newChangefeedState,
-  onChangesRequest,
-  timeOutChangesRequests,
+  onChangefeedRequest,
+  timeOutChangefeedRequests,
 } from './changefeed/changes.ts'
 import { CacheDelegationTable } from './client-caches/delegation-table.ts'
 import {
@@ -32,9 +32,9 @@ import {
   recallDelegationsForEntry,
 } from './client-caches/delegations.ts'
 import {
+  flagIfEntryHasCollectionParts,
+  flagIfLogHasDirtyCollectionParts,
   newCollectionsState,
-  noteCollectionPartsInEntry,
-  noteDirtyCollectionParts,
   withCollectionTombstones,
 } from './collections/collections.ts'
 import type { ClientWrite, ReplicaOutbox } from './events.ts'
@@ -48,7 +48,7 @@ import {
 } from './expiry/expiry-reads.ts'
 import type { ReplicaExtensionHooks } from './hooks.ts'
 import {
-  beginLeavingIfOrdered,
+  beginLeavingOrStepDownIfOrdered,
   holdWriteWhileLeaving,
   isHeadReplacedWhileDirty,
   mustHoldWrites,
@@ -66,19 +66,23 @@ import { refuseOrParkForUndeclaredKeys, runProgramAtHead } from './programs/prog
 import { noOpProgramRunner, type ProgramRunner } from './programs/programs.ts'
 import { failReads, onRead } from './read-path.ts'
 import { answerScan } from './scans/strong-scan.ts'
-import { answerRetriedWrite, entryOriginForWrite, newSessionOpeningChange } from './sessions/exactly-once.ts'
+import {
+  answerWriteIfRetried,
+  entryOriginForWrite,
+  newSessionOpeningChange,
+} from './sessions/exactly-once.ts'
 import { validateSessionQuota, validateStoredResultQuota } from './sessions/quotas.ts'
 import { newClientSessionsState } from './sessions/session-state.ts'
 import { validateWriteOrder } from './sessions/write-order.ts'
 import { admitReadIfSlotOwner, refuseOrParkIfNotSlotOwner } from './slots/slot-owner.ts'
 import { updateSlotMoveProgress, withSlotMoveProgress } from './slots/slot-progress.ts'
 import {
-  askTargetIfSlotsUnwritten,
   onSlotsUnwrittenQuery,
   onSlotsUnwrittenReply,
+  queryTargetForNewParkedReads,
   sendSlotsUnwrittenQuery,
 } from './slots/slot-reads.ts'
-import { flushMovedSlots, onSlotsFlushed } from './slots/slot-report.ts'
+import { flushMovedSlots, markSlotMoveDurableIfFlushed } from './slots/slot-report.ts'
 import {
   answerHeldSlotsPageRequest,
   handOverSlotsIfOrdered,
@@ -87,7 +91,7 @@ import {
 import { lastSeqCopiedByTarget, newSlotMoveState } from './slots/slot-state.ts'
 import {
   cleanUpAfterSlotMove,
-  deleteForeignKeysWhileIdle,
+  continueSlotCleanupIfIdle,
   onSlotsPage,
   requestSlotsPage,
 } from './slots/slot-target.ts'
@@ -128,7 +132,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   admitWrite(replica, write, out) {
     const { identity } = write
     if (isRefused(write, validateSessionQuota(replica, write.command, write.owner), out)) return false
-    if (identity !== null && answerRetriedWrite(replica, identity, write, out)) return false
+    if (identity !== null && answerWriteIfRetried(replica, identity, write, out)) return false
     if (refuseOrParkIfNotSlotOwner(replica, write, out)) return false
     if (mustHoldWrites(replica)) {
       holdWriteWhileLeaving(replica, write)
@@ -176,7 +180,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   // Hooks for changes of the log.
 
   onEntry(replica, entry, out) {
-    noteCollectionPartsInEntry(replica, entry)
+    flagIfEntryHasCollectionParts(replica, entry)
     recallDelegationsForEntry(replica, entry, out)
   },
 
@@ -193,7 +197,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   onLogReplaced(replica) {
     replica.clientSessions.dirty.clear()
     refreshCleanSeqToVersionOffset(replica)
-    noteDirtyCollectionParts(replica)
+    flagIfLogHasDirtyCollectionParts(replica)
   },
 
   // Hooks of the read path.
@@ -230,7 +234,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   abandonReads(replica, reason, out) {
     failReads(replica, [...replica.behindReads.splice(0), ...replica.expiry.verdicts.takeAll()], reason, out)
-    if (!replica.serving) failChangesRequests(replica, reason, out)
+    if (!replica.serving) failChangefeedRequests(replica, reason, out)
   },
 
   // Hooks for events and messages.
@@ -241,11 +245,11 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
         if (event.untilMs === 0) recallAllCacheDelegations(replica, out) // the server wants to return its lease
         return
       case 'changes':
-        return onChangesRequest(replica, event, out)
+        return onChangefeedRequest(replica, event, out)
       case 'returned':
         return onCacheDelegationReturned(replica, event.key, event.holder, out)
       case 'store-flushed':
-        return onSlotsFlushed(replica)
+        return markSlotMoveDurableIfFlushed(replica)
       default:
         return unreachable(event)
     }
@@ -282,7 +286,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   afterTick(replica, out) {
     dropReadsOfDisconnectedClients(replica, out)
     timeOutWeakReads(replica, out)
-    timeOutChangesRequests(replica, out)
+    timeOutChangefeedRequests(replica, out)
     retryOrTimeOutParkedRequests(replica, out)
     sendSlotsUnwrittenQuery(replica, out)
     cleanUpAfterSlotMove(replica, out)
@@ -292,10 +296,10 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   beforeFlush(replica, out) {
     answerWeakReadsAfterCatchUp(replica, out)
-    answerChangesRequests(replica, out)
+    answerChangefeedRequests(replica, out)
     advanceReadsOfExpiredKeys(replica, out, onRead)
     runBackgroundWork(replica, out)
-    deleteForeignKeysWhileIdle(replica, out)
+    continueSlotCleanupIfIdle(replica, out)
     handOverSlotsIfOrdered(replica, out)
   },
 
@@ -304,7 +308,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       answerHeldSlotsPageRequest(replica, out)
       requestSlotsPage(replica, out)
       flushMovedSlots(replica, out)
-      askTargetIfSlotsUnwritten(replica, out)
+      queryTargetForNewParkedReads(replica, out)
     }
   },
 
@@ -323,12 +327,12 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     if (!wasHead) replica.clientSessions.heard.clear()
     replica.slots.pageRequest = null
     replica.expiry.verdicts.askAnew()
-    restartBackgroundWork(replica)
+    resetBackgroundWorkProgress(replica)
     redirectUnservableParkedRequests(replica, out)
   },
 
   afterConfig(replica, previous, out) {
-    beginLeavingIfOrdered(replica, previous, out)
+    beginLeavingOrStepDownIfOrdered(replica, previous, out)
     retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
   },
 

@@ -29,7 +29,7 @@ function measureReads({ batching, counters, nowMs }: Replica): void {
 }
 
 /** Returns the rate of reads at this replica and at all members after it. Acks carry it to the head. */
-export const readRateFromHereToTail = ({ batching, downstream }: Replica): number =>
+export const readsPerSecondFromHereToTail = ({ batching, downstream }: Replica): number =>
   Math.round(batching.readsPerSecond + (downstream?.readsPerSecond ?? 0))
 
 /**
@@ -63,5 +63,7 @@ function intervalOf(replica: Replica): number {
   if (count < 0 || count >= FULL.entries || log.addedBytes - batching.startedBytes >= FULL.bytes) return 0
   // If writes come one after the other, waiting would only slow the writer down.
   if (!batching.wasShared && log.dirtyCount <= 1) return 0
-  return limits.batchIntervalMsMax * Math.min(1, readRateFromHereToTail(replica) / limits.busyReadsPerSecond)
+  return (
+    limits.batchIntervalMsMax * Math.min(1, readsPerSecondFromHereToTail(replica) / limits.busyReadsPerSecond)
+  )
 }

@@ -34,7 +34,7 @@ export interface WriteEvaluationContext extends EvaluationContext {
 }
 
 /** A replica's previous configuration, and whether the replica was the head in it. */
-export interface PreviousConfig {
+export interface PreviousConfigAndRole {
   readonly config: ChainConfig | null
   readonly wasHead: boolean
 }
@@ -149,11 +149,11 @@ export interface ReplicaExtensionHooks<Replica> {
    * Whether this replica was the head, and was replaced while it still had uncommitted entries. The new head
    * may lack those entries (see `leaving/`). Without extensions, false.
    */
-  isOvertaken(replica: Replica, previous: PreviousConfig): boolean
+  isOvertaken(replica: Replica, previous: PreviousConfigAndRole): boolean
   /** Called when the replica has its new role, before it links to its neighbours. */
-  onConfig(replica: Replica, previous: PreviousConfig, out: ReplicaOutbox): void
+  onConfig(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void
   /** Called when the replica is ready for requests in the new epoch. */
-  afterConfig(replica: Replica, previous: PreviousConfig, out: ReplicaOutbox): void
+  afterConfig(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void
   /**
    * Called when the replica leaves the chain, before it fails all waiting requests. `afterLeave` is called
    * after that.

@@ -18,7 +18,13 @@ import {
   rewindOutgoingSnapshot,
 } from './recovery/snapshot-outgoing.ts'
 import { roundTripToHeadMs } from './round-trip.ts'
-import { chainDurableSeq, type DownstreamLink, downstreamServer, isTail, type Replica } from './state.ts'
+import {
+  type DownstreamLink,
+  downstreamServer,
+  durableSeqFromHeadToHere,
+  isTail,
+  type Replica,
+} from './state.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
@@ -65,7 +71,7 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
     downstream.unconfirmed.push({ last: downstream.sent, bytes })
     downstream.unconfirmedBytes += bytes
   }
-  const durableNews = Math.min(chainDurableSeq(replica), last) > downstream.toldDurable
+  const durableNews = Math.min(durableSeqFromHeadToHere(replica), last) > downstream.toldDurable
   const commitNews = isTail(replica) && log.commit.seq > downstream.toldCommit
   if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
     sendAppend(replica, downstream, [], out)
@@ -83,7 +89,7 @@ function sendAppend(
   const { log, config } = replica
   const previous = log.positionAt(downstream.sent)
   if (previous === null || config === null) return
-  const upstreamDurable: Seq = chainDurableSeq(replica)
+  const upstreamDurable: Seq = durableSeqFromHeadToHere(replica)
   out.send(downstream.server, {
     type: 'append',
     epoch: config.epoch,

@@ -9,7 +9,7 @@ import { invariant } from '../protocol/invariants.ts'
 import { answerHeldReadBarriers } from './barrier.ts'
 import { advanceCommitPoint, appendAndPersistEntry, commitAtTail } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
-import { readRateFromHereToTail } from './group-commit.ts'
+import { readsPerSecondFromHereToTail } from './group-commit.ts'
 import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
 import { persistTruncateOrReset } from './recovery/rewrite.ts'
 import {
@@ -114,7 +114,7 @@ export function sendAck(replica: Replica, out: ReplicaOutbox): void {
     received: log.last,
     echo: upstream.echo,
     belowMs: Math.floor(roundTripToTailMs(replica)),
-    readsPerSecond: readRateFromHereToTail(replica),
+    readsPerSecond: readsPerSecondFromHereToTail(replica),
   })
   upstream.ackedCommit = log.commit.seq
   upstream.ackedReceived = log.last
@@ -321,6 +321,6 @@ export function retryUpstreamHandshake(replica: Replica, out: ReplicaOutbox): vo
  * Starts a new handshake when the link to the predecessor breaks. This only saves time: the next append would
  * reveal the gap anyway.
  */
-export function onPeerDown(replica: Replica, server: ServerId, out: ReplicaOutbox): void {
+export function reconnectIfUpstreamPeerDown(replica: Replica, server: ServerId, out: ReplicaOutbox): void {
   if (replica.upstream?.server === server && replica.upstream.linked) reconnectUpstream(replica, out)
 }

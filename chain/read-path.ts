@@ -17,7 +17,7 @@ import type {
   CacheDelegationHolder,
   CleanStoreRead,
   ClientRead,
-  ReadyReadEvent,
+  ReadClearedToAnswerEvent,
   ReplicaOutbox,
   WaitingRead,
 } from './events.ts'
@@ -237,7 +237,7 @@ export function beginQueryForWaitingReads(
 export function onVersionQuery(replica: Replica, from: ServerId, query: number, out: ReplicaOutbox): void {
   if (replica.config === null || !isTail(replica)) return
   commitAtTail(replica, out)
-  const commit = isCertainlyServingMember(replica) ? replica.log.commit.seq : null
+  const commit = isServingMemberWithLease(replica) ? replica.log.commit.seq : null
   out.send(from, { type: 'version-reply', epoch: replica.config.epoch, query, commit })
 }
 
@@ -245,7 +245,7 @@ export function onVersionQuery(replica: Replica, from: ServerId, query: number, 
  * Whether this replica is certainly still a serving member, so that the chain cannot have committed anything
  * without it.
  */
-export function isCertainlyServingMember(replica: Replica): boolean {
+export function isServingMemberWithLease(replica: Replica): boolean {
   // Mutant: tail-without-lease
   if (!isLeaseValid(replica)) return false
   // Mutant: leaving-tail-answers
@@ -268,7 +268,7 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
     return cancelQueryInFlight(replica)
   }
   replica.query = null
-  answerReadsOfQuery(replica, query, commit, out)
+  answerReadsAwaitingQuery(replica, query, commit, out)
 }
 
 /**
@@ -276,7 +276,7 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
  * after those reads began. The replica treats the reply like an ack, so its clean store is then at `commit`
  * or beyond. Reading a later state is safe too, because the tail has also committed that state.
  */
-export function answerReadsOfQuery(
+export function answerReadsAwaitingQuery(
   replica: Replica,
   { kind, reads }: ReadQueryInFlight,
   commit: Seq,
@@ -309,7 +309,11 @@ export function scheduleReadAnswer(replica: Replica, read: CleanStoreRead, out: 
   out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs })
 }
 
-export function onReadyRead(replica: Replica, read: ReadyReadEvent, out: ReplicaOutbox): void {
+export function onReadClearedToAnswer(
+  replica: Replica,
+  read: ReadClearedToAnswerEvent,
+  out: ReplicaOutbox,
+): void {
   const { request, command, options } = read
   if (isReadStillAnswerable(replica, read)) answerFromCleanStore(replica, read, out)
   else onRead(replica, { request, command, options }, out)
@@ -319,7 +323,7 @@ export function onReadyRead(replica: Replica, read: ReadyReadEvent, out: Replica
  * Whether a read that has waited in the scheduler may still be answered from the store. If the epoch has
  * changed meanwhile, the read must start again, because the store may have been replaced.
  */
-export const isReadStillAnswerable = (replica: Replica, { epoch }: ReadyReadEvent): boolean =>
+export const isReadStillAnswerable = (replica: Replica, { epoch }: ReadClearedToAnswerEvent): boolean =>
   replica.serving && replica.config?.epoch === epoch
 
 // Lost queries, and refusals.

@@ -391,7 +391,7 @@ export const localDurableSeq = (replica: Replica): Seq =>
 
 /** Returns the last seq that is durable here and at every upstream member. */
 // Mutant: own-durable-only
-export const chainDurableSeq = (replica: Replica): Seq =>
+export const durableSeqFromHeadToHere = (replica: Replica): Seq =>
   isHead(replica)
     ? localDurableSeq(replica)
     : asSeq(Math.min(localDurableSeq(replica), replica.upstreamDurable))

@@ -18,9 +18,9 @@ import {
 } from './barrier.ts'
 import { recordDurablePosition } from './commit.ts'
 import {
+  beginOwnIncarnation,
   onConfig,
   onCoordinatorSessionLost,
-  onNewIncarnation,
   onStorageFailed,
   suspectSilentNeighbours,
 } from './configuration.ts'
@@ -31,8 +31,8 @@ import {
   advanceCommitAndRecovery,
   onAppend,
   onLinkAccept,
-  onPeerDown,
   onSnapshotPage,
+  reconnectIfUpstreamPeerDown,
   requestUpstreamLink,
   retryUpstreamHandshake,
   sendAck,
@@ -40,7 +40,7 @@ import {
 import {
   onLeaseRenewed,
   onRead,
-  onReadyRead,
+  onReadClearedToAnswer,
   onVersionQuery,
   onVersionReply,
   sendVersionQuery,
@@ -63,7 +63,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox):
     case 'read':
       return onRead(replica, event, out)
     case 'cleared-read':
-      return onReadyRead(replica, event, out)
+      return onReadClearedToAnswer(replica, event, out)
     case 'message':
       return onMessage(replica, event.from, event.message, out)
     case 'durable':
@@ -86,11 +86,11 @@ export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox):
       return onConfig(replica, event.config, out)
     case 'peer-down':
       if (event.unreadable !== undefined) recordDecodeFailure(replica, event.server, event.unreadable, out)
-      return onPeerDown(replica, event.server, out)
+      return reconnectIfUpstreamPeerDown(replica, event.server, out)
     case 'session-lost':
       return onCoordinatorSessionLost(replica, out)
     case 'incarnation':
-      return onNewIncarnation(replica, event.incarnation, out)
+      return beginOwnIncarnation(replica, event.incarnation, out)
     case 'storage-failed':
       return onStorageFailed(replica, event.reason, out)
     case 'store-flushed':

@@ -8,7 +8,7 @@
  * versions have committed and this replica is still the head. The commit of the empty entry proves both.
  */
 import type { Failure, ProgramCall, VersionedValue, WriteCommand } from '../protocol/commands.ts'
-import { writeResultBytes } from '../protocol/entry.ts'
+import { bytesOfWriteResult } from '../protocol/entry.ts'
 import { asSeq, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { evaluateWriteCommand } from './commands/evaluate.ts'
@@ -33,7 +33,7 @@ export function onWrite(replica: Replica, write: ClientWrite, out: ReplicaOutbox
 
   appendAtHead(replica, change, out)
   // Mutant: never-unsaid
-  answerOnCommit(replica, replica.log.last, { request: write.request, result: outcome.result })
+  deferReplyUntilCommit(replica, replica.log.last, { request: write.request, result: outcome.result })
   replica.counters.writes++
 }
 
@@ -124,11 +124,11 @@ export function appendAtHead(replica: Replica, change: ProposedEntry, out: Repli
 }
 
 /** Delays a reply until the entry at `seq` has committed. */
-export function answerOnCommit(replica: Replica, seq: Seq, waiter: WriteAwaitingCommit): void {
+export function deferReplyUntilCommit(replica: Replica, seq: Seq, waiter: WriteAwaitingCommit): void {
   const waiters = replica.waiters.get(seq)
   if (waiters === undefined) replica.waiters.set(seq, [waiter])
   else waiters.push(waiter)
-  replica.waiterBytes += writeResultBytes(waiter.result)
+  replica.waiterBytes += bytesOfWriteResult(waiter.result)
 }
 
 /**

@@ -2,7 +2,7 @@ import type { CommandModule } from 'yargs'
 import type { CommandName } from './overview.ts'
 
 type CommandLoader = () => Promise<CommandModule>
-export type CommandLoaders = Readonly<Record<CommandName, CommandLoader>>
+export type CommandLoadersByName = Readonly<Record<CommandName, CommandLoader>>
 
 /** Other names of commands. The commands declare them as `aliases`, too. */
 const ALIASES = new Map([
@@ -42,7 +42,7 @@ export const CLUSTER_COMMAND_LOADERS = {
   login: async () => (await import('./commands/login.ts')).loginCommand,
   logout: async () => (await import('./commands/login.ts')).logoutCommand,
   secret: async () => (await import('./commands/secret.ts')).secretCommand,
-} satisfies Partial<CommandLoaders>
+} satisfies Partial<CommandLoadersByName>
 
 /** Finds the loader of the command that has this name or alias. */
 export function findCommandLoader(

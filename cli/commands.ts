@@ -1,9 +1,9 @@
 import type { CommandModule } from 'yargs'
-import { CLUSTER_COMMAND_LOADERS, type CommandLoaders, findCommandLoader } from './cluster-commands.ts'
+import { CLUSTER_COMMAND_LOADERS, type CommandLoadersByName, findCommandLoader } from './cluster-commands.ts'
 import { HELP_ALL_FLAG } from './options/option-groups.ts'
 
 /** All commands. Each of them needs a place in overview.ts. */
-const COMMANDS: CommandLoaders = {
+const COMMANDS: CommandLoadersByName = {
   demo: async () => (await import('./commands/demo.ts')).demoCommand,
   ...CLUSTER_COMMAND_LOADERS,
   lab: async () => (await import('./commands/lab.ts')).labCommand,

@@ -11,7 +11,7 @@ interface Stoppable {
  *
  * @param destination - gets the log as JSON lines. Default: standard output.
  */
-export async function runUntilSignal(
+export async function runServerUntilSignal(
   level: string,
   start: (logger: Logger) => Promise<Stoppable>,
   destination?: DestinationStream,

@@ -13,12 +13,12 @@ interface Group {
 }
 
 /** Returns the error of a call that was aborted while none of its writes was outstanding. */
-export const abortError = (call: string, signal: AbortSignal): StoreError =>
+export const abortedStoreCallError = (call: string, signal: AbortSignal): StoreError =>
   new StoreError('ABORTED', `${call}: the call was aborted`, { cause: signal.reason })
 
 /** @throws {StoreError} `ABORTED` if the signal has aborted. */
 export function throwIfAborted(call: string, signal: AbortSignal | undefined): void {
-  if (signal?.aborted) throw abortError(call, signal)
+  if (signal?.aborted) throw abortedStoreCallError(call, signal)
 }
 
 export class AbortableCalls {
@@ -36,7 +36,8 @@ export class AbortableCalls {
     signal: AbortSignal | undefined,
   ): void {
     if (signal === undefined) return this.#engine.submit(operation, waiter)
-    if (signal.aborted) return waiter.failed(abortError(describeOperationForError(operation), signal))
+    if (signal.aborted)
+      return waiter.failed(abortedStoreCallError(describeOperationForError(operation), signal))
     const { ids, stopListening } = this.#groups.get(signal) ?? this.#newGroup(signal)
     ids.add(operation.id)
     const ending =

@@ -7,7 +7,7 @@ import { isBytes } from '../protocol/is-bytes.ts'
 import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 import type { RedisCommandArguments } from '../protocol/programs.ts'
 import { READ_POLICIES, type ReadPolicy } from './core/events.ts'
-import { findInvalidOptionField, type OptionFieldType } from './fields.ts'
+import { type OptionFieldType, whyInvalidOptions } from './fields.ts'
 
 /** Keys and values: a string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
@@ -171,7 +171,7 @@ function hasOnly<Given, Name extends string>(
   kinds: readonly OptionFieldType[],
 ): given is Extract<Given, Readonly<Record<Name, unknown>>> {
   return (
-    findInvalidOptionField(given, { [name]: kinds }) === null &&
+    whyInvalidOptions(given, { [name]: kinds }) === null &&
     (given as Record<Name, unknown>)[name] !== undefined
   )
 }

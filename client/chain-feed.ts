@@ -17,7 +17,7 @@ import type {
 import { StoreError } from '../protocol/errors.ts'
 import { asSeq, type ChainId, type Key, type LogPosition, type Millis, NO_EPOCH } from '../protocol/ids.ts'
 import type { Member } from './key-commands.ts'
-import { nextPageCursor, type ScanClusterMap, type ScanPageReader } from './scan.ts'
+import { type ClusterMapForScans, nextPageCursor, type ScanPageReader } from './scan.ts'
 import type { ValueType } from './stored-value.ts'
 
 /**
@@ -62,12 +62,12 @@ export interface ChangeFeedReadFunctions {
   readonly readPage: ScanPageReader
   readMembers(key: Key, type: CollectionType): AsyncIterator<Member, void>
   /** The current map of the chains. */
-  readonly map: ScanClusterMap
+  readonly map: ClusterMapForScans
   /** Waits before a failed request to a chain is retried. */
   pause(): Promise<void>
 }
 
-export interface ChainFeedSource extends ChangeFeedReadFunctions {
+export interface SingleChainFeedSource extends ChangeFeedReadFunctions {
   /**
    * Called when slots (groups of keys) have moved from chain `from` to chain `to`. Later changes of their
    * keys must be read from `to`.
@@ -108,7 +108,7 @@ interface Covered {
  */
 export class SingleChainChangeFeed {
   readonly chain: ChainId
-  readonly #ports: ChainFeedSource
+  readonly #ports: SingleChainFeedSource
   #items: readonly ChangeFeedItem[] = []
   #taken = 0
   #after: LogPosition | null
@@ -139,7 +139,7 @@ export class SingleChainChangeFeed {
    */
   position: number | null
 
-  constructor({ chain, fromSeq, snapshot }: ChainFeedStartPosition, ports: ChainFeedSource) {
+  constructor({ chain, fromSeq, snapshot }: ChainFeedStartPosition, ports: SingleChainFeedSource) {
     this.chain = chain
     this.#ports = ports
     this.position = fromSeq

@@ -5,14 +5,14 @@
 import { ERRORS, StoreError } from '../protocol/errors.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import {
-  type ChainFeedSource,
   type ChainFeedStartPosition,
   type ChangeFeedItem,
   type ChangeFeedReadFunctions,
   SingleChainChangeFeed,
+  type SingleChainFeedSource,
 } from './chain-feed.ts'
 
-export interface ChangeFeedSource extends ChangeFeedReadFunctions {
+export interface AllChainsFeedSource extends ChangeFeedReadFunctions {
   /**
    * Called when keys move to a chain `to` that is unknown: this feed does not read it, and the cluster map
    * does not list it yet. By default, the feed starts to read that chain from its first entry.
@@ -20,16 +20,16 @@ export interface ChangeFeedSource extends ChangeFeedReadFunctions {
   onUnknownChain?(from: ChainId, to: ChainId): void
 }
 
-export class ChangeFeed {
+export class AllChainsChangeFeed {
   #feeds: SingleChainChangeFeed[] = []
-  readonly #ports: ChainFeedSource
+  readonly #ports: SingleChainFeedSource
   readonly #snapshot: boolean
   #nextFeed = 0
   #error: unknown = null
   #closed = false
   #wakers: (() => void)[] = []
 
-  constructor(starts: readonly ChainFeedStartPosition[], ports: ChangeFeedSource) {
+  constructor(starts: readonly ChainFeedStartPosition[], ports: AllChainsFeedSource) {
     const { onUnknownChain = (_, to) => this.addNew(to) } = ports
     this.#ports = {
       ...ports,

@@ -33,15 +33,15 @@ import {
 } from './key-commands.ts'
 import { OperationSubmitter } from './operation-submitter.ts'
 import {
+  CALL_AND_EXPIRY_OPTION_FIELDS,
   COMMON_CALL_OPTION_FIELDS,
   checkOptionFields,
-  DELETE_FIELDS,
-  GET_FIELDS,
-  PUT_FIELDS,
-  REPLACE_FIELDS,
-  SCAN_FIELDS,
-  SCRIPT_FIELDS,
-  WATCH_FIELDS,
+  DELETE_OPTION_FIELDS,
+  GET_OPTION_FIELDS,
+  PUT_OPTION_FIELDS,
+  SCAN_OPTION_FIELDS,
+  SCRIPT_OPTION_FIELDS,
+  WATCH_OPTION_FIELDS,
 } from './option-fields.ts'
 import type {
   CallOptions,
@@ -155,7 +155,7 @@ export class Client extends EventEmitter<ClientEvents> {
 
   #get(key: Bytes, options: GetOptions): Promise<StoredValue | null> {
     return new Promise((resolve, reject) => {
-      checkOptionFields('get', options, GET_FIELDS)
+      checkOptionFields('get', options, GET_OPTION_FIELDS)
       const done = (result: OperationResult) => resolve(toStoredValues(result)[0] ?? null)
       this.#calls.read([parseKeyArgument(key)], options, done, reject)
     })
@@ -176,7 +176,7 @@ export class Client extends EventEmitter<ClientEvents> {
   async getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(StoredValue | null)[]> {
     if (!Array.isArray(keys)) throw badArgumentError('getMany: the keys are an array')
     return runTracedOperation('getMany', keys[0], async () => {
-      checkOptionFields('getMany', options, GET_FIELDS)
+      checkOptionFields('getMany', options, GET_OPTION_FIELDS)
       throwIfAborted('getMany', options.signal)
       return this.#calls.readMany(keys, options)
     })
@@ -207,7 +207,12 @@ export class Client extends EventEmitter<ClientEvents> {
       expiry: parseExpiryOptions(options),
       condition: parseConditionOptions(options),
     })
-    return this.#calls.write({ name: 'put', key, fields: PUT_FIELDS }, options, command, toWriteOutcome)
+    return this.#calls.write(
+      { name: 'put', key, fields: PUT_OPTION_FIELDS },
+      options,
+      command,
+      toWriteOutcome,
+    )
   }
 
   /**
@@ -222,7 +227,12 @@ export class Client extends EventEmitter<ClientEvents> {
       key: parseKeyArgument(key),
       condition: parseConditionOptions(options),
     })
-    return this.#calls.write({ name: 'delete', key, fields: DELETE_FIELDS }, options, command, toWriteOutcome)
+    return this.#calls.write(
+      { name: 'delete', key, fields: DELETE_OPTION_FIELDS },
+      options,
+      command,
+      toWriteOutcome,
+    )
   }
 
   /**
@@ -247,7 +257,11 @@ export class Client extends EventEmitter<ClientEvents> {
       return { type: 'put', key: parseKeyArgument(key), value: parseValueArgument(next), expiry, condition }
     }
     return this.#calls.write(
-      { name: 'compareAndSet', key, fields: next === null ? COMMON_CALL_OPTION_FIELDS : REPLACE_FIELDS },
+      {
+        name: 'compareAndSet',
+        key,
+        fields: next === null ? COMMON_CALL_OPTION_FIELDS : CALL_AND_EXPIRY_OPTION_FIELDS,
+      },
       options,
       command,
       toWriteOutcome,
@@ -281,7 +295,7 @@ export class Client extends EventEmitter<ClientEvents> {
     options: UpdateOptions = NO_OPTIONS,
   ): Promise<StoredValue | null> {
     return runTracedOperation('update', key, async () => {
-      checkOptionFields('update', options, REPLACE_FIELDS)
+      checkOptionFields('update', options, CALL_AND_EXPIRY_OPTION_FIELDS)
       return this.#updates.run(key, updater, { ...options, timeoutMs: this.#calls.timeoutOf(options) })
     })
   }
@@ -363,7 +377,11 @@ export class Client extends EventEmitter<ClientEvents> {
       expiry: parseExpiryOptions(options),
     })
     return this.#calls.write(
-      { name: 'getAndSet', key, fields: value === null ? COMMON_CALL_OPTION_FIELDS : REPLACE_FIELDS },
+      {
+        name: 'getAndSet',
+        key,
+        fields: value === null ? COMMON_CALL_OPTION_FIELDS : CALL_AND_EXPIRY_OPTION_FIELDS,
+      },
       options,
       command,
       (result) => toTransactionReads(result)[0] ?? null,
@@ -502,7 +520,7 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   async #script(source: string, options: ScriptOptions): Promise<ScriptValue> {
-    checkOptionFields('script', options, SCRIPT_FIELDS)
+    checkOptionFields('script', options, SCRIPT_OPTION_FIELDS)
     const { keys = [], args = [], ...how } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]
     const all = { writes: true, refusal: 'SCRIPT_FAILED', ...how } as const
@@ -521,7 +539,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * for await (const item of client.scan({ prefix: 'user:' })) console.log(item.key, item.text())
    */
   async *scan(options: ScanOptions = NO_OPTIONS): AsyncGenerator<ScanItem, void, void> {
-    checkOptionFields('scan', options, SCAN_FIELDS)
+    checkOptionFields('scan', options, SCAN_OPTION_FIELDS)
     const { prefix = '', pageSize = PAGE_SIZE } = options
     if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > SCAN_PAGE_SIZE_MAX) {
       throw badArgumentError(`pageSize ${pageSize}: use a whole number from 1 to ${SCAN_PAGE_SIZE_MAX}`)
@@ -563,7 +581,7 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   #watch<Item>(prefix: Bytes, options: WatchOptions, toItem: (change: Change) => Item): Watch<Item> {
-    checkOptionFields('watch', options, WATCH_FIELDS)
+    checkOptionFields('watch', options, WATCH_OPTION_FIELDS)
     const { fromSeq, snapshot = false, readPolicy, signal } = options
     throwIfAborted('watch', signal)
     if (snapshot && fromSeq !== undefined) throw badArgumentError('watch: use either fromSeq or snapshot')

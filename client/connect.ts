@@ -4,22 +4,22 @@ import { StoreError } from '../protocol/errors.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
 import { unsupportedFeatureMessage } from '../protocol/replication.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
-import type { Credentials } from '../transport/node-scram.ts'
+import type { PasswordCredentials } from '../transport/node-scram.ts'
 import { openClientTransport } from '../transport/open-client.ts'
 import type { TlsSource } from '../transport/tls-options.ts'
 import { awaitUnlessAborted } from './abort.ts'
-import { abortError, throwIfAborted } from './abortable-calls.ts'
+import { abortedStoreCallError, throwIfAborted } from './abortable-calls.ts'
 import { badArgumentError, parseReadPolicyOption, parseTimeoutOption } from './arguments.ts'
 import { Client } from './client.ts'
 import type { ReadPolicy } from './core/events.ts'
-import { CLIENT_LIMITS, type ClientLimits, checkClientLimits } from './core/limits.ts'
-import { CACHE_LIMITS, type CacheLimits } from './core/read-cache.ts'
+import { type ClientLimits, checkClientLimits, DEFAULT_CLIENT_LIMITS } from './core/limits.ts'
+import { type CacheLimits, DEFAULT_CACHE_LIMITS } from './core/read-cache.ts'
 import { createClientState } from './core/state.ts'
 import { ClientEngine } from './engine.ts'
 import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './fields.ts'
 import { nodeEventLoop } from './node-timers.ts'
 import { checkOptionFields } from './option-fields.ts'
-import { DEFAULT_PORT } from './url.ts'
+import { DEFAULT_NATIVE_PORT } from './url.ts'
 import { mergeUrlOptions } from './url-options.ts'
 
 /** The options of `connect`. Times are in milliseconds. */
@@ -118,7 +118,7 @@ const CLUSTER = 'catenary'
 const TIMEOUT_MS = 10_000
 const CONNECT_TIMEOUT_MS = 5_000
 /** The ways to write the address at which `catenary dev` listens by default. */
-const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_PORT}`, `localhost:${DEFAULT_PORT}`]
+const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_NATIVE_PORT}`, `localhost:${DEFAULT_NATIVE_PORT}`]
 
 /**
  * Connects to a store.
@@ -173,8 +173,8 @@ function checkOptions(options: Partial<ConnectOptions>): void {
     throw badArgumentError('servers: name them in an array of strings')
   if (typeof tls === 'object') checkOptionFields('connect: tls', tls, TLS_OPTION_FIELDS)
   if (typeof cache === 'object')
-    checkOptionFields('connect: cache', cache, buildNumericOptionsSchema(CACHE_LIMITS))
-  checkOptionFields('connect: limits', limits, buildNumericOptionsSchema(CLIENT_LIMITS))
+    checkOptionFields('connect: cache', cache, buildNumericOptionsSchema(DEFAULT_CACHE_LIMITS))
+  checkOptionFields('connect: limits', limits, buildNumericOptionsSchema(DEFAULT_CLIENT_LIMITS))
 }
 
 type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
@@ -226,7 +226,7 @@ export async function startClientEngine(
     cache: toCacheLimits(options.cache ?? false),
   })
   const engine = new ClientEngine({ state, bootstrap: addresses, loop: nodeEventLoop })
-  const aborted = (by: AbortSignal) => abortError('connect', by)
+  const aborted = (by: AbortSignal) => abortedStoreCallError('connect', by)
   const opening = Promise.resolve(open(engine.events))
   const transport = await awaitUnlessAborted(opening, signal, aborted).catch((error: unknown) => {
     opening.then((late) => late.close()).catch(() => {}) // the caller already gets an error
@@ -264,7 +264,7 @@ export async function startClientEngine(
 
 function toClientLimits(limits: Partial<ClientLimits> = {}): ClientLimits {
   try {
-    return checkClientLimits({ ...CLIENT_LIMITS, ...limits })
+    return checkClientLimits({ ...DEFAULT_CLIENT_LIMITS, ...limits })
   } catch (error) {
     throw badArgumentError((error as RangeError).message)
   }
@@ -272,13 +272,15 @@ function toClientLimits(limits: Partial<ClientLimits> = {}): ClientLimits {
 
 function toCacheLimits(cache: boolean | Partial<CacheLimits>): CacheLimits | null {
   if (cache === false) return null
-  const limits = { ...CACHE_LIMITS, ...(cache === true ? {} : cache) }
+  const limits = { ...DEFAULT_CACHE_LIMITS, ...(cache === true ? {} : cache) }
   for (const [name, value] of Object.entries(limits))
     if (!(value > 0)) throw badArgumentError(`cache: ${name} ${value}: use a positive number`)
   return limits
 }
 
-function proofOf({ user, password, transport = 'tcp' }: ConnectOptions): { credentials?: Credentials } {
+function proofOf({ user, password, transport = 'tcp' }: ConnectOptions): {
+  credentials?: PasswordCredentials
+} {
   if (user === undefined && password === undefined) return {}
   if (user === undefined || password === undefined || user === '')
     throw badArgumentError('user and password belong together: give both, or neither')

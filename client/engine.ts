@@ -1,7 +1,7 @@
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ClientToServerMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
-import { decodeServerBatch, encodeClientPayloads } from '../protocol/codec/client-codec.ts'
+import { decodeServerToClientBatch, encodeClientPayloads } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
 import { StoreError } from '../protocol/errors.ts'
 import {
@@ -274,7 +274,7 @@ export class ClientEngine implements ClientOutbox {
   #onPayload(from: string, payload: Uint8Array): void {
     const nowMs = this.#now()
     try {
-      for (const message of decodeServerBatch(payload)) {
+      for (const message of decodeServerToClientBatch(payload)) {
         if (message.type === 'failed' && message.failure.code === 'OTHER_CLUSTER')
           this.lastFailure = new StoreError('OTHER_CLUSTER', `${from}: ${message.failure.message}`)
         step(this.#state, { type: 'message', nowMs, from, message }, this)

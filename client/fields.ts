@@ -40,7 +40,7 @@ export const TLS_OPTION_FIELDS: OptionsSchema<TlsOptions> = {
  *
  * @returns an error message, or null if the object is valid.
  */
-export function findInvalidOptionField(
+export function whyInvalidOptions(
   given: unknown,
   fields: OptionsSchema<Record<string, unknown>>,
 ): string | null {

@@ -5,7 +5,7 @@ import { throwIfAborted } from './abortable-calls.ts'
 import { type Bytes, badArgumentError, SCAN_PAGE_SIZE_MAX } from './arguments.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { OptionsSchema } from './fields.ts'
-import { COMMON_CALL_OPTION_FIELDS, checkOptionFields, GET_FIELDS } from './option-fields.ts'
+import { COMMON_CALL_OPTION_FIELDS, checkOptionFields, GET_OPTION_FIELDS } from './option-fields.ts'
 import type { CallOptions, GetOptions } from './options.ts'
 import { parseRedisReply, RedisErrorReply } from './replies.ts'
 import { addFieldValueMethods, type FieldValue } from './value-formats.ts'
@@ -37,7 +37,7 @@ export class CollectionCommandSender {
 
   read(command: CollectionKeyCommand, options: GetOptions): Promise<unknown> {
     return runTracedOperation(command[0], this.#key, async () => {
-      checkOptionFields(command[0], options, GET_FIELDS)
+      checkOptionFields(command[0], options, GET_OPTION_FIELDS)
       const [reply] = await this.#run([this.#requestOf(command)], { writes: false, ...options })
       return this.#valueIn(reply, 'BAD_ARGUMENT')
     })
@@ -100,7 +100,7 @@ export interface Member {
   readonly value: FieldValue
 }
 
-const MEMBERS: OptionsSchema<MembersOptions> = { ...GET_FIELDS, pageSize: ['number'] }
+const MEMBERS: OptionsSchema<MembersOptions> = { ...GET_OPTION_FIELDS, pageSize: ['number'] }
 const PAGE_SIZE = 256
 const EMPTY = Buffer.alloc(0)
 

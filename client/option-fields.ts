@@ -1,6 +1,6 @@
 /** The options that each call of the store's client accepts. All other options are rejected. */
 import { badArgumentError, type ConditionOptions, type ExpiryOptions } from './arguments.ts'
-import { BYTES_ALLOWED_TYPES, findInvalidOptionField, type OptionsSchema } from './fields.ts'
+import { BYTES_ALLOWED_TYPES, type OptionsSchema, whyInvalidOptions } from './fields.ts'
 import type {
   CallOptions,
   DeleteOptions,
@@ -20,7 +20,7 @@ export function checkOptionFields(
   given: unknown,
   fields: OptionsSchema<Record<string, unknown>>,
 ): void {
-  const mismatch = findInvalidOptionField(given, fields)
+  const mismatch = whyInvalidOptions(given, fields)
   if (mismatch !== null) throw badArgumentError(`${call}: ${mismatch}`)
 }
 
@@ -39,31 +39,35 @@ export const COMMON_CALL_OPTION_FIELDS: OptionsSchema<CallOptions> = {
   timeoutMs: ['number'],
   signal: ['AbortSignal'],
 }
-export const GET_FIELDS: OptionsSchema<GetOptions> = {
+export const GET_OPTION_FIELDS: OptionsSchema<GetOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   consistency: ['string', 'object'],
   readPolicy: ['string'],
 }
-export const PUT_FIELDS: OptionsSchema<PutOptions> = { ...COMMON_CALL_OPTION_FIELDS, ...EXPIRY, ...CONDITION }
-export const REPLACE_FIELDS: OptionsSchema<CallOptions & ExpiryOptions> = {
+export const PUT_OPTION_FIELDS: OptionsSchema<PutOptions> = {
+  ...COMMON_CALL_OPTION_FIELDS,
+  ...EXPIRY,
+  ...CONDITION,
+}
+export const CALL_AND_EXPIRY_OPTION_FIELDS: OptionsSchema<CallOptions & ExpiryOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   ...EXPIRY,
 }
-export const DELETE_FIELDS: OptionsSchema<DeleteOptions> = {
+export const DELETE_OPTION_FIELDS: OptionsSchema<DeleteOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   ifVersion: ['number'],
 }
-export const SCAN_FIELDS: OptionsSchema<ScanOptions> = {
-  ...GET_FIELDS,
+export const SCAN_OPTION_FIELDS: OptionsSchema<ScanOptions> = {
+  ...GET_OPTION_FIELDS,
   prefix: BYTES_ALLOWED_TYPES,
   pageSize: ['number'],
 }
-export const SCRIPT_FIELDS: OptionsSchema<ScriptOptions> = {
+export const SCRIPT_OPTION_FIELDS: OptionsSchema<ScriptOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   keys: ['array'],
   args: ['array'],
 }
-export const WATCH_FIELDS: OptionsSchema<WatchOptions> = {
+export const WATCH_OPTION_FIELDS: OptionsSchema<WatchOptions> = {
   fromSeq: ['number', 'object'],
   snapshot: ['boolean'],
   readPolicy: ['string'],

@@ -8,7 +8,7 @@ import { sleep } from './sleep.ts'
 /** Reads one page of one chain, starting after the key `after`. */
 export type ScanPageReader = (chain: ChainId, after: Key | null) => Promise<ReadResult>
 
-export interface ScannedItem {
+export interface RawChainScanItem {
   readonly chain: ChainId
   readonly key: Key
   readonly value: VersionedValue
@@ -67,7 +67,7 @@ class Cursor {
     }
   }
 
-  take(): ScannedItem | null {
+  take(): RawChainScanItem | null {
     const { key } = this
     const value = this.#page?.values[this.#at]
     if (key === null || value === undefined) return null
@@ -85,7 +85,7 @@ async function* mergeScans(
   chains: readonly ChainId[],
   readPage: ScanPageReader,
   from: Key | null = null,
-): AsyncGenerator<ScannedItem, void, void> {
+): AsyncGenerator<RawChainScanItem, void, void> {
   const cursors = chains.map((chain) => new Cursor(chain, readPage, from))
   await Promise.all(cursors.map((cursor) => cursor.fill()))
   for (;;) {
@@ -101,7 +101,7 @@ async function* mergeScans(
 }
 
 /** A map of the cluster's chains, as scans and watches need it. */
-export interface ScanClusterMap {
+export interface ClusterMapForScans {
   readonly chains: readonly ChainId[]
   lastMoveOf(chain: ChainId): number
   /**
@@ -121,10 +121,10 @@ export interface ScanClusterMap {
  * @param options.patienceMs - the scan fails if its requests are refused for this long.
  */
 export async function* scanAllChains(
-  map: ScanClusterMap,
+  map: ClusterMapForScans,
   readPage: (chain: ChainId, after: Key | null, lastMove: number) => Promise<ReadResult>,
   options: { readonly timers: Timers; readonly patienceMs: number; readonly from?: Key | null },
-): AsyncGenerator<ScannedItem, void, void> {
+): AsyncGenerator<RawChainScanItem, void, void> {
   const { timers, patienceMs } = options
   let after = options.from ?? null
   let refusedSinceMs: number | null = null

@@ -2,7 +2,7 @@ import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { KeyCondition, Mutation, WriteCommand, WriteCondition } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
-import { VALUE_BYTES_MAX, whyTooManyKeys } from '../protocol/limits.ts'
+import { VALUE_BYTES_MAX, whyKeysExceedCommandLimit } from '../protocol/limits.ts'
 import { slotOfKey } from '../protocol/slots.ts'
 import {
   badArgumentError,
@@ -45,7 +45,7 @@ export function buildTransactionCommand(transaction: Transaction): {
 
 /** @throws {StoreError} `TOO_LARGE` if the keys exceed the servers' limit for one command. */
 export function checkTotalKeyBytes(call: string, keys: readonly Key[]): void {
-  const excess = whyTooManyKeys(keys)
+  const excess = whyKeysExceedCommandLimit(keys)
   if (excess !== null) throw new StoreError('TOO_LARGE', `${call}: ${excess}`)
 }
 

@@ -3,7 +3,7 @@ import { StoreError } from '../protocol/errors.ts'
 import { asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import type { TimerHandle, Timers } from '../protocol/timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
-import { abortError, throwIfAborted } from './abortable-calls.ts'
+import { abortedStoreCallError, throwIfAborted } from './abortable-calls.ts'
 import {
   type Bytes,
   badArgumentError,
@@ -156,7 +156,7 @@ class Deadline {
     })
     try {
       return await awaitUnlessAborted(Promise.race([work, late]), this.signal, (signal) =>
-        abortError(this.#name, signal),
+        abortedStoreCallError(this.#name, signal),
       )
     } finally {
       timer?.cancel()

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type { TlsOptions, TlsSource } from '../transport/tls-options.ts'
 import { badArgumentError } from './arguments.ts'
-import { DEFAULT_URL, parseStoreUrl, type StoreUrl, type UrlTls } from './url.ts'
+import { DEFAULT_STORE_URL, parseStoreUrl, type StoreUrl, type UrlTlsOptions } from './url.ts'
 
 /** The options of `connect` that a URL can express. */
 type Target = Omit<StoreUrl, 'tls'> & { readonly tls?: TlsSource }
@@ -19,7 +19,7 @@ export function mergeUrlOptions<Options extends Partial<Target>>(
 ): Options & Target {
   const { tls: files, ...parts } =
     url === undefined
-      ? parseStoreUrl(process.env['CATENARY_URL'] || DEFAULT_URL, 'connect: CATENARY_URL')
+      ? parseStoreUrl(process.env['CATENARY_URL'] || DEFAULT_STORE_URL, 'connect: CATENARY_URL')
       : parseStoreUrl(url, 'connect: URL')
   const merged = { ...parts, ...withoutUndefined(options) }
   if (files === undefined) return merged
@@ -29,7 +29,7 @@ export function mergeUrlOptions<Options extends Partial<Target>>(
 }
 
 /** Reads the files that a URL names. @throws {StoreError} `BAD_ARGUMENT`: a file cannot be read. */
-export function readTlsFiles({ servername, ...paths }: UrlTls): TlsOptions {
+export function readTlsFiles({ servername, ...paths }: UrlTlsOptions): TlsOptions {
   const files = Object.entries(paths).map(([name, path]) => {
     try {
       return [name, readFileSync(path)]

@@ -19,15 +19,15 @@ export interface StoreUrl {
   readonly user?: string
   readonly password?: string
   /** The TLS options. They are present, but may be empty, if the scheme is `catenarys`. */
-  readonly tls?: UrlTls
+  readonly tls?: UrlTlsOptions
 }
 
 /** The TLS options of a URL. `ca`, `cert` and `key` are paths of files in PEM. */
-export type UrlTls = { readonly [Name in (typeof TLS_OPTIONS)[number]]?: string }
+export type UrlTlsOptions = { readonly [Name in (typeof TLS_OPTIONS)[number]]?: string }
 
-export const DEFAULT_PORT = 7001
+export const DEFAULT_NATIVE_PORT = 7001
 /** The address at which `catenary dev` listens by default. */
-export const DEFAULT_URL = `catenary://127.0.0.1:${DEFAULT_PORT}`
+export const DEFAULT_STORE_URL = `catenary://127.0.0.1:${DEFAULT_NATIVE_PORT}`
 
 const TLS_OPTIONS = ['ca', 'cert', 'key', 'servername'] as const
 const OPTIONS: readonly string[] = [...TLS_OPTIONS, 'clusterId']
@@ -96,7 +96,7 @@ function parse(url: string): StoreUrl {
 }
 
 function helpForScheme(scheme: string | undefined): string {
-  const usage = `catenary://host:port, as in ${DEFAULT_URL}, or catenarys://host:port for TLS`
+  const usage = `catenary://host:port, as in ${DEFAULT_STORE_URL}, or catenarys://host:port for TLS`
   if (scheme === undefined) return `it has no scheme; use ${usage}`
   if (scheme === 'redis' || scheme === 'rediss')
     return `${scheme}:// is for Redis clients, such as ioredis; give the native port instead: ${usage}`
@@ -106,7 +106,7 @@ function helpForScheme(scheme: string | undefined): string {
 }
 
 function parseServer(text: string): string {
-  const address = parseHostPort(decodeURIComponent(text), DEFAULT_PORT)
+  const address = parseHostPort(decodeURIComponent(text), DEFAULT_NATIVE_PORT)
   if (address !== null && address.port > 0 && HOST.test(address.host)) return formatAddress(address)
   throw bad('write each server as host, host:port or [IPv6 address]:port, with a port from 1 to 65535')
 }
@@ -120,7 +120,7 @@ function parseLogin(text: string): Pick<StoreUrl, 'user' | 'password'> {
   }
 }
 
-function parseQuery(query: string): UrlTls & Pick<StoreUrl, 'clusterId'> {
+function parseQuery(query: string): UrlTlsOptions & Pick<StoreUrl, 'clusterId'> {
   const options: Record<string, string> = {}
   for (const pair of query.split('&')) {
     if (pair === '') continue

@@ -5,7 +5,7 @@ import { StoreError } from '../protocol/errors.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { badArgumentError } from './arguments.ts'
 import type { OptionsSchema } from './fields.ts'
-import { checkOptionFields, SCAN_FIELDS } from './option-fields.ts'
+import { checkOptionFields, SCAN_OPTION_FIELDS } from './option-fields.ts'
 import type {
   DeleteOptions,
   GetOptions,
@@ -193,7 +193,7 @@ export class View<Value> {
   async *scan(
     options: ScanOptions & { readonly prefix?: string } = {},
   ): AsyncGenerator<Entry<Value>, void, void> {
-    checkOptionFields('scan', options, SCAN_FIELDS)
+    checkOptionFields('scan', options, SCAN_OPTION_FIELDS)
     for await (const item of this.#store.scan({ ...options, prefix: this.#whole(options.prefix ?? '') }))
       yield this.#entryOf(item.key.slice(this.prefix.length), item)
   }

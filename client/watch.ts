@@ -2,9 +2,9 @@
 import { isCollectionRoot } from '../protocol/collections.ts'
 import { asMillis } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
-import { abortError } from './abortable-calls.ts'
+import { abortedStoreCallError } from './abortable-calls.ts'
 import type { ChainFeedStartPosition, ChangeFeedItem, ChangeFeedReadFunctions } from './chain-feed.ts'
-import { ChangeFeed } from './change-feed.ts'
+import { AllChainsChangeFeed } from './change-feed.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'
 import {
   asBuffer,
@@ -144,7 +144,7 @@ installJsonInspector(Change.prototype)
  * leaving the block of an `await using`.
  */
 export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, void> {
-  readonly #feed: ChangeFeed
+  readonly #feed: AllChainsChangeFeed
   readonly #toItem: (change: Change) => Item
   readonly #onClose: () => void
   readonly #stopListening: () => void
@@ -161,11 +161,11 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
     } = {},
   ) {
     const { toItem = (change) => change as Item, signal, onClose = () => {} } = options
-    this.#feed = new ChangeFeed(starts, { waitMs: WAIT_MS, ...ports })
+    this.#feed = new AllChainsChangeFeed(starts, { waitMs: WAIT_MS, ...ports })
     this.#toItem = toItem
     this.#onClose = onClose
     this.#stopListening = onAbort(signal, (aborted) => {
-      this.#abortError = abortError('watch', aborted)
+      this.#abortError = abortedStoreCallError('watch', aborted)
       this.close()
     })
   }

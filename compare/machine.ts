@@ -10,7 +10,7 @@ const SYNCS = 101
 const BLOCK_BYTES = 4096
 
 /** Describes this machine for the report. It takes about a second if the disk is slow. */
-export function describeMachine(directory: string): MachineDescription {
+export function collectMachineDescription(directory: string): MachineDescription {
   mkdirSync(directory, { recursive: true })
   const processors = cpus()
   return {

@@ -28,7 +28,7 @@ export function readCpuSeconds(pid: number): number | null {
  *
  * @returns null where there is no such process, or no /proc.
  */
-export function readThreadCpuUs(pid: number): number | null {
+export function readLiveThreadsTotalCpuUs(pid: number): number | null {
   try {
     const ns = readdirSync(`/proc/${pid}/task`)
       .map((task) => Number.parseInt(readFileOrEmpty(`/proc/${pid}/task/${task}/schedstat`), 10) || 0)

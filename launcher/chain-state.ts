@@ -33,7 +33,7 @@ export function areAllChainsFullyReplicated(
 }
 
 /** Whether every chain has a member that serves. */
-export function allChainsServing(statuses: Statuses): boolean {
+export function areAllChainsServing(statuses: Statuses): boolean {
   const chains = [...newestChainConfigs(statuses).values()].filter(({ removed }) => !removed)
   const replicas = statuses.flatMap((status) => status?.replicas ?? [])
   return (

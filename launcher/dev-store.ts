@@ -22,10 +22,10 @@ import { replicationProtocolByName } from '../replication/hosts.ts'
 import { chainConfigPath, chainResetOrderPath, serverRegistrationPath } from '../runtime/cluster-znodes.ts'
 import { packageVersion } from '../runtime/package-version.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
-import type { TlsFiles } from '../runtime/security/tls.ts'
-import { allChainsServing, areAllChainsFullyReplicated } from './chain-state.ts'
+import type { TlsFilePaths } from '../runtime/security/tls.ts'
+import { areAllChainsFullyReplicated, areAllChainsServing } from './chain-state.ts'
 import { LOOPBACK_ADDRESS } from './forwarder.ts'
-import { type ServerProcess, startServerProcess } from './server-process.ts'
+import { type RunningDataServer, startDataServerInThisProcess } from './server-process.ts'
 import { LOCAL_STORE_REPLICAS_MAX } from './test-store-messages.ts'
 
 /** The ports for clients. All but `coordinator` are those of n1. */
@@ -41,7 +41,7 @@ interface DevStoreOptions {
   /** Default: null, no authentication. */
   readonly secret?: ClusterSecret | null
   /** Default: null, no encryption. */
-  readonly tls?: TlsFiles | null
+  readonly tls?: TlsFilePaths | null
   readonly logger: Logger
 }
 
@@ -131,7 +131,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   await Promise.all(ids.map((id) => forgetRegistration(session, id)))
   const starts = ids.map((id, i) => {
     const { native, http, redis } = i === 0 ? ports : FREE_PORTS
-    return startServerProcess({
+    return startDataServerInThisProcess({
       ...partOf(id),
       host: LOOPBACK_ADDRESS,
       port: native,
@@ -226,7 +226,7 @@ async function forgetRegistration(session: CoordinatorClient, id: ServerId): Pro
  */
 async function resumeFirstStart(
   session: CoordinatorClient,
-  servers: readonly ServerProcess[],
+  servers: readonly RunningDataServer[],
 ): Promise<void> {
   const chain = asChainId('c0')
   const isStored = servers.some((server) => server.status().replicas.some(({ heldEpoch }) => heldEpoch > 0))
@@ -237,11 +237,11 @@ async function resumeFirstStart(
 }
 
 async function untilReady(
-  servers: readonly ServerProcess[],
+  servers: readonly RunningDataServer[],
   wanted: Parameters<typeof areAllChainsFullyReplicated>[1],
 ): Promise<void> {
   const statuses = () => servers.map((server) => server.status())
-  while (!allChainsServing(statuses())) await sleep(LOOK_MS)
+  while (!areAllChainsServing(statuses())) await sleep(LOOK_MS)
   const untilMs = performance.now() + JOINS_MS_MAX
   while (!areAllChainsFullyReplicated(statuses(), wanted) && performance.now() < untilMs) await sleep(LOOK_MS)
 }

@@ -7,7 +7,7 @@ import { type CoordinatorStatus, coordinatorStatusSchema } from '../coordinator/
 import { bracketedHost, formatAddress } from '../protocol/address.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { Durability } from '../protocol/cluster.ts'
-import { parseJson, type Schema } from '../protocol/json.ts'
+import { parseJsonWithSchema, type Schema } from '../protocol/json.ts'
 import type { ReplicationProtocolName } from '../protocol/replication.ts'
 import { type DataServerStatus, dataServerStatusSchema, type ReplicaStatus } from '../protocol/status.ts'
 import { ClusterSecret } from '../runtime/security/secret.ts'
@@ -164,7 +164,7 @@ export class LocalCluster {
           signal: AbortSignal.timeout(2000),
         },
       )
-      return parseJson(schema, await response.text())
+      return parseJsonWithSchema(schema, await response.text())
     } catch {
       return null
     }

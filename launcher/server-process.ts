@@ -10,15 +10,15 @@ import { asServerId } from '../protocol/ids.ts'
 import type { ReplicationProtocolName } from '../protocol/replication.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { TransportEvents } from '../protocol/transport.ts'
-import { checkNodeName } from '../protocol/transport.ts'
+import { checkClusterNodeOrSiteName } from '../protocol/transport.ts'
 import { createRedisAuthenticator } from '../redis/access/user-logins.ts'
 import { openRedisListener, type TcpRedisListener } from '../redis/listener/node-listener.ts'
 import { nodeJsRedisListenerRuntime } from '../redis/listener/node-ports.ts'
 import { createProgramRunner } from '../redis/programs/program.ts'
-import { ProgramHost } from '../redis/programs/program-host.ts'
+import { SharedProgramServices } from '../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../redis/routing/proxy-store.ts'
-import { closedConnectionLogger } from '../runtime/closed-connection-logger.ts'
+import { createClosedConnectionLogger } from '../runtime/closed-connection-logger.ts'
 import {
   CLUSTER_ZNODE_PATHS,
   chainStatusNotesFromJson,
@@ -35,12 +35,15 @@ import {
   warnIfNatsBypassesLinkAuth,
 } from '../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
-import { NodeTls, type TlsFiles } from '../runtime/security/tls.ts'
+import { ProcessTlsCertificates, type TlsFilePaths } from '../runtime/security/tls.ts'
 import { type DataDirectory, openDataDirectory } from '../runtime/storage/data-directory.ts'
 import { Compactor } from '../server/compaction/compactor.ts'
 import type { DataServer } from '../server/data-server.ts'
 import type { ReplicationProtocol } from '../server/hosting/replica-host.ts'
-import { ACCESS_DENIED_MESSAGE, INITIAL_SESSION_TIMEOUT_MS } from '../server/membership/cluster-verifier.ts'
+import {
+  COORDINATOR_ACCESS_DENIED_MESSAGE,
+  INITIAL_SESSION_TIMEOUT_MS,
+} from '../server/membership/cluster-verifier.ts'
 import { ClusterMembershipAgent } from '../server/membership/membership.ts'
 import type { MembershipOptions } from '../server/membership/membership-ports.ts'
 import { SavedClusterState } from '../server/membership/saved-cluster-state.ts'
@@ -92,7 +95,7 @@ interface ServerProcessOptions {
   /** The cluster's secret. Default: null, which turns authentication by secret off. */
   readonly secret?: ClusterSecret | null
   /** Default: null, no listener and no link uses TLS. */
-  readonly tls?: TlsFiles | null
+  readonly tls?: TlsFilePaths | null
   /** Version of this program, which the listeners report. */
   readonly version?: string
   readonly logger: Logger
@@ -100,7 +103,7 @@ interface ServerProcessOptions {
   readonly protocolNamed: (name: ReplicationProtocolName) => ReplicationProtocol
 }
 
-export interface ServerProcess {
+export interface RunningDataServer {
   /** The ports at which it listens. A port is null if there is no such listener. */
   readonly ports: { readonly native: number | null; readonly http: number; readonly redis: number | null }
   status(): DataServerStatus
@@ -112,12 +115,14 @@ export interface ServerProcess {
  *
  * @throws if the directory is another server's, a port is taken, the log is damaged, or SIGTERM came first.
  */
-export async function startServerProcess(options: ServerProcessOptions): Promise<ServerProcess> {
+export async function startDataServerInThisProcess(
+  options: ServerProcessOptions,
+): Promise<RunningDataServer> {
   const { id, logger } = options
   checkOptions(options)
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
-  const tls = NodeTls.of(options.tls ?? null, logger)
+  const tls = ProcessTlsCertificates.of(options.tls ?? null, logger)
   const guard = createAccessControl({ secret, tls, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
@@ -126,7 +131,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const { durability, replication } = cluster
   const incarnation = data.nextIncarnation()
   let membership: ClusterMembershipAgent | null = null
-  const programs = new ProgramHost(nodeJsRedisListenerRuntime, faultLines(logger))
+  const programs = new SharedProgramServices(nodeJsRedisListenerRuntime, faultLines(logger))
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
     id: asServerId(id),
@@ -197,9 +202,9 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
 
 /** Validates names and addresses before the server's data directory is created. */
 function checkOptions(options: ServerProcessOptions): void {
-  checkNodeName('node', options.id)
-  checkNodeName('cluster', options.clusterName)
-  if (options.site !== undefined) checkNodeName('site', options.site)
+  checkClusterNodeOrSiteName('node', options.id)
+  checkClusterNodeOrSiteName('cluster', options.clusterName)
+  if (options.site !== undefined) checkClusterNodeOrSiteName('site', options.site)
   checkTransportName(options.transport)
   parseCoordinatorAddresses(options.coordinators)
 }
@@ -249,7 +254,7 @@ interface Parts {
   readonly compactor: Compactor
   readonly redis: TcpRedisListener | null
   readonly http: HttpListener
-  readonly tls: NodeTls | null
+  readonly tls: ProcessTlsCertificates | null
   readonly data: DataDirectory
   readonly memory: SavedClusterState
   readonly logger: Logger
@@ -288,7 +293,11 @@ async function openRedis(
     guard,
     tls,
     programs,
-  }: { readonly guard: AccessControl; readonly tls: NodeTls | null; readonly programs: ProgramHost },
+  }: {
+    readonly guard: AccessControl
+    readonly tls: ProcessTlsCertificates | null
+    readonly programs: SharedProgramServices
+  },
 ): Promise<TcpRedisListener | null> {
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
   const { transport, clusterName: cluster, site } = options
@@ -312,7 +321,7 @@ async function openRedis(
     access: createRedisAuthenticator(guard),
     tls,
     version: options.version ?? '',
-    onProtocolError: closedConnectionLogger(logger, 'redis: connection closed'),
+    onProtocolError: createClosedConnectionLogger(logger, 'redis: connection closed'),
     onBug: crashOnBug,
   })
 }
@@ -322,7 +331,7 @@ async function openRedis(
  * request.
  */
 function faultLines(logger: Logger): (error: unknown) => void {
-  const log = closedConnectionLogger(
+  const log = createClosedConnectionLogger(
     logger,
     'redis: a request has failed because of a bug; please report it',
     1,
@@ -382,7 +391,8 @@ async function clusterOptions(
   try {
     for (;;) {
       const found = await client.getData(CLUSTER_ZNODE_PATHS.cluster).catch((error: unknown) => {
-        if (isCoordinatorError(error, 'NO_AUTH') && !shutOut) options.logger.error(ACCESS_DENIED_MESSAGE)
+        if (isCoordinatorError(error, 'NO_AUTH') && !shutOut)
+          options.logger.error(COORDINATOR_ACCESS_DENIED_MESSAGE)
         shutOut ||= isCoordinatorError(error, 'NO_AUTH')
         return null
       })

@@ -41,14 +41,14 @@ const EVERYTHING: readonly AccessGrant[] = [{ role: 'admin', prefix: asKey('') }
 /** The identity of every peer in a cluster without authentication. It has all rights. */
 export const UNRESTRICTED_PRINCIPAL: Principal = { name: 'default', member: true, grants: EVERYTHING }
 /** The identity of a process that knows the cluster's secret, such as a server. It has all rights. */
-export const CLUSTER_PRINCIPAL: Principal = { name: 'member', member: true, grants: EVERYTHING }
+export const CLUSTER_MEMBER_PRINCIPAL: Principal = { name: 'member', member: true, grants: EVERYTHING }
 
 /**
  * The owner that is recorded for a client session if its client is not a named user. That applies to
  * operators, to other servers, and to every client of a cluster without authentication. Only a session's
  * owner may use the session.
  */
-export const OPERATOR_SESSION_OWNER = ''
+export const NON_USER_SESSION_OWNER = ''
 
 /**
  * Returns the text that is recorded as the owner of the client sessions that `principal` opens. Only the
@@ -56,7 +56,7 @@ export const OPERATOR_SESSION_OWNER = ''
  * name contains a slash.
  */
 export const sessionOwnerName = ({ member, name, generation = '' }: Principal): string =>
-  member ? OPERATOR_SESSION_OWNER : `${name}/${generation}`
+  member ? NON_USER_SESSION_OWNER : `${name}/${generation}`
 
 /**
  * Whether `principal` has `role` on every key that begins with `prefix`. To check a single key, pass the key

@@ -7,13 +7,13 @@ import {
   incarnationSchema,
   lenientObjectSchema,
   optionalIfValid,
-  parseJson,
+  parseJsonWithSchema,
   type Schema,
   serverIdSchema,
   slotRangesSchema,
 } from './json.ts'
 import type { SlotRange } from './slots.ts'
-import { FIRST_PROTOCOL_VERSION } from './versions.ts'
+import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from './versions.ts'
 
 /** One replica in a configuration. */
 export interface Member {
@@ -126,7 +126,7 @@ export const hasNeverOwnedSlots = ({ slots, moved }: ChainConfig): boolean =>
  * absent, this is the first version.
  */
 export const protocolVersionOf = (of: { readonly protocolVersion?: number }): number =>
-  of.protocolVersion ?? FIRST_PROTOCOL_VERSION
+  of.protocolVersion ?? FIRST_UPGRADABLE_PROTOCOL_VERSION
 export const toServerIds = (list: readonly { readonly server: ServerId }[]): ServerId[] =>
   list.map(({ server }) => server)
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
@@ -186,7 +186,8 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
 )
 
 /** Parses and validates a configuration from a znode or a peer. @returns null if it is invalid. */
-export const parseChainConfigJson = (json: string): ChainConfig | null => parseJson(chainConfigSchema, json)
+export const parseChainConfigJson = (json: string): ChainConfig | null =>
+  parseJsonWithSchema(chainConfigSchema, json)
 
 /** Ignores the mark `removed` on a chain that still has members or slots. */
 function removedOnlyIfEmpty(config: ChainConfig): ChainConfig {

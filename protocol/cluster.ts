@@ -102,11 +102,11 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   replaced: optionalIfValid(v.string()),
 })
 
-export const DEFAULT_SILENCE_TIMEOUT_MS = 500
+export const DEFAULT_SERVER_SILENCE_TIMEOUT_MS = 500
 
 /** The cluster's time of silence, in milliseconds. */
 export const serverSilenceTimeoutMs = ({
-  silenceMs = DEFAULT_SILENCE_TIMEOUT_MS,
+  silenceMs = DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
 }: Pick<ClusterOptions, 'silenceMs'>): number => silenceMs
 
 /** Number of members that this chain should have now. */
@@ -115,7 +115,7 @@ export const desiredChainLength = (
   chain: ChainId,
 ): number => chainReplicas?.[chain] ?? replicationFactor
 
-export const isChainWanted = ({ unwantedChains }: ClusterOptions, chain: ChainId): boolean =>
+export const isChainMeantToExist = ({ unwantedChains }: ClusterOptions, chain: ChainId): boolean =>
   unwantedChains?.includes(chain) !== true
 
 /** Returns the options with the highest revision, among the copies that several servers have stored. */
@@ -269,8 +269,8 @@ export interface ClusterMap {
    * Default: false.
    */
   readonly delegates?: boolean
-  readonly addresses: Readonly<Record<ServerId, ServerAddress>>
+  readonly addresses: Readonly<Record<ServerId, ServerAddressAndLocation>>
 }
 
 /** Where a server can be reached, and where it is. */
-export type ServerAddress = Pick<ServerRegistration, 'host' | 'port' | 'zone' | 'site'>
+export type ServerAddressAndLocation = Pick<ServerRegistration, 'host' | 'port' | 'zone' | 'site'>

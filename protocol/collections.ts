@@ -27,9 +27,9 @@ export const RESERVED_KEYS_START = asKey(AREA)
 export const RESERVED_KEYS_END = asKey('\0catenary\x01')
 const PART = `${AREA}p`
 const TOMBSTONE_PREFIX = `${AREA}g`
-export const TOMBSTONE_KEYS_START = asKey(TOMBSTONE_PREFIX)
+export const TOMBSTONE_KEY_PREFIX = asKey(TOMBSTONE_PREFIX)
 /** The prefix of the keys of all trim records (see `trimRecordKey`). */
-export const TRIM_RECORD_KEYS_START = asKey(`${AREA}t`)
+export const TRIM_RECORD_KEY_PREFIX = asKey(`${AREA}t`)
 const NOTE = `${AREA}n`
 /** The prefix of the notes that hide the write of a part from watchers. */
 const SILENCE = `${NOTE}-`
@@ -160,14 +160,14 @@ export const tombstoneKey = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX
  * unreachable, and that still have to be removed from the store.
  */
 export const trimRecordKey = (key: Key, born: Seq): Key =>
-  asKey(TRIM_RECORD_KEYS_START + payloadOf(key, born))
+  asKey(TRIM_RECORD_KEY_PREFIX + payloadOf(key, born))
 
 /** Returns the collection that the key of a trim record names. */
 export function collectionOfTrimRecord(record: Key): { readonly key: Key; readonly born: Seq } {
   const bornAt = record.length - NUMBER_BYTES
   let born = 0
   for (let i = bornAt; i < record.length; i++) born = born * 0x100 + record.charCodeAt(i)
-  return { key: asKey(record.slice(TRIM_RECORD_KEYS_START.length + 2, bornAt)), born: asSeq(born) }
+  return { key: asKey(record.slice(TRIM_RECORD_KEY_PREFIX.length + 2, bornAt)), born: asSeq(born) }
 }
 
 /** Given the key of a tombstone or of a trim record, returns the common prefix of its collection's parts. */
@@ -176,7 +176,7 @@ export const partPrefixOfTombstoneOrTrim = (record: Key): Key =>
 
 /** Given the common prefix of a collection's parts, returns the key of its trim record. */
 export const trimRecordKeyForPartPrefix = (siblings: Key): Key =>
-  asKey(TRIM_RECORD_KEYS_START + siblings.slice(PART.length))
+  asKey(TRIM_RECORD_KEY_PREFIX + siblings.slice(PART.length))
 
 /** Whether a write with this key is a note, which no store keeps. */
 export const isChangefeedHintKey = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(NOTE)
@@ -218,7 +218,7 @@ export const MEMBER_NAME_HASH_BYTES = 4
 /**
  * The decoded internal key of a part: one separately stored item of a collection, such as a field of a hash.
  */
-export interface CollectionPartKey {
+export interface DecodedCollectionPartKey {
   /** The key of its collection. */
   readonly key: Key
   /** The prefix that this internal key shares with those of all other items of the same collection. */
@@ -236,7 +236,7 @@ export interface CollectionPartKey {
  * Decodes the internal key under which one item of a collection is stored, such as a field of a hash.
  * @returns null for any other key.
  */
-export function decodeCollectionPartKey(key: Key): CollectionPartKey | null {
+export function decodeCollectionPartKey(key: Key): DecodedCollectionPartKey | null {
   if (!key.startsWith(PART)) return null
   const from = PART.length + 2
   const end = from + key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)

@@ -37,12 +37,12 @@ export interface EntryOriginRequest {
 }
 
 /** Changes that an entry makes to the table of client sessions. */
-export interface SessionChange {
+export interface SessionTableChange {
   /** Opens the session whose id is this entry's seq. */
   readonly opens?: boolean
   /**
    * The user who opens the session, and who alone may use it (see `sessionOwnerName`). If it is absent, the
-   * owner is `OPERATOR_SESSION_OWNER`, which stands for no particular user.
+   * owner is `NON_USER_SESSION_OWNER`, which stands for no particular user.
    */
   readonly owner?: string
   /** Sessions that were idle for too long. Their results are forgotten. */
@@ -59,7 +59,7 @@ export interface Entry {
   readonly seq: Seq
   readonly origin: EntryOriginRequest | null
   readonly writes: readonly KeyWrite[]
-  readonly sessions: SessionChange | null
+  readonly sessions: SessionTableChange | null
   /**
    * The keys that this entry writes get the version `seq + shift`. Absent means 0. The shift becomes positive
    * when keys move here from a chain with higher versions, because the version of a key must never decrease.
@@ -92,11 +92,11 @@ export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
 export function entryBytes(entry: Entry): number {
   let bytes = 120 + 8 * (entry.copied?.length ?? 0)
   for (const write of entry.writes) bytes += 60 + write.key.length + (write.value?.length ?? 0)
-  return entry.origin === null ? bytes : bytes + writeResultBytes(entry.origin.result)
+  return entry.origin === null ? bytes : bytes + bytesOfWriteResult(entry.origin.result)
 }
 
 /** Returns the size of the values in a result, which travel with the entry. */
-export function writeResultBytes(result: WriteResult | Failure): number {
+export function bytesOfWriteResult(result: WriteResult | Failure): number {
   if (result.type === 'unmatched') return result.current?.value.length ?? 0
   if (result.type !== 'read-back') return 0
   let bytes = 0

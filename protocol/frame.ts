@@ -178,7 +178,7 @@ const MAGIC = 0x43544e59
  * Longest frame that is accepted during a connection's handshake: the greeting (`Hello`) and the
  * authentication.
  */
-export const HELLO_BYTES_MAX = 1024
+export const HANDSHAKE_FRAME_BYTES_MAX = 1024
 const FIXED_BYTES = 6
 const FLAGS = { listens: 1, scram: 2 } as const
 

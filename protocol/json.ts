@@ -26,7 +26,7 @@ export interface SchemaMismatch {
 }
 
 /** @returns null if the text is not JSON, or does not fit the schema. */
-export function parseJson<Value>(schema: Schema<Value>, text: string): Value | null {
+export function parseJsonWithSchema<Value>(schema: Schema<Value>, text: string): Value | null {
   let data: unknown
   try {
     data = JSON.parse(text)

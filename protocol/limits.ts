@@ -50,7 +50,10 @@ export function totalKeyCostBytes(keys: readonly string[]): number {
 }
 
 /** Returns why these keys exceed the limit of one command, or null if they do not. */
-export function whyTooManyKeys(keys: readonly string[], bytesMax = COMMAND_KEY_BYTES_MAX): string | null {
+export function whyKeysExceedCommandLimit(
+  keys: readonly string[],
+  bytesMax = COMMAND_KEY_BYTES_MAX,
+): string | null {
   const bytes = totalKeyCostBytes(keys)
   if (bytes <= bytesMax) return null
   return `${keys.length} keys count as ${bytes} bytes, each as at least ${KEY_COST_BYTES_MIN}; the limit is ${bytesMax}`
@@ -59,9 +62,9 @@ export function whyTooManyKeys(keys: readonly string[], bytesMax = COMMAND_KEY_B
 /** Most messages of a client in one payload, so that one client cannot delay all others for long. */
 export const CLIENT_MESSAGES_PER_PAYLOAD_MAX = 16_384
 /** Most messages in one payload between servers. */
-export const CHAIN_MESSAGES_PER_PAYLOAD_MAX = 100_000
+export const PEER_MESSAGES_PER_PAYLOAD_MAX = 100_000
 /** Most replies to a client in one payload. */
-export const SERVER_MESSAGES_PER_PAYLOAD_MAX = 262_144
+export const REPLIES_PER_PAYLOAD_MAX = 262_144
 /**
  * The most list items, such as writes or keys, that one batch of messages may contain in total. Normal
  * traffic stays below this, and decoding this many cannot exhaust the memory.

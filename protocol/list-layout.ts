@@ -21,7 +21,7 @@ export interface ListRootCounters {
 }
 
 /** Encoded items with consecutive numbers. */
-export interface EncodedItemRange {
+export interface EncodedListItems {
   readonly bytes: Uint8Array
   /** The offset of the first item. */
   readonly at: number
@@ -46,7 +46,7 @@ export const chunkKeySuffix = (start: number): string => CHUNK + encodeSortableN
 export const largeItemKeySuffix = (number: number): string =>
   MEMBER_KEY_TYPE_TAGS.list + encodeSortableNumber(number)
 
-export const itemRangeOfChunk = (bytes: Uint8Array, start: number): EncodedItemRange => ({
+export const encodedItemsOfChunk = (bytes: Uint8Array, start: number): EncodedListItems => ({
   bytes,
   at: 1,
   first: start + (bytes[0] ?? 0),
@@ -65,7 +65,7 @@ export function itemEndOffset(bytes: Uint8Array, at: number): number {
 }
 
 /** Returns the offset of an item, or of the end of the run if `number` follows its last item. */
-export function itemOffset({ bytes, at, first }: EncodedItemRange, number: number): number {
+export function itemOffset({ bytes, at, first }: EncodedListItems, number: number): number {
   let offset = at
   for (let left = number - first; left > 0; left--) offset = itemEndOffset(bytes, offset)
   return offset
@@ -126,7 +126,7 @@ export function* iterateListItems(
     const run =
       chunkItems === 0
         ? { bytes: root.body ?? NO_BYTES, at: 0, first }
-        : itemRangeOfChunk(requireStoredListPart(part(chunkKeySuffix(start))), start)
+        : encodedItemsOfChunk(requireStoredListPart(part(chunkKeySuffix(start))), start)
     const stop = chunkItems === 0 ? end : Math.min(end, start + chunkItems)
     for (let at = itemOffset(run, number); number < stop; number++) {
       const next = itemEndOffset(run.bytes, at)

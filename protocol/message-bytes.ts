@@ -14,7 +14,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from './commands.ts'
-import { type EntryOriginRequest, entryBytes, writeResultBytes } from './entry.ts'
+import { bytesOfWriteResult, type EntryOriginRequest, entryBytes } from './entry.ts'
 import type { Key } from './ids.ts'
 import type { PeerMessage } from './peer-messages.ts'
 
@@ -32,9 +32,9 @@ const itemBytes = ({ key, value }: { readonly key: Key; readonly value: Uint8Arr
  * the write.
  */
 export const entryOriginBytes = ({ result }: EntryOriginRequest): number =>
-  ITEM_BYTES + writeResultBytes(result)
+  ITEM_BYTES + bytesOfWriteResult(result)
 
-export function chainMessageBytes(message: PeerMessage): number {
+export function peerMessageBytes(message: PeerMessage): number {
   let bytes = MESSAGE_BYTES
   if (message.type === 'append') for (const entry of message.entries) bytes += entryBytes(entry)
   if (message.type === 'encoded' || message.type === 'pubsub') bytes += message.payload.length
@@ -50,7 +50,7 @@ export function chainMessageBytes(message: PeerMessage): number {
   return bytes
 }
 
-export function serverMessageBytes(message: ServerToClientMessage): number {
+export function serverToClientMessageBytes(message: ServerToClientMessage): number {
   if (message.type === 'read-reply' || message.type === 'write-reply')
     return MESSAGE_BYTES + readOrWriteBytes(message.result)
   if (message.type === 'changes-reply') return MESSAGE_BYTES + changesBytes(message.result)
@@ -68,7 +68,7 @@ function changesBytes({ changes }: ChangefeedPage): number {
 
 function readOrWriteBytes(result: ReadResult | WriteResult): number {
   if (result.type === 'values') return valuesBytes(result.values)
-  if (result.type !== 'page') return writeResultBytes(result)
+  if (result.type !== 'page') return bytesOfWriteResult(result)
   let bytes = valuesBytes(result.values)
   for (const key of result.keys) bytes += key.length
   return bytes

@@ -55,7 +55,7 @@ export interface HealthProbeReply {
 }
 
 /** The chain id of a message that belongs to no chain, such as `pubsub`. */
-export const NO_CHAIN = asChainId('')
+export const NO_CHAIN_ID = asChainId('')
 
 export const isChainMessage = (message: PeerMessage): message is ChainMessage =>
   message.type !== 'encoded' && message.type !== 'pubsub' && !isHealthProbeOrReply(message)

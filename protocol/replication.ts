@@ -5,7 +5,7 @@
  */
 import type { ChangefeedCommand, Expiry, ReadCommand, WriteCommand } from './commands.ts'
 
-export interface ProtocolTraits {
+export interface ReplicationProtocolTraits {
   /** A description of the protocol in a few words. */
   readonly summary: string
   /**
@@ -22,7 +22,7 @@ export interface ProtocolTraits {
    */
   readonly members: 'managed' | 'fixed'
   /** The supported operations. A server refuses any other operation before it reaches a replica. */
-  readonly operations: readonly ProtocolFeature[]
+  readonly operations: readonly ReplicationFeature[]
   /** False if strong reads may be stale. Comparisons then say so. Default: true. */
   readonly isLinearizable?: boolean
   /** The interval of a replica's `tick` events. */
@@ -38,7 +38,7 @@ export type MembersServingStrongReads = 'any' | 'head' | 'tail'
  * Something that a replication protocol may or may not support: a client's command, or a feature such as
  * client-side caching.
  */
-export type ProtocolFeature =
+export type ReplicationFeature =
   | (ReadCommand | WriteCommand | ChangefeedCommand)['type']
   /** A put or delete that has a condition, such as compare-and-set. */
   | 'conditions'
@@ -54,7 +54,7 @@ export type ProtocolFeature =
   | 'slot-moves'
 
 /** The operations that any protocol supports if it applies all writes in one order. */
-const ORDERED_OPERATIONS: readonly ProtocolFeature[] = [
+const ORDERED_OPERATIONS: readonly ReplicationFeature[] = [
   'get',
   'put',
   'call',
@@ -75,7 +75,7 @@ const ORDERED_OPERATIONS: readonly ProtocolFeature[] = [
   'settle',
 ]
 
-export const ALL_PROTOCOL_FEATURES: readonly ProtocolFeature[] = [
+export const ALL_REPLICATION_FEATURES: readonly ReplicationFeature[] = [
   ...ORDERED_OPERATIONS,
   'changes',
   'delegations',
@@ -108,7 +108,7 @@ export const REPLICATION_PROTOCOLS = {
     writers: 'head',
     readers: 'any',
     members: 'managed',
-    operations: ALL_PROTOCOL_FEATURES,
+    operations: ALL_REPLICATION_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   chain: {
@@ -116,7 +116,7 @@ export const REPLICATION_PROTOCOLS = {
     writers: 'head',
     readers: 'tail',
     members: 'managed',
-    operations: ALL_PROTOCOL_FEATURES,
+    operations: ALL_REPLICATION_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   raft: {
@@ -165,7 +165,7 @@ export const REPLICATION_PROTOCOLS = {
     operations: ['get', 'put', 'delete', 'conditions', 'append', 'prepend', 'increment', 'get-and-set'],
     tickMs: CHAIN_TICK_MS,
   },
-} as const satisfies Record<string, ProtocolTraits>
+} as const satisfies Record<string, ReplicationProtocolTraits>
 
 /** The name of a protocol, as in `--replication`. */
 export type ReplicationProtocolName = keyof typeof REPLICATION_PROTOCOLS
@@ -177,20 +177,22 @@ export const hasFixedMembers = (replication: ReplicationProtocolName): boolean =
   REPLICATION_PROTOCOLS[replication].members === 'fixed'
 
 export const isLinearizable = (replication: ReplicationProtocolName): boolean =>
-  (REPLICATION_PROTOCOLS[replication] as ProtocolTraits).isLinearizable ?? true
+  (REPLICATION_PROTOCOLS[replication] as ReplicationProtocolTraits).isLinearizable ?? true
 
 export const isLeaderless = (replication: ReplicationProtocolName): boolean =>
-  (REPLICATION_PROTOCOLS[replication] as ProtocolTraits).writers === 'any'
+  (REPLICATION_PROTOCOLS[replication] as ReplicationProtocolTraits).writers === 'any'
 
-export const supportsFeature = ({ operations }: ProtocolTraits, operation: ProtocolFeature): boolean =>
-  operations === ALL_PROTOCOL_FEATURES || operations.includes(operation)
+export const supportsFeature = (
+  { operations }: ReplicationProtocolTraits,
+  operation: ReplicationFeature,
+): boolean => operations === ALL_REPLICATION_FEATURES || operations.includes(operation)
 
 /** Returns the operation that a command needs and the protocol lacks; null if it lacks none. */
 export function findUnsupportedFeature(
-  protocol: ProtocolTraits,
+  protocol: ReplicationProtocolTraits,
   command: ReadCommand | WriteCommand | ChangefeedCommand,
-): ProtocolFeature | null {
-  if (protocol.operations === ALL_PROTOCOL_FEATURES) return null
+): ReplicationFeature | null {
+  if (protocol.operations === ALL_REPLICATION_FEATURES) return null
   if (!supportsFeature(protocol, command.type)) return command.type
   if (command.type === 'get')
     return command.keys.length > 1 && !supportsFeature(protocol, 'multi-get') ? 'multi-get' : null
@@ -203,7 +205,7 @@ const expires = (expiry: Expiry): boolean =>
   expiry.type === 'span' || (expiry.type === 'set' && expiry.atWallMs !== 0)
 
 /** What users call the operations whose names would tell them little. */
-const KNOWN_AS: Partial<Record<ProtocolFeature, string>> = {
+const KNOWN_AS: Partial<Record<ReplicationFeature, string>> = {
   call: 'scripts, collections, and Redis commands other than GET and SET',
   changes: 'watches',
   delegations: 'a cache in the client',
@@ -212,7 +214,7 @@ const KNOWN_AS: Partial<Record<ProtocolFeature, string>> = {
 }
 
 /** Returns the message with which an unsupported operation is refused. */
-export function unsupportedFeatureMessage(operation: ProtocolFeature): string {
+export function unsupportedFeatureMessage(operation: ReplicationFeature): string {
   const words = KNOWN_AS[operation]
   const explained = words === undefined ? '' : ` (${words})`
   return `the replication protocol of this cluster does not support "${operation}"${explained}`

@@ -79,7 +79,7 @@ export function mergeRanges(ranges: readonly SlotRange[]): SlotRange[] {
 }
 
 /** Whether every slot of `wanted` is in `ranges`. */
-export const rangesContainAllSlots = (ranges: readonly SlotRange[], wanted: readonly SlotRange[]): boolean =>
+export const rangesContainRanges = (ranges: readonly SlotRange[], wanted: readonly SlotRange[]): boolean =>
   subtractRanges(wanted, ranges).length === 0
 
 export const countSlots = (ranges: readonly SlotRange[]): number =>

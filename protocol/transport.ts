@@ -124,7 +124,7 @@ export interface TransportEvents {
 }
 
 /** @throws {StoreError} `BAD_ARGUMENT` if the name is not valid in every transport. */
-export function checkNodeName(what: 'cluster' | 'node' | 'site', name: string): void {
+export function checkClusterNodeOrSiteName(what: 'cluster' | 'node' | 'site', name: string): void {
   if (isValidNodeId(name)) return
   throw new StoreError(
     'BAD_ARGUMENT',

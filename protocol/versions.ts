@@ -20,7 +20,7 @@ export interface ProtocolVersionRange {
 /**
  * The first protocol version from which a cluster can roll to the next. Every chain runs at least this one.
  */
-export const FIRST_PROTOCOL_VERSION = 7
+export const FIRST_UPGRADABLE_PROTOCOL_VERSION = 7
 
 /**
  * The protocol versions of this build. `oldest` must not exceed the `newest` of the previous release, or the

@@ -2,9 +2,9 @@
 
 import { validateKey } from '../chain/commands/validation.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
-import { KEY_BYTES_MAX, whyTooManyKeys } from '../protocol/limits.ts'
+import { KEY_BYTES_MAX, whyKeysExceedCommandLimit } from '../protocol/limits.ts'
 import type { ProgramKeyspace } from './programs/program-keyspace.ts'
-import type { ScriptEngine } from './programs/script-cache.ts'
+import type { ScriptCacheAndInterpreter } from './programs/script-cache.ts'
 import { ReplyError, wrongArityMessage } from './resp/reply-error.ts'
 import type { ReplyWriter } from './resp/reply-writer.ts'
 import type { RespRequestArguments } from './resp/request-reader.ts'
@@ -27,7 +27,11 @@ type Flag =
  * The implementation of a command. It reads and changes the keys in `space`, and writes the reply. It throws
  * `ReplyError` to answer with an error.
  */
-export type CommandHandler = (space: ProgramKeyspace, args: RespRequestArguments, reply: ReplyWriter) => void
+export type KeyspaceCommandHandler = (
+  space: ProgramKeyspace,
+  args: RespRequestArguments,
+  reply: ReplyWriter,
+) => void
 
 /**
  * A command that reads a whole collection (such as a hash) in steps, between which a long read can pause. It
@@ -61,19 +65,22 @@ export interface RedisCommand {
   /**
    * Executes the command on a snapshot, possibly more than once. Absent for commands that do not access keys.
    */
-  readonly run?: CommandHandler
+  readonly run?: KeyspaceCommandHandler
   /** Does the same as `run`, but can pause and resume later (long-reads.ts). */
   readonly steps?: PausableCommandHandler
   /**
    * Caches the request's script at the server that the client is connected to, even if another server runs
    * it.
    */
-  readonly remember?: (args: RespRequestArguments, scripts: ScriptEngine) => void
+  readonly remember?: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) => void
   /**
    * Converts a request that depends on this server's state, such as EVALSHA, to one that any server can run.
    * Returns null if that is impossible.
    */
-  readonly complete?: (args: RespRequestArguments, scripts: ScriptEngine) => RespRequestArguments | null
+  readonly complete?: (
+    args: RespRequestArguments,
+    scripts: ScriptCacheAndInterpreter,
+  ) => RespRequestArguments | null
 }
 
 /** A command with its arguments. */
@@ -126,7 +133,7 @@ export function extractCommandKeys(command: RedisCommand, args: RespRequestArgum
 export function checkKeySizes(keys: readonly Key[]): void {
   for (const key of keys)
     if (key.length > KEY_BYTES_MAX) throw new ReplyError(`ERR ${validateKey(key, KEY_BYTES_MAX)?.message}`)
-  const excess = whyTooManyKeys(keys)
+  const excess = whyKeysExceedCommandLimit(keys)
   if (excess !== null) throw new ReplyError(`ERR ${excess}`)
 }
 

@@ -16,7 +16,7 @@ import {
 } from '../protocol/ids.ts'
 import type { ReplicaMessage } from '../protocol/peer-messages.ts'
 import type { ReplicaStatus } from '../protocol/status.ts'
-import type { ServerContext } from '../server/context.ts'
+import type { DataServerComponents } from '../server/context.ts'
 import type { ReplicaHost, ReplicaHostEvent, ReplicaHostOptions } from '../server/hosting/replica-host.ts'
 import type { DeferredApplyStore } from '../server/storage/deferred-store.ts'
 
@@ -56,7 +56,7 @@ export type ProtocolEvent<Message> =
  * Wraps a protocol's own bytes in a record of the write-ahead log. Each replica numbers its own records 1, 2,
  * 3 and so on. A `durable` event reports that number as `position.seq`.
  */
-export const toLogRecord = (number: number, payload: Uint8Array): WriteAheadLogRecord => ({
+export const payloadToWalRecord = (number: number, payload: Uint8Array): WriteAheadLogRecord => ({
   type: 'encoded',
   to: { epoch: RECORD_EPOCH, seq: asSeq(number) },
   payload,
@@ -85,7 +85,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
 {
   readonly chain: ChainId
   readonly store: DeferredApplyStore
-  protected readonly server: ServerContext
+  protected readonly server: DataServerComponents
   readonly #messages: MessageCodec<Message>
   #isTouched = false
   /** Whether background work was postponed to the next iteration. */

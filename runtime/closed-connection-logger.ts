@@ -7,9 +7,9 @@ const LINES_PER_SECOND = 100
  * the disk. The next logged line says how many were dropped.
  *
  * @example
- * const onProtocolError = closedConnectionLogger(logger, 'connection closed: not our protocol')
+ * const onProtocolError = createClosedConnectionLogger(logger, 'connection closed: not our protocol')
  */
-export function closedConnectionLogger(
+export function createClosedConnectionLogger(
   logger: Logger,
   text: string,
   linesPerSecond = LINES_PER_SECOND,

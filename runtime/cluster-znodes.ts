@@ -30,7 +30,7 @@ import {
   lenientObjectSchema,
   lenientRecordSchema,
   optionalIfValid,
-  parseJson,
+  parseJsonWithSchema,
   portSchema,
   type Schema,
   serverIdSchema,
@@ -79,7 +79,7 @@ export const chainConfigPath = (chain: string) => `${CLUSTER_ZNODE_PATHS.chains}
 export const replicaReportsParentPath = (chain: string) => `${chainConfigPath(chain)}/synced`
 export const replicaReportPath = (chain: string, server: string) =>
   `${replicaReportsParentPath(chain)}/${server}`
-export const userPath = (user: string) => `${CLUSTER_ZNODE_PATHS.users}/${user}`
+export const userZnodePath = (user: string) => `${CLUSTER_ZNODE_PATHS.users}/${user}`
 export const drainOrderPath = (server: string) => `${CLUSTER_ZNODE_PATHS.drain}/${server}`
 export const slotMoveOrderPath = (name: string) => `${CLUSTER_ZNODE_PATHS.slotOrders}/${name}`
 export const headChangeOrderPath = (chain: string) => `${CLUSTER_ZNODE_PATHS.orders}/${HEAD_ORDER}${chain}`
@@ -133,11 +133,11 @@ const annotationsSchema = lenientObjectSchema({
  * Returns the id of the cluster for which a configuration was written, or null if it names none.
  */
 export const clusterIdFromConfigJson = (json: string): string | null =>
-  parseJson(annotationsSchema, json)?.clusterId ?? null
+  parseJsonWithSchema(annotationsSchema, json)?.clusterId ?? null
 
 /** Returns the reason that the manager stored with a configuration, or null if there is none. */
 export const changeReasonFromConfigJson = (json: string): string | null =>
-  parseJson(annotationsSchema, json)?.reason?.slice(0, REASON_SHOWN) ?? null
+  parseJsonWithSchema(annotationsSchema, json)?.reason?.slice(0, REASON_SHOWN) ?? null
 
 const openPort = v.pipe(portSchema, v.minValue(1))
 /**
@@ -178,23 +178,24 @@ const registrationSchema: Schema<ServerRegistration> = lenientObjectSchema({
 })
 
 /** Parses `/catenary/servers/<id>`. Returns null if it is not a valid registration. */
-export const registrationFromJson = (json: string): ServerRegistration | null =>
-  parseJson(registrationSchema, json)
+export const serverRegistrationFromJson = (json: string): ServerRegistration | null =>
+  parseJsonWithSchema(registrationSchema, json)
 
 const leaseSchema = v.object({ ms: v.pipe(countSchema, v.maxValue(LEASE_MS_MAX)) })
 
 /** Parses `/catenary/leases/<server>`. If it states no valid length, the result is the longest one. */
-export const leaseMsFromJson = (json: string): number => parseJson(leaseSchema, json)?.ms ?? LEASE_MS_MAX
+export const leaseMsFromJson = (json: string): number =>
+  parseJsonWithSchema(leaseSchema, json)?.ms ?? LEASE_MS_MAX
 
 const fenceSchema = v.object({ isRaised: v.boolean() })
 
 /** Parses `/catenary/fences/<server>`. An invalid fence is not raised, so no drop rests on it. */
 export const leaseFenceFromJson = (json: string): LeaseFence =>
-  parseJson(fenceSchema, json) ?? { isRaised: false }
+  parseJsonWithSchema(fenceSchema, json) ?? { isRaised: false }
 
 /** Parses `/catenary/cluster`. Returns null if it holds no valid options. */
 export const clusterOptionsFromJson = (json: string): ClusterOptions | null =>
-  parseJson(clusterOptionsSchema, json)
+  parseJsonWithSchema(clusterOptionsSchema, json)
 
 const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   server: anyServer,
@@ -210,10 +211,12 @@ const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
 })
 
 /** Parses `/catenary/chains/<id>/synced/<server>`. Returns null if it is not a valid report. */
-export const replicaReportFromJson = (json: string): ReplicaReport | null => parseJson(reportSchema, json)
+export const replicaReportFromJson = (json: string): ReplicaReport | null =>
+  parseJsonWithSchema(reportSchema, json)
 
 /** Parses `/catenary/health/<server>`. Returns null if it is not a valid report. */
-export const healthReportFromJson = (json: string): HealthReport | null => parseJson(healthReportSchema, json)
+export const healthReportFromJson = (json: string): HealthReport | null =>
+  parseJsonWithSchema(healthReportSchema, json)
 
 const FORCE = 'force'
 export const drainOrderToZnodeData = (order: ServerDrainMode): string | null =>
@@ -232,7 +235,8 @@ const resetSchema = v.object({
 })
 
 /** Parses `/catenary/chains/<id>/reset`. Returns null if it is not a valid order. */
-export const chainResetOrderFromJson = (json: string): ChainResetOrder | null => parseJson(resetSchema, json)
+export const chainResetOrderFromJson = (json: string): ChainResetOrder | null =>
+  parseJsonWithSchema(resetSchema, json)
 
 /**
  * Encodes an order to move hash slots, for a znode below `/catenary/slots`. These znodes have sequence
@@ -245,7 +249,7 @@ const slotOrderSchema = v.object({ to: chainIdSchema, slots: slotRangesSchema })
 
 /** Parses `/catenary/slots/<name>`. Returns null if it is not a valid order. */
 export function slotMoveOrderFromJson(name: string, json: string): SlotMoveOrder | null {
-  const order = parseJson(slotOrderSchema, json)
+  const order = parseJsonWithSchema(slotOrderSchema, json)
   return order === null ? null : { name, to: order.to, slots: mergeRanges(order.slots) }
 }
 
@@ -266,7 +270,7 @@ const notesSchema = lenientArraySchema(
 
 /** Parses `/catenary/notes`, the leading manager's notes about chains. Invalid notes are skipped. */
 export const chainStatusNotesFromJson = (json: string): ChainStatusNote[] =>
-  parseJson(notesSchema, json) ?? []
+  parseJsonWithSchema(notesSchema, json) ?? []
 
 /** Encodes `/catenary/probations`. Like the notes, they must fit into one znode. */
 export const serverProbationsToJson = (probations: readonly ServerDemotionRecord[]): string =>
@@ -276,4 +280,4 @@ const probationsSchema = lenientArraySchema(serverDemotionRecordSchema)
 
 /** Parses `/catenary/probations`. Invalid records are skipped. */
 export const serverProbationsFromJson = (json: string): ServerDemotionRecord[] =>
-  parseJson(probationsSchema, json) ?? []
+  parseJsonWithSchema(probationsSchema, json) ?? []

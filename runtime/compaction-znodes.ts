@@ -7,7 +7,7 @@
  */
 import * as v from 'valibot'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
-import { countSchema, parseJson, type SchemaOutput } from '../protocol/json.ts'
+import { countSchema, parseJsonWithSchema, type SchemaOutput } from '../protocol/json.ts'
 import { CLUSTER_ZNODE_PATHS } from './cluster-znodes.ts'
 
 export type CompactionReport = SchemaOutput<typeof reportSchema>
@@ -25,7 +25,7 @@ const reportSchema = v.variant('state', [
 
 /** Parses the content of an order. Returns null until the server has answered. */
 export const compactionReportFromJson = (json: string): CompactionReport | null =>
-  parseJson(reportSchema, json)
+  parseJsonWithSchema(reportSchema, json)
 
 export const compactionLockPath = (chain: string) => `${CLUSTER_ZNODE_PATHS.compactionLocks}/${chain}`
 

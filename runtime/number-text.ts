@@ -6,7 +6,7 @@ export function formatRatePerSecond(perSecond: number): string {
   return `${Math.round(perSecond).toLocaleString('en')}/s`
 }
 
-export function formatLatency(us: number): string {
+export function formatLatencyUs(us: number): string {
   if (us >= 1e6) return `${digits(us / 1e6)} s`
   if (us >= 1e4) return `${digits(us / 1e3)} ms`
   if (us >= 1e3) return `${(us / 1e3).toFixed(2)} ms`

@@ -64,7 +64,7 @@ const SECTIONS = {
   'The health of a server': [
     [
       'protocol',
-      'DEFAULT_SILENCE_TIMEOUT_MS',
+      'DEFAULT_SERVER_SILENCE_TIMEOUT_MS',
       'the silence after which another server is reported, plus four round trips',
     ],
     ['server', 'hungMs', 'the age of a sync at which the disk counts as hung'],
@@ -94,7 +94,7 @@ const SECTIONS = {
     ['protocol', 'frameBytesMax', 'the payload of a frame'],
     ['protocol', 'queueBytesMax', 'data that waits for one peer'],
     ['protocol', 'CLIENT_MESSAGES_PER_PAYLOAD_MAX', 'requests of a client in one payload'],
-    ['protocol', 'CHAIN_MESSAGES_PER_PAYLOAD_MAX', 'messages of a server in one payload'],
+    ['protocol', 'PEER_MESSAGES_PER_PAYLOAD_MAX', 'messages of a server in one payload'],
     ['protocol', 'PAYLOAD_LIST_ITEMS_MAX', 'the items of all lists in one payload'],
     ['protocol', 'CHAIN_CONFIG_JSON_BYTES_MAX', 'the configuration of a chain'],
     ['transport', 'CONNECTIONS_MAX', 'connections of a process'],
@@ -130,7 +130,7 @@ const SECTIONS = {
     ['coordinator', 'SNAPSHOT_BYTES', 'the size of log entries after which a snapshot is taken'],
   ],
   Nodes: [
-    ['launcher/node', 'TOKEN_TTL_MS', 'the time after which a join token expires'],
+    ['launcher/node', 'JOIN_TOKEN_TTL_MS', 'the time after which a join token expires'],
     ['launcher/node', 'JOINS_MAX', 'requests to join that one node works on'],
     ['launcher/node', 'NUMBER_MAX', 'the greatest number of a node that may run a coordinator'],
   ],

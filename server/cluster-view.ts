@@ -1,12 +1,12 @@
 /** The configurations and addresses that this server knows, for its replicas, its links and its clients. */
 import { type ChainConfig, lastSlotMoveNumber } from '../protocol/chain-config.ts'
-import type { ClusterMap, ServerAddress, ServerRegistration } from '../protocol/cluster.ts'
+import type { ClusterMap, ServerAddressAndLocation, ServerRegistration } from '../protocol/cluster.ts'
 import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { ChangefeedCommand, Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
 import {
   findUnsupportedFeature,
-  type ProtocolTraits,
+  type ReplicationProtocolTraits,
   supportsFeature,
   unsupportedFeatureMessage,
 } from '../protocol/replication.ts'
@@ -20,13 +20,13 @@ export class ClusterView {
    * because the requests of all client protocols pass through its `refusalOf`.
    */
   readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
-  readonly protocol: ProtocolTraits
+  readonly protocol: ReplicationProtocolTraits
   /** Counts the configurations that have changed the head or the tail of a chain. */
   endChanges = 0
   readonly #clusterId: string
   readonly #memory: DataServerEnvironment['memory']
   readonly #chains = new Map<ChainId, ChainConfig>()
-  readonly #addresses = new Map<ServerId, ServerAddress>()
+  readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
   /** Addresses of the Redis listeners. */
   readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number }>()
   #map: ClusterMap | null = null
@@ -35,7 +35,11 @@ export class ClusterView {
   /** Callbacks that wait until the new configurations of both chains of a slot move are known. */
   #waiting: (() => void)[] = []
 
-  constructor(protocol: ProtocolTraits, clusterId: string, memory?: DataServerEnvironment['memory']) {
+  constructor(
+    protocol: ReplicationProtocolTraits,
+    clusterId: string,
+    memory?: DataServerEnvironment['memory'],
+  ) {
     this.protocol = protocol
     this.#clusterId = clusterId
     this.#memory = memory

@@ -29,7 +29,7 @@ import type { ChainWalManager, WalDurabilitySetting } from './storage/chain-log.
  * object. `DataServer` creates the parts in the order below, so a part's constructor may use only the parts
  * above it.
  */
-export interface ServerContext {
+export interface DataServerComponents {
   readonly id: ServerId
   readonly options: DataServerOptions
   /** Clock, timers, disk and logger: real ones, or those of the simulator. */

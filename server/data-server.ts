@@ -12,11 +12,11 @@ import type { ChainStatusNote } from '../protocol/orders.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { Address } from '../protocol/transport.ts'
 import { CacheDelegationRelay } from './clients/delegations.ts'
-import { requestStatistics } from './clients/listener-times.ts'
+import { collectLatenciesAndFailures } from './clients/listener-times.ts'
 import { InProcessRequests } from './clients/local-calls.ts'
 import { NativeProtocolListener } from './clients/native-listener.ts'
 import { ClusterView } from './cluster-view.ts'
-import type { DataServerOptions, ServerContext } from './context.ts'
+import type { DataServerComponents, DataServerOptions } from './context.ts'
 import type { DataServerEnvironment, MessageSender, ServerWal } from './environment.ts'
 import { HealthMonitor } from './health/health-monitor.ts'
 import { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
@@ -33,7 +33,7 @@ import { ChainWalManager, WalDurabilitySetting } from './storage/chain-log.ts'
 
 const DONE = Promise.resolve()
 
-export class DataServer implements ServerContext {
+export class DataServer implements DataServerComponents {
   readonly id: ServerId
   readonly options: DataServerOptions
   readonly ports: DataServerEnvironment
@@ -254,7 +254,7 @@ export class DataServer implements ServerContext {
       ...(this.options.coordinators && { coordinators: this.options.coordinators() }),
       ...this.replicas.leaseStatus,
       pendingRequests: this.native.pendingCount + this.local.count,
-      ...requestStatistics({ redis: this.local.times, native: this.native.times }),
+      ...collectLatenciesAndFailures({ redis: this.local.times, native: this.native.times }),
       durability: this.durability.present,
       unsyncedRecords: this.#wal.lastPosition - this.#wal.durablePosition,
       disk: this.ports.disk?.() ?? null,

@@ -6,7 +6,7 @@ import type { WriteAheadLogRecord } from '../chain/events.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ServerToClientMessage } from '../protocol/client-messages.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
-import type { MessageWithChainId } from '../protocol/codec/chain-codec.ts'
+import type { PeerMessageWithChainId } from '../protocol/codec/chain-codec.ts'
 import type { ChainId, Epoch, LogPosition, ServerId } from '../protocol/ids.ts'
 import type { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { Timers } from '../protocol/timers.ts'
@@ -145,7 +145,7 @@ export interface ChainRecordWriter {
 
 /** Sends the messages of an iteration. It may keep the arrays that it is given. */
 export interface MessageSender {
-  toServer(to: ServerId, items: readonly MessageWithChainId[]): void
+  toServer(to: ServerId, items: readonly PeerMessageWithChainId[]): void
   /** @returns false if this client has disconnected, or is too slow and is being disconnected. */
   toClient(to: string, messages: readonly ServerToClientMessage[]): boolean
   /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */

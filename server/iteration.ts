@@ -4,7 +4,7 @@
  * gets one payload, and the log gets one write (group commit).
  */
 import type { TimerHandle } from '../protocol/timers.ts'
-import type { ServerContext } from './context.ts'
+import type { DataServerComponents } from './context.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
 
 /** No new background work starts once flushing the replicas has taken this long in an iteration. */
@@ -18,7 +18,7 @@ const IDLE_TICKS = 8
 const RESTING_FACTOR = 4
 
 export class ServerIterationDriver {
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   /** The replicas that had events in this iteration. */
   #touched: ReplicaHost[] = []
   #isScheduled = false
@@ -28,7 +28,7 @@ export class ServerIterationDriver {
   #tickMs = 0
   #idleTicks = 0
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     this.#server = server
   }
 

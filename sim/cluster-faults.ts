@@ -4,13 +4,13 @@ import type { SimCluster } from './cluster.ts'
 import { UnrelatedSimCluster } from './foreign-cluster.ts'
 import type { MessageFaultRates } from './kernel/transport.ts'
 
-export type ClusterFaultControls = ReturnType<typeof createClusterFaultControls>
+export type FaultInjectorClusterAccess = ReturnType<typeof createFaultInjectorClusterAccess>
 
 /**
  * The interface through which the fault injector (nemesis) inspects and acts on the cluster. Faults of single
  * processes, disks and links are injected directly, not through it.
  */
-export function createClusterFaultControls(cluster: SimCluster) {
+export function createFaultInjectorClusterAccess(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
   const coordinator = (name: string) => cluster.coordinators.find((one) => one.name === name)
   let other: UnrelatedSimCluster | null = null

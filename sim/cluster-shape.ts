@@ -1,13 +1,13 @@
 import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { Durability } from '../protocol/cluster.ts'
 import type { ReplicationProtocolName } from '../protocol/replication.ts'
-import type { SimEnvironment } from './faults/plan.ts'
+import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
 import { SSD_LATENCY_MODEL } from './kernel/disk.ts'
 import { LAN_TIMING_MODEL } from './kernel/network-model.ts'
 import type { DatacenterLayout } from './sites.ts'
 
 /** The parts of a simulated cluster, and the behaviour of its clients. */
-export interface SimClusterSpec {
+export interface SimClusterAndWorkloadSpec {
   readonly coordinators: number
   readonly servers: number
   /** An operator may add servers up to this number. */
@@ -88,7 +88,7 @@ export interface SimClusterSpec {
 }
 
 /** One chain of three servers with a few busy clients. */
-export const SMALL_CLUSTER_SPEC: SimClusterSpec = {
+export const SMALL_CLUSTER_SPEC: SimClusterAndWorkloadSpec = {
   coordinators: 1,
   servers: 3,
   serversMax: 5,
@@ -120,7 +120,7 @@ export const SMALL_CLUSTER_SPEC: SimClusterSpec = {
 }
 
 /** Fast links and disks, and clocks that agree. */
-export const FAULT_FREE_ENVIRONMENT: SimEnvironment = {
+export const FAULT_FREE_ENVIRONMENT: SimNetworkDiskClockSettings = {
   latencyUs: LAN_TIMING_MODEL.latencyUs,
   slowMessageShare: LAN_TIMING_MODEL.slowShare,
   breakAfterUs: LAN_TIMING_MODEL.breakAfterUs,

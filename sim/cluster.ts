@@ -4,7 +4,7 @@ import { CLIENT_TICK_MS } from '../client/core/limits.ts'
 import { chainIdsForCount } from '../coordinator/manager/placement.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import { type ClusterOptions, isChainWanted } from '../protocol/cluster.ts'
+import { type ClusterOptions, isChainMeantToExist } from '../protocol/cluster.ts'
 import type { Entry } from '../protocol/entry.ts'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
 import { InvariantViolation } from '../protocol/invariants.ts'
@@ -14,16 +14,20 @@ import { AbdInvariantObserver } from './abd-observer.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/boundary-values.ts'
 import type { PluggableSimClient } from './client/extra-client.ts'
 import { HistoryRecorder } from './client/history.ts'
-import { WorkloadKeyGroups } from './client/key-groups.ts'
+import { WorkloadKeyGroupPool } from './client/key-groups.ts'
 import { PipelinedWriteWorkload } from './client/pipelines.ts'
 import { SimClient } from './client/sim-client.ts'
 import { CommittedWritesByKey, WeakReadViolation } from './client/weak-reads.ts'
 import { KvClientWorkload } from './client/workload.ts'
-import { FAULT_FREE_ENVIRONMENT, type SimClusterSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
-import type { SimProcessContext } from './control/session-platform.ts'
+import {
+  FAULT_FREE_ENVIRONMENT,
+  type SimClusterAndWorkloadSpec,
+  SMALL_CLUSTER_SPEC,
+} from './cluster-shape.ts'
+import type { SimProcessAndNetwork } from './control/session-platform.ts'
 import { SimChainManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
-import type { SimEnvironment } from './faults/plan.ts'
+import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
 import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
 import { HermesInvariantObserver } from './hermes-observer.ts'
 import type { DiskLatencyModel } from './kernel/disk.ts'
@@ -34,7 +38,7 @@ import { AdjustableMessageFaultRates } from './kernel/transport.ts'
 import { SimWorld } from './kernel/world.ts'
 import { ClusterInvariantObserver } from './observer/observer.ts'
 import type { ObservedCluster } from './observer/view.ts'
-import { SimClusterAdmin } from './operator.ts'
+import { SimHumanOperator } from './operator.ts'
 import { PrimaryBackupInvariantObserver } from './primary-backup-observer.ts'
 import { RaftGroupInvariantObserver } from './quorum-observer.ts'
 import {
@@ -45,7 +49,7 @@ import {
 import type { SimulationFailure } from './result.ts'
 import { RuleViolation } from './rules/violation.ts'
 import type { SimServerExtension } from './server/extension.ts'
-import { CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
+import { DEFAULT_SIM_CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
 import { createDatacenterDelayFunction, datacenterOfProcess, isChainOrderedByDatacenter } from './sites.ts'
 import { SharedZnodeWorkloadState, ZnodeWorkload } from './znode-client/znode-workload.ts'
 
@@ -81,9 +85,9 @@ const SESSION_RESULTS_FEW = 16
 interface SimClusterOptions {
   readonly rng: Rng
   /** Missing fields default to those of `SMALL_CLUSTER_SPEC`. */
-  readonly shape?: Partial<SimClusterSpec>
+  readonly shape?: Partial<SimClusterAndWorkloadSpec>
   /** Default: `CALM`. */
-  readonly environment?: SimEnvironment
+  readonly environment?: SimNetworkDiskClockSettings
   readonly trace?: HashedEventTrace
   /**
    * If false, clocks may drift by more than leases allow, so lease guarantees do not apply. Default: true.
@@ -98,9 +102,9 @@ interface SimClusterOptions {
   readonly makeHost?: SimReplicaHostFactory
   /**
    * Creates an extension, such as the Redis listener, for each data server. The servers then run the
-   * extension's programs instead of `runSimProgram`.
+   * extension's programs instead of `runKvOperationProgram`.
    */
-  readonly extend?: (site: SimProcessContext) => SimServerExtension
+  readonly extend?: (site: SimProcessAndNetwork) => SimServerExtension
   /**
    * If given, receives each violation that the observer finds, and the run continues. For runs that are meant
    * to demonstrate a violation.
@@ -152,7 +156,7 @@ const GROUPS: {
  * await cluster.seconds(5)
  */
 export class SimCluster extends SimWorld {
-  readonly shape: SimClusterSpec
+  readonly shape: SimClusterAndWorkloadSpec
   readonly observer: ClusterInvariantObserver
   /**
    * Checks the invariants if the cluster runs the quorum or the primary/backup protocol. Null for chain
@@ -169,16 +173,16 @@ export class SimCluster extends SimWorld {
   readonly znodes: SharedZnodeWorkloadState
   readonly znodeClients: readonly ZnodeWorkload[]
   readonly furtherClients: PluggableSimClient[] = []
-  readonly operator: SimClusterAdmin
+  readonly operator: SimHumanOperator
   readonly history: HistoryRecorder
-  readonly groups: WorkloadKeyGroups
+  readonly groups: WorkloadKeyGroupPool
   readonly harsh = new AdjustableMessageFaultRates()
   readonly view: ObservedCluster
   readonly diskModel: DiskLatencyModel
   /** The first failure that was detected. */
   failure: SimulationFailure | null = null
   /** The id that a manager uses when it has to create the cluster. */
-  clusterId = CLUSTER_ID
+  clusterId = DEFAULT_SIM_CLUSTER_ID
   readonly #options: SimClusterOptions
   /** The committed history, against which weak reads are checked. */
   readonly #committed = new CommittedWritesByKey((chain, seq) =>
@@ -219,14 +223,14 @@ export class SimCluster extends SimWorld {
     this.copies = this.#makeCopies()
     for (let i = 0; i < shape.servers; i++) this.addServer()
     this.history = new HistoryRecorder(this.scheduler)
-    this.groups = new WorkloadKeyGroups(this.chains, shape)
+    this.groups = new WorkloadKeyGroupPool(this.chains, shape)
     this.clients = Array.from({ length: clients }, (_, i) => this.#makeClient(i))
     this.workloads = this.clients.map((client, i) => this.#makeWorkload(client, this.#caches(i)))
     for (const client of this.clients.filter((_, i) => this.#pipelines(i)))
       this.pipelines.set(client, new PipelinedWriteWorkload(client))
     this.znodes = new SharedZnodeWorkloadState(new HistoryRecorder(this.scheduler), this.rng.fork('znodes'))
     this.znodeClients = Array.from({ length: znodeClients }, (_, i) => this.#makeZnodeClient(i))
-    this.operator = new SimClusterAdmin(this.addProcess('operator'), this.network, this.coordinatorNames)
+    this.operator = new SimHumanOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
   }
 
   // Chains and processes.
@@ -512,7 +516,9 @@ export class SimCluster extends SimWorld {
     // After the coordinators' lost data was rebuilt, the cluster's options may name only chains that no
     // longer exist. No existing chain is then wanted, but the manager keeps them all. So `wanted === 0` also
     // counts as done.
-    const wanted = this.chains.filter((chain) => options === null || isChainWanted(options, chain)).length
+    const wanted = this.chains.filter(
+      (chain) => options === null || isChainMeantToExist(options, chain),
+    ).length
     const isMoving = this.chains.some((chain) => tree.config(chain)?.moving !== undefined)
     return orders === 0 && !isMoving && (wanted === 0 || wanted === this.chains.length)
   }

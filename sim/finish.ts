@@ -31,7 +31,7 @@ export async function advanceTimeUntilOrFail(
  * Stops all clients. Each must receive its pending answers, and every key must be readable. Then all
  * invariants are checked once more.
  */
-export async function finishSimulation(cluster: SimCluster): Promise<void> {
+export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise<void> {
   const all = [...cluster.workloads, ...cluster.pipelines.values(), ...cluster.znodeClients]
   for (const workload of all) workload.finish()
   await advanceTimeUntilOrFail(cluster, 'every client has its answer', ANSWERED_WITHIN_S, () =>

@@ -35,7 +35,7 @@ export class StringInterner<Value> {
 }
 
 /** Memoizes a pure function of a number and an object. Objects are compared by identity. */
-export class MemoByIdAndObject<Key extends object, Result> {
+export class NumberAndObjectKeyedMemo<Key extends object, Result> {
   readonly #known = new WeakMap<Key, Map<number, Result>>()
 
   get(id: number, key: Key, compute: () => Result): Result {

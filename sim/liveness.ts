@@ -3,7 +3,7 @@
  * so. Each chain that *can* go on must then acknowledge a write (docs/SIMULATOR.md, Progress).
  */
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
-import { BACKOFF_DOUBLINGS_MAX } from '../coordinator/manager/move-progress.ts'
+import { SLOT_MOVE_BACKOFF_DOUBLINGS_MAX } from '../coordinator/manager/move-progress.ts'
 import type { ChainConfig, Member } from '../protocol/chain-config.ts'
 import { asKey, asMillis, type ChainId, type Key } from '../protocol/ids.ts'
 import {
@@ -53,7 +53,7 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
   })
   const moving = mergeRanges(cluster.chains.flatMap((chain) => cluster.config(chain)?.moving?.slots ?? []))
   const longestHandoverMs =
-    slotMoveTimeouts(cluster.shape.pace).handoverDeadlineMs * 2 ** BACKOFF_DOUBLINGS_MAX
+    slotMoveTimeouts(cluster.shape.pace).handoverDeadlineMs * 2 ** SLOT_MOVE_BACKOFF_DOUBLINGS_MAX
   await demand(cluster, {
     client: 'progress-client-2',
     withinS: withinS + longestHandoverMs / 1000,

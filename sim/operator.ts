@@ -32,7 +32,7 @@ const NOTICED_MS = [2_000, 30_000] as const
  * example, to remove a server from its chains or to reset a dead chain. Each order is retried until it
  * succeeds.
  */
-export class SimClusterAdmin {
+export class SimHumanOperator {
   readonly process: SimProcess
   readonly #network: Network
   readonly #coordinators: readonly string[]

@@ -18,8 +18,8 @@ import type {
 import type {
   DiskWriteId,
   LogIndex,
-  MemberId,
   ProposalId,
+  RaftMemberId,
   ReadIndexRequestId,
   Term,
 } from '../coordinator/raft/ids.ts'
@@ -28,15 +28,15 @@ import type { RaftLimits } from '../coordinator/raft/limits.ts'
 import type { Membership } from '../coordinator/raft/membership.ts'
 import type { RaftMessage } from '../coordinator/raft/messages.ts'
 import {
-  createRaft,
+  createRaftNodeState,
   EMPTY_HARD_STATE,
-  EMPTY_SNAPSHOT,
+  EMPTY_SNAPSHOT_META,
   type RaftNodeState,
 } from '../coordinator/raft/state.ts'
 import { step } from '../coordinator/raft/step.ts'
 import type { BrokenRaftBehaviour } from './broken/rule.ts'
 import { deepFreeze } from './deep-freeze.ts'
-import { isSameEntry } from './rules/raft.ts'
+import { isSameRaftEntry } from './rules/raft.ts'
 
 export interface StoredSnapshot {
   readonly meta: SnapshotMeta
@@ -53,7 +53,7 @@ export interface RaftDiskContent {
 export const EMPTY_RAFT_DISK_CONTENT: RaftDiskContent = {
   hardState: EMPTY_HARD_STATE,
   entries: [],
-  snapshot: { meta: EMPTY_SNAPSHOT, bytes: new Uint8Array() },
+  snapshot: { meta: EMPTY_SNAPSHOT_META, bytes: new Uint8Array() },
 }
 
 /** One write that the core has asked to make durable. */
@@ -66,7 +66,7 @@ export type RaftEffect =
   | { readonly type: 'persist'; readonly record: RaftDiskWrite }
   | {
       readonly type: 'send'
-      readonly to: MemberId
+      readonly to: RaftMemberId
       readonly message: RaftMessage
       readonly after: DiskWriteId
     }
@@ -75,18 +75,18 @@ export type RaftEffect =
   | {
       readonly type: 'rejected'
       readonly id: ProposalId
-      readonly leader: MemberId | null
+      readonly leader: RaftMemberId | null
       readonly reason: ProposalRejectReason
     }
   | { readonly type: 'read-ready'; readonly id: ReadIndexRequestId; readonly index: LogIndex }
   | { readonly type: 'read-refused'; readonly id: ReadIndexRequestId }
-  | ({ readonly type: 'read-snapshot'; readonly to: MemberId } & WantedPart)
+  | ({ readonly type: 'read-snapshot'; readonly to: RaftMemberId } & WantedPart)
   | { readonly type: 'install'; readonly part: SnapshotChunkFromDisk; readonly write: DiskWriteId }
   | {
       readonly type: 'role'
       readonly role: RaftRoleName
       readonly term: Term
-      readonly leader: MemberId | null
+      readonly leader: RaftMemberId | null
     }
 
 type WantedPart = Parameters<RaftOutbox['readSnapshot']>[1]
@@ -109,8 +109,8 @@ export class RaftEffectRecorder {
 }
 
 export interface RaftNodeOptions {
-  readonly id: MemberId
-  readonly voters: readonly MemberId[]
+  readonly id: RaftMemberId
+  readonly voters: readonly RaftMemberId[]
   /** Reads the membership from a snapshot. Default: snapshots contain none. */
   readonly membershipIn?: (snapshot: StoredSnapshot) => Membership | null
   readonly limits: RaftLimits
@@ -118,19 +118,19 @@ export interface RaftNodeOptions {
   /** The initial content of the disk. Default: empty. */
   readonly disk?: RaftDiskContent
   /** Called to send a message, once the writes that it depends on are durable. */
-  readonly send?: (to: MemberId, message: RaftMessage) => void
+  readonly send?: (to: RaftMemberId, message: RaftMessage) => void
   /** A Raft rule that is disabled in this member. */
   readonly broken?: BrokenRaftBehaviour
 }
 
 interface HeldMessage {
-  readonly to: MemberId
+  readonly to: RaftMemberId
   readonly message: RaftMessage
   readonly after: DiskWriteId
 }
 
 export class RaftNode {
-  readonly id: MemberId
+  readonly id: RaftMemberId
   /** The member's Raft state. While the member is down, this is its state from before the crash. */
   raft: RaftNodeState
   up = true
@@ -162,7 +162,16 @@ export class RaftNode {
     const { id: self, voters, membershipIn, rng, limits } = this.#options
     const { hardState, entries, snapshot } = this.disk
     const membership = membershipIn?.(snapshot) ?? null
-    return createRaft({ self, voters, membership, hardState, entries, snapshot: snapshot.meta, rng, limits })
+    return createRaftNodeState({
+      self,
+      voters,
+      membership,
+      hardState,
+      entries,
+      snapshot: snapshot.meta,
+      rng,
+      limits,
+    })
   }
 
   // Crashing and restarting.
@@ -302,7 +311,7 @@ export class RaftNode {
     const from = asLogIndex(log.snapshot.lastIndex + 1)
     const stored = staleLogFrom === null ? entries.filter(({ index }) => index >= from) : []
     const held = log.slice(from, log.last)
-    if (held.length !== stored.length || held.some((entry, n) => !isSameEntry(entry, stored[n])))
+    if (held.length !== stored.length || held.some((entry, n) => !isSameRaftEntry(entry, stored[n])))
       throw new Error(`AckAfterDurable: log ${printEntries(held)} not persisted: ${printEntries(stored)}`)
   }
 }
@@ -351,7 +360,7 @@ class Recorder implements RaftOutbox {
   persist(record: RaftDiskWrite): void {
     this.#add({ type: 'persist', record })
   }
-  send(to: MemberId, message: RaftMessage, after: DiskWriteId): void {
+  send(to: RaftMemberId, message: RaftMessage, after: DiskWriteId): void {
     this.#add({ type: 'send', to, message, after })
   }
   commit(entries: readonly LogEntry[]): void {
@@ -360,7 +369,7 @@ class Recorder implements RaftOutbox {
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void {
     this.#add({ type: 'proposed', id, ...at })
   }
-  rejectProposal(id: ProposalId, leader: MemberId | null, reason: ProposalRejectReason): void {
+  rejectProposal(id: ProposalId, leader: RaftMemberId | null, reason: ProposalRejectReason): void {
     this.#add({ type: 'rejected', id, leader, reason })
   }
   readReady(id: ReadIndexRequestId, index: LogIndex): void {
@@ -369,13 +378,13 @@ class Recorder implements RaftOutbox {
   readRefused(id: ReadIndexRequestId): void {
     this.#add({ type: 'read-refused', id })
   }
-  readSnapshot(to: MemberId, part: WantedPart): void {
+  readSnapshot(to: RaftMemberId, part: WantedPart): void {
     this.#add({ type: 'read-snapshot', to, ...part })
   }
   installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void {
     this.#add({ type: 'install', part, write })
   }
-  roleChanged(role: RaftRoleName, term: Term, leader: MemberId | null): void {
+  roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void {
     this.#add({ type: 'role', role, term, leader })
   }
 }

@@ -7,8 +7,8 @@ import {
 } from '../protocol/replication.ts'
 import type { LinearizabilityVerdict } from './checker/verdict.ts'
 import { SimCluster } from './cluster.ts'
-import { createClusterFaultControls } from './cluster-faults.ts'
-import { type SimClusterSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
+import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
+import { type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
 import { generateElectionStormPlan } from './faults/election-storm.ts'
 import { generateFaultPlan } from './faults/generate-plan.ts'
@@ -24,14 +24,14 @@ import {
   advanceTimeUntilOrFail,
   checkKvClientHistory,
   checkZnodeClientHistory,
-  finishSimulation,
+  stopClientsAndRunFinalChecks,
 } from './finish.ts'
 import { Rng } from './kernel/rng.ts'
 import { HashedEventTrace, type TraceLineCallback } from './kernel/trace.ts'
 import { checkLiveness } from './liveness.ts'
 import {
-  chooseServersInProxyMode,
   createRedisExtensionFactory,
+  drawProxyModePredicate,
   REDIS_CLIENT_COUNT,
   RedisWorkload,
 } from './redis/redis-workload.ts'
@@ -53,7 +53,7 @@ export interface SimulationOptions {
   readonly faults?: readonly FaultKind[]
   /** The faults of this run. Default: drawn from the seed. */
   readonly plan?: FaultPlan
-  readonly shape?: Partial<SimClusterSpec>
+  readonly shape?: Partial<SimClusterAndWorkloadSpec>
   /** The protocol that replicates the chains. Default: craq. */
   readonly replication?: ReplicationProtocolName
   /** Whether Redis listeners and their clients take part. Default: see `hasRedis`. */
@@ -91,7 +91,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const draw = usesRedis ? drawRedisShape : isStorm(rng, options) ? drawStormShape : drawShape
   const shape = withSites(rng.fork('sites'), draw(rng.fork('shape'), options), options)
   const plan = options.plan ?? drawPlan(rng, shape, options, usesRedis ? REDIS_CLIENT_COUNT : 0)
-  const isProxy = chooseServersInProxyMode(rng.fork('proxies'))
+  const isProxy = drawProxyModePredicate(rng.fork('proxies'))
   const cluster = new SimCluster({
     shape: {
       ...shape,
@@ -129,7 +129,7 @@ const REST_MS = [10, 300] as const
 const HASTE = [1, 20] as const
 const HASTE_IS_SHORT = 4
 
-function drawShape(rng: Rng, options: SimulationOptions): SimClusterSpec {
+function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
   const servers = options.servers ?? rng.pick([3, 3, 4, 4, 5])
   const edges = rng.fork('edges')
   return {
@@ -172,7 +172,11 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterSpec {
  */
 const SITES_SHARE = 0.15
 
-function withSites(rng: Rng, shape: SimClusterSpec, options: SimulationOptions): SimClusterSpec {
+function withSites(
+  rng: Rng,
+  shape: SimClusterAndWorkloadSpec,
+  options: SimulationOptions,
+): SimClusterAndWorkloadSpec {
   if (isDescribed(options) || shape.servers === 0 || !rng.chance(SITES_SHARE)) return shape
   return { ...shape, sites: generateDatacenterLayout(rng, shape.replicationFactor) }
 }
@@ -185,7 +189,7 @@ function drawReplication(
   rng: Rng,
   servers: number,
   { replication }: SimulationOptions,
-): Partial<SimClusterSpec> {
+): Partial<SimClusterAndWorkloadSpec> {
   if (replication === undefined) return {}
   if (!hasFixedMembers(replication)) return { replication }
   const quorumRng = rng.fork('quorum')
@@ -198,7 +202,7 @@ function drawReplication(
 }
 
 /** Without a leader, clients have no caches, hashes or ordered writes. They race for keys instead. */
-const drawLeaderless = (rng: Rng): Partial<SimClusterSpec> => ({
+const drawLeaderless = (rng: Rng): Partial<SimClusterAndWorkloadSpec> => ({
   pipeliningClients: 0,
   cachingClients: 0,
   hashes: false,
@@ -251,7 +255,7 @@ function hasRedis(rng: Rng, options: SimulationOptions): boolean {
  * Draws a cluster for a run with Redis clients, which do most of the work. Chains are short, so that some
  * servers hold few chains or none, and must forward most Redis requests.
  */
-function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterSpec {
+function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
   return {
     ...drawShape(rng, options),
     replicationFactor: rng.pick([2, 2, 3]),
@@ -263,7 +267,7 @@ function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterSpec {
   }
 }
 
-function drawStormShape(rng: Rng, options: SimulationOptions): SimClusterSpec {
+function drawStormShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
   return {
     ...drawShape(rng, options),
     coordinators: rng.pick([3, 3, 5]),
@@ -294,7 +298,7 @@ const drawZnodeClients = (rng: Rng) => ({
 
 function drawPlan(
   rng: Rng,
-  shape: SimClusterSpec,
+  shape: SimClusterAndWorkloadSpec,
   options: SimulationOptions,
   furtherClients: number,
 ): FaultPlan {
@@ -339,10 +343,10 @@ type FaultsDone = Pick<SimulationResult, 'faultsDone' | 'faultsFromSeconds'>
 async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload | null): Promise<FaultsDone> {
   cluster.boot()
   await advanceTimeUntilOrFail(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
-  const nemesis = new NemesisFaultInjector(createClusterFaultControls(cluster), plan)
+  const nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
   cluster.startClients()
   // Start the client that tests key expiry, unless the run has Redis clients, which test expiry themselves.
-  // The expiry client needs `runSimProgram`, and servers with a Redis listener do not run that.
+  // The expiry client needs `runKvOperationProgram`, and servers with a Redis listener do not run that.
   const expiring = redis === null ? startExpiryWorkload(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
@@ -373,7 +377,7 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload |
   )
   expiring?.finish()
   await redis?.finish()
-  await finishSimulation(cluster)
+  await stopClientsAndRunFinalChecks(cluster)
   if (expiring !== null) await checkExpiredKeysDeleted(cluster)
   await redis?.flushAll()
   return { faultsDone, faultsFromSeconds: beganUs / 1e6 }

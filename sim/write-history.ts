@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import type { HistoryEvent, HistoryHeader } from './checker/operations.ts'
 
 /** Writes events as a history that `catenary check` reads. */
-export function writeHistory(
+export function writeHistoryFile(
   file: string,
   events: readonly HistoryEvent[],
   about: Readonly<Record<string, string | number>>,

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 /**
  * Counts the connections of each IP address, so that one address cannot use all connections of a listener.
  */
-export class ConnectionsPerAddress {
+export class PerAddressConnectionLimiter {
   readonly #max: number
   readonly #allMax: number
   readonly #counts = new Map<string, number>()

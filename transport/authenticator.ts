@@ -5,7 +5,7 @@
  * because their secret cannot be guessed.
  */
 
-import { CLUSTER_PRINCIPAL, type Principal } from '../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../protocol/access.ts'
 import { FrameError } from '../protocol/frame.ts'
 import { loginRefusalMessage, ScramError, ScramServer, type UserDirectory } from '../protocol/scram.ts'
 import { connectionLimitKeyOfAddress } from './address-counts.ts'
@@ -139,7 +139,7 @@ export class InboundConnectionLogin {
       return null
     }
     this.#waitsFor = 'nothing'
-    if (this.#gate.isBusyWith(this.#network) && this.#scram.user !== CLUSTER_PRINCIPAL.name) {
+    if (this.#gate.isBusyWith(this.#network) && this.#scram.user !== CLUSTER_MEMBER_PRINCIPAL.name) {
       connection.sendProof(loginRefusalMessage('other-error'))
       throw new FrameError('no proof is looked at while so many of its address are wrong')
     }

@@ -8,7 +8,7 @@ const LAST_MS = 1000
  *
  * @param random - from 0 to below 1.
  */
-export function backoffMs(failures: number, random: number): number {
+export function reconnectBackoffMs(failures: number, random: number): number {
   if (failures <= 0) return 0
   const full = Math.min(LAST_MS, FIRST_MS * 2 ** Math.min(failures - 1, 10))
   return full * (0.5 + random / 2)

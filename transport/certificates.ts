@@ -6,7 +6,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { type PeerCertificate, TLSSocket } from 'node:tls'
-import { CLUSTER_PRINCIPAL, type Principal } from '../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../protocol/access.ts'
 import type { UserDirectory } from '../protocol/scram.ts'
 import { organizationalUnits } from './dial-socket.ts'
 
@@ -54,7 +54,7 @@ export class CertificateAuthenticator {
   principalOf(socket: Socket): Principal | string {
     const subject = subjectShown(socket)
     if (subject === null) return 'has shown no certificate'
-    if (isMembers(subject)) return CLUSTER_PRINCIPAL
+    if (isMembers(subject)) return CLUSTER_MEMBER_PRINCIPAL
     const { CN } = subject
     if (typeof CN !== 'string') return 'its certificate names nobody: neither OU=member nor one CN'
     const found = this.users?.find(CN) ?? null

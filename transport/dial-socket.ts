@@ -49,14 +49,14 @@ export function dialSocket({ host, port }: Address, tls: TlsSource | null): Sock
     host,
     port,
     secureContext,
-    checkServerIdentity: serverIdentityChecker(options),
+    checkServerIdentity: createServerIdentityChecker(options),
     ...(servername !== undefined && { servername }),
   })
   return socket.setNoDelay(true)
 }
 
 /** Checks that a server's certificate has the right name and, if `unit` is given, the right OU. */
-export const serverIdentityChecker =
+export const createServerIdentityChecker =
   ({ unit }: TlsOptions) =>
   (name: string, certificate: PeerCertificate): Error | undefined => {
     const mismatch = checkServerIdentity(name, certificate)

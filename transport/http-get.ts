@@ -2,8 +2,8 @@
 import { type ClientRequest, get, type IncomingMessage } from 'node:http'
 import { get as getOverTls } from 'node:https'
 import type { Address } from '../protocol/transport.ts'
-import { cachedTlsContext, serverIdentityChecker } from './dial-socket.ts'
-import { tlsFailureText } from './tls-mistakes.ts'
+import { cachedTlsContext, createServerIdentityChecker } from './dial-socket.ts'
+import { outboundTlsFailureText } from './tls-mistakes.ts'
 import type { TlsOptions } from './tls-options.ts'
 
 interface HttpRequest extends Address {
@@ -29,7 +29,7 @@ export function httpGet(
   const secured = {
     ...options,
     secureContext: cachedTlsContext(tls),
-    checkServerIdentity: serverIdentityChecker(tls),
+    checkServerIdentity: createServerIdentityChecker(tls),
     ...(servername !== undefined && { servername }),
   }
   return getOverTls(secured, onResponse)
@@ -39,5 +39,5 @@ export function httpGet(
 export function httpFailureText(error: Error & { readonly code?: string }, tls: TlsOptions | null): string {
   // A TLS port answers a plain request by closing the connection, or with bytes that are not http.
   const mayBeTls = tls === null && /socket hang up|Expected HTTP|ECONNRESET/.test(error.message)
-  return mayBeTls ? `${error.message}: if it speaks TLS, give --tls-ca` : tlsFailureText(error)
+  return mayBeTls ? `${error.message}: if it speaks TLS, give --tls-ca` : outboundTlsFailureText(error)
 }

@@ -15,7 +15,7 @@ import {
   usernamePasswordAuthenticator,
 } from 'nats'
 import { StoreError } from '../protocol/errors.ts'
-import { type NatsServers, parseNatsUrl } from './nats-url.ts'
+import { type ParsedNatsUrl, parseNatsUrl } from './nats-url.ts'
 
 interface NatsConnectOptions {
   /** A URL for `parseNatsUrl`. */
@@ -76,7 +76,7 @@ async function connectNearOrFar(settings: ConnectionOptions, timeoutMs: number):
   }
 }
 
-function authenticatorOf({ user, password, token, files = {} }: NatsServers): {
+function authenticatorOf({ user, password, token, files = {} }: ParsedNatsUrl): {
   authenticator?: Authenticator
 } {
   const { creds, nkey } = files
@@ -126,7 +126,7 @@ function readSecret(path: string): Uint8Array {
 const lineOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8').trim()
 
 /** Reads the TLS files now, so that an unreadable file is reported before any connection attempt. */
-function tlsOf({ servers, files: { ca, cert, key } = {} }: NatsServers) {
+function tlsOf({ servers, files: { ca, cert, key } = {} }: ParsedNatsUrl) {
   const text = (path: string) => Buffer.from(readSecret(path)).toString('utf8')
   const hosts = servers.map((server) => server.replace(/:\d+$/, '').replace(/^\[|\]$/g, ''))
   return {

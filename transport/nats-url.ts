@@ -1,7 +1,7 @@
 import { StoreError } from '../protocol/errors.ts'
 
 /** The addresses of the brokers, and our credentials. A secret in a file is given by the file's path. */
-export interface NatsServers {
+export interface ParsedNatsUrl {
   readonly servers: readonly string[]
   readonly user?: string
   readonly password?: string
@@ -26,13 +26,13 @@ const DEFAULT_PORT = '4222'
  * @example
  * parseNatsUrl('nats://broker-1,broker-2?creds=/etc/catenary/nats.creds&ca=/etc/catenary/ca.pem')
  */
-export function parseNatsUrl(url: string): NatsServers {
+export function parseNatsUrl(url: string): ParsedNatsUrl {
   const match = /^nats:\/\/(?:([^@/?]*)@)?([^@/?]+)\/?(?:\?(.*))?$/.exec(url)
   const servers = (match?.[2] ?? '').split(',').map(parseServer)
   if (match === null || servers.includes(null)) {
     throw new StoreError(
       'BAD_ARGUMENT',
-      `transport ${JSON.stringify(redactUrlCredentials(url))}: use nats://host:port[,host:port...]`,
+      `transport ${JSON.stringify(redactNatsUrlCredentials(url))}: use nats://host:port[,host:port...]`,
     )
   }
   const [user, password] = (match[1] ?? '').split(':').map(decodeURIComponent)
@@ -49,7 +49,7 @@ function parseServer(text: string): string | null {
   return `${match[1]}:${match[2] ?? DEFAULT_PORT}`
 }
 
-function parseQuery(query: string): Pick<NatsServers, 'user' | 'tls' | 'files'> {
+function parseQuery(query: string): Pick<ParsedNatsUrl, 'user' | 'tls' | 'files'> {
   const files: NatsFiles = {}
   let user: string | null = null
   let tls: boolean | null = null
@@ -76,5 +76,5 @@ function parseQuery(query: string): Pick<NatsServers, 'user' | 'tls' | 'files'> 
 const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
 
 /** Hides the credentials before the `@` of a URL, so that the URL can appear in messages and logs. */
-export const redactUrlCredentials = (transport: string): string =>
+export const redactNatsUrlCredentials = (transport: string): string =>
   transport.replace(/^(nats:\/\/)[^@/?]*@/, '$1***@')

@@ -5,7 +5,7 @@ import { UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
-import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
+import { checkClusterNodeOrSiteName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
 import {
   describeVersionMismatch,
   type ProtocolVersionRange,
@@ -16,7 +16,7 @@ import { runInMicrotask } from './microtask.ts'
 import { connectNats } from './nats-connect.ts'
 import { type Envelope, encodeGoodbyeEnvelope, splitIntoEnvelopes } from './nats-envelope.ts'
 import { NatsInbox } from './nats-inbox.ts'
-import { redactUrlCredentials } from './nats-url.ts'
+import { redactNatsUrlCredentials } from './nats-url.ts'
 
 interface NatsOptions {
   /**
@@ -336,7 +336,7 @@ class NatsTransport implements Transport {
     const nowMs = performance.now()
     if (nowMs - this.#errorReportedMs < ERROR_REPORT_MS) return
     this.#errorReportedMs = nowMs
-    this.#options.events.onProtocolError?.(redactUrlCredentials(this.#options.url), reason)
+    this.#options.events.onProtocolError?.(redactNatsUrlCredentials(this.#options.url), reason)
   }
 
   #sweep(): void {
@@ -388,8 +388,8 @@ class NatsTransport implements Transport {
  * const transport = await openNatsTransport({ url: 'nats://127.0.0.1:4222', self: 'n1', cluster: 'main', events })
  */
 export async function openNatsTransport(options: NatsOptions): Promise<Transport> {
-  checkNodeName('cluster', options.cluster)
-  checkNodeName('node', options.self)
+  checkClusterNodeOrSiteName('cluster', options.cluster)
+  checkClusterNodeOrSiteName('node', options.self)
   const connection = await connectNats({
     url: options.url,
     name: `catenary ${options.cluster} ${options.self}`,
@@ -402,7 +402,7 @@ export async function openNatsTransport(options: NatsOptions): Promise<Transport
     await transport.close()
     throw new StoreError(
       'CONNECTION_LOST',
-      `transport ${redactUrlCredentials(options.url)}: the broker was lost at once`,
+      `transport ${redactNatsUrlCredentials(options.url)}: the broker was lost at once`,
       {
         cause,
       },

@@ -4,7 +4,7 @@
  */
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { inspect, promisify } from 'node:util'
-import { CLUSTER_PRINCIPAL } from '../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL } from '../protocol/access.ts'
 import {
   DEFAULT_PBKDF2_ITERATIONS,
   PBKDF2_ITERATIONS_MIN,
@@ -24,7 +24,7 @@ const derive = promisify(pbkdf2)
 const KEY_BYTES = 32
 
 /** The name and password with which a process proves who it is. */
-export interface Credentials {
+export interface PasswordCredentials {
   readonly user: string
   readonly password: string
 }
@@ -43,9 +43,10 @@ export class ScramCredentials {
   readonly #password: string
   #known: { readonly challenge: string; readonly salted: Promise<Uint8Array> } | null = null
 
-  constructor({ user, password }: Credentials) {
+  constructor({ user, password }: PasswordCredentials) {
     this.user = user
-    this.iterationsMin = user === CLUSTER_PRINCIPAL.name ? PBKDF2_ITERATIONS_MIN : DEFAULT_PBKDF2_ITERATIONS
+    this.iterationsMin =
+      user === CLUSTER_MEMBER_PRINCIPAL.name ? PBKDF2_ITERATIONS_MIN : DEFAULT_PBKDF2_ITERATIONS
     this.#password = password
   }
 

@@ -1,8 +1,8 @@
 import { StoreError } from '../protocol/errors.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { ProtocolVersionRange } from '../protocol/versions.ts'
-import { redactUrlCredentials } from './nats-url.ts'
-import type { Credentials } from './node-scram.ts'
+import { redactNatsUrlCredentials } from './nats-url.ts'
+import type { PasswordCredentials } from './node-scram.ts'
 import { openTcpClientTransport } from './tcp-dial.ts'
 import type { TlsSource } from './tls-options.ts'
 
@@ -16,7 +16,7 @@ export interface OpenTransportOptions {
   /**
    * Authenticates this node over tcp. Over nats, the broker's accounts do that. Default: no authentication.
    */
-  readonly credentials?: Credentials
+  readonly credentials?: PasswordCredentials
   /** TLS for tcp connections. Over nats, the broker's URL configures TLS. Default: none. */
   readonly tls?: TlsSource
   /** True: the process may exit while tcp connections are open. Default: false. */
@@ -51,5 +51,5 @@ export function checkTransportName(transport: string): void {
 export const unknownTransportError = (transport: string) =>
   new StoreError(
     'BAD_ARGUMENT',
-    `transport ${JSON.stringify(redactUrlCredentials(transport))}: use "tcp" or "nats://host:port"`,
+    `transport ${JSON.stringify(redactNatsUrlCredentials(transport))}: use "tcp" or "nats://host:port"`,
   )

@@ -3,7 +3,7 @@ import type { ScramAuthenticatorOptions } from './authenticator.ts'
 import type { CertificateAuthenticator } from './certificates.ts'
 import { type OpenTransportOptions, unknownTransportError } from './open-client.ts'
 import { openTcpServerTransport } from './tcp.ts'
-import type { ListenerTls } from './tls-options.ts'
+import type { ListenerTlsCertificates } from './tls-options.ts'
 
 interface OpenServerTransportOptions extends OpenTransportOptions {
   /** The address on which tcp listens. Port 0 selects a free port. nats does not listen. */
@@ -13,7 +13,7 @@ interface OpenServerTransportOptions extends OpenTransportOptions {
   /**
    * TLS for incoming and outgoing tcp connections. Over nats, the broker's URL configures TLS. Default: none.
    */
-  readonly secure?: ListenerTls | null
+  readonly secure?: ListenerTlsCertificates | null
   /**
    * Authenticates tcp clients by their TLS certificates, if password authentication (`gate`) is off. Default:
    * null, every client is accepted.

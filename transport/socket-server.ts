@@ -3,11 +3,11 @@
 import { Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
 import { formatRemoteAddress } from '../protocol/address.ts'
-import type { ListenerTls } from './tls-options.ts'
+import type { ListenerTlsCertificates } from './tls-options.ts'
 
 interface SocketServerOptions {
   /** Null: no TLS. */
-  readonly tls: ListenerTls | null
+  readonly tls: ListenerTlsCertificates | null
   /**
    * Decides whether to accept a connection. It is called before anything is read, so that connection limits
    * also cover connections that are still in their TLS handshake. Default: all are accepted.
@@ -71,12 +71,12 @@ const HANDSHAKES_MAX = 1000
  * from listening so that a connection can be refused before the expensive handshake.
  */
 class Handshakes {
-  readonly #tls: ListenerTls
+  readonly #tls: ListenerTlsCertificates
   readonly #server: TlsServer
   /** The handshakes in progress by remote address, oldest first. */
   readonly #sockets = new Map<string, Socket>()
 
-  constructor(tls: ListenerTls, onSocket: (socket: Socket) => void) {
+  constructor(tls: ListenerTlsCertificates, onSocket: (socket: Socket) => void) {
     this.#tls = tls
     this.#server = createTlsServer(tls.serverOptions(), (socket) => {
       this.#sockets.delete(formatRemoteAddress(socket))

@@ -9,7 +9,7 @@ import {
   FRAME_HEADER_BYTES,
   FrameError,
   FrameSplitter,
-  HELLO_BYTES_MAX,
+  HANDSHAKE_FRAME_BYTES_MAX,
   type Hello,
   writeFrameHeader,
 } from '../protocol/frame.ts'
@@ -17,7 +17,7 @@ import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { PerIterationOutputFlusher } from './iteration-flusher.ts'
 import { runInMicrotask } from './microtask.ts'
-import { detectUnexpectedTls, tlsFailureText } from './tls-mistakes.ts'
+import { adviceIfPeerUsesTls, outboundTlsFailureText } from './tls-mistakes.ts'
 
 /**
  * Payloads up to this size are copied together into one buffer before they are written. That is cheaper than
@@ -97,7 +97,7 @@ export class TcpConnection {
   readonly #events: TcpConnectionEvents
   readonly #receiver: Pick<TransportEvents, 'onPayload'>
   readonly #flusher: PerIterationOutputFlusher
-  readonly #splitter = new FrameSplitter(HELLO_BYTES_MAX)
+  readonly #splitter = new FrameSplitter(HANDSHAKE_FRAME_BYTES_MAX)
   readonly #helloTimer: NodeJS.Timeout
   readonly #frameTimeoutMs: number
   /** The timeout for the frame that is being received. */
@@ -160,9 +160,9 @@ export class TcpConnection {
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))
     // If the peer aborts a TLS handshake, the `error` event comes only after `end`. So read the error here.
     socket.on('end', () =>
-      this.#fail(socket.errored === null ? 'closed by the remote' : tlsFailureText(socket.errored)),
+      this.#fail(socket.errored === null ? 'closed by the remote' : outboundTlsFailureText(socket.errored)),
     )
-    socket.on('error', (error) => this.#fail(tlsFailureText(error)))
+    socket.on('error', (error) => this.#fail(outboundTlsFailureText(error)))
     socket.on('close', () => this.#fail('closed'))
   }
 
@@ -337,7 +337,7 @@ export class TcpConnection {
       if (this.#splitter.partialBytes !== partialBytes) this.#held?.look(this)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
-      this.refuse((this.#hello === null ? detectUnexpectedTls(chunk) : null) ?? error.message)
+      this.refuse((this.#hello === null ? adviceIfPeerUsesTls(chunk) : null) ?? error.message)
     }
   }
 

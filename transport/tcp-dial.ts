@@ -5,7 +5,7 @@
 
 import { performance } from 'node:perf_hooks'
 import { clearTimeout, setTimeout } from 'node:timers'
-import { CLUSTER_PRINCIPAL, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
 import { formatAddress } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
 import type {
@@ -15,25 +15,25 @@ import type {
   TransportEvents,
   TransportLimits,
 } from '../protocol/transport.ts'
-import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
+import { checkClusterNodeOrSiteName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
 import {
   describeVersionMismatch,
   newestCommonProtocolVersion,
   type ProtocolVersionRange,
   SUPPORTED_PROTOCOL_VERSIONS,
 } from '../protocol/versions.ts'
-import { backoffMs } from './backoff.ts'
+import { reconnectBackoffMs } from './backoff.ts'
 import { dialSocket } from './dial-socket.ts'
 import { OutboundConnectionLogin } from './dialler-login.ts'
 import { PerIterationOutputFlusher } from './iteration-flusher.ts'
 import { runInMicrotask } from './microtask.ts'
-import { type Credentials, ScramCredentials } from './node-scram.ts'
+import { type PasswordCredentials, ScramCredentials } from './node-scram.ts'
 import { TcpConnection } from './tcp-connection.ts'
-import { detectUnexpectedTls, isPermanentTlsError, tlsFailureText } from './tls-mistakes.ts'
+import { adviceIfPeerUsesTls, isPermanentTlsError, outboundTlsFailureText } from './tls-mistakes.ts'
 import type { TlsSource } from './tls-options.ts'
 
 /** Options of both tcp transports. Times are in milliseconds. */
-export interface TcpOptions {
+export interface TcpTransportOptions {
   readonly self: string
   readonly cluster: string
   readonly events: TransportEvents
@@ -45,7 +45,7 @@ export interface TcpOptions {
    * Authenticates this node to the peers that it dials. They must in turn prove that they belong to the
    * cluster. Default: no authentication.
    */
-  readonly credentials?: Credentials
+  readonly credentials?: PasswordCredentials
   /** TLS for the connections that this node dials. Default: none. */
   readonly tls?: TlsSource
   /** True: the process may exit while connections that this node has dialled are open. Default: false. */
@@ -55,7 +55,7 @@ export interface TcpOptions {
 }
 
 /** The options and helpers that all links of one node share. */
-interface Dialler extends TcpOptions {
+interface Dialler extends TcpTransportOptions {
   /** Whether this node also accepts incoming connections, as a server does. */
   readonly listens: boolean
   readonly limits: TransportLimits
@@ -75,15 +75,15 @@ export const CLOSE_GRACE_MS = 500
  * Dials peers, sends to them, and receives their replies over the same connections. This is all that a client
  * needs. A server also listens.
  */
-export class TcpDialTransport implements Transport {
+export class OutboundTcpTransport implements Transport {
   readonly self: string
   protected readonly dialler: Dialler
   protected readonly links = new Map<string, TcpLink>()
   protected closed = false
 
-  constructor(options: TcpOptions & { listens: boolean }) {
-    checkNodeName('cluster', options.cluster)
-    checkNodeName('node', options.self)
+  constructor(options: TcpTransportOptions & { listens: boolean }) {
+    checkClusterNodeOrSiteName('cluster', options.cluster)
+    checkClusterNodeOrSiteName('node', options.self)
     this.self = options.self
     this.dialler = {
       ...options,
@@ -123,7 +123,7 @@ export class TcpDialTransport implements Transport {
     if (this.closed) return
     const old = this.links.get(peer)
     if (old !== undefined && address !== null && sameAddress(old.address, address)) return
-    if (!isAlias(peer)) checkNodeName('node', peer)
+    if (!isAlias(peer)) checkClusterNodeOrSiteName('node', peer)
     if (old !== undefined) {
       if (old.busy) this.#reportDown(peer, address === null ? 'it was forgotten' : 'its address changed')
       old.drop()
@@ -165,8 +165,8 @@ const sameAddress = (a: Address, b: Address) => a.host === b.host && a.port === 
  * transport.setAddress('n1', { host: '127.0.0.1', port: 7001 })
  * transport.send('n1', payload)
  */
-export function openTcpClientTransport(options: TcpOptions): Transport {
-  return new TcpDialTransport({ ...options, listens: false })
+export function openTcpClientTransport(options: TcpTransportOptions): Transport {
+  return new OutboundTcpTransport({ ...options, listens: false })
 }
 
 /**
@@ -263,10 +263,10 @@ class TcpLink {
     socket.once('error', (error) => {
       isRefused = 'code' in error && error.code === 'ECONNREFUSED'
       if (isPermanentTlsError(error))
-        events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`, 'UNAUTHENTICATED')
+        events.onRefused?.(peer, `${remote}: ${outboundTlsFailureText(error)}`, 'UNAUTHENTICATED')
     })
     socket.once('data', (chunk: Uint8Array) => {
-      const mistake = detectUnexpectedTls(chunk)
+      const mistake = adviceIfPeerUsesTls(chunk)
       if (mistake !== null) events.onRefused?.(peer, `${remote}: ${mistake}`, 'UNAUTHENTICATED')
     })
     const connection = new TcpConnection(socket, {
@@ -317,7 +317,10 @@ class TcpLink {
   #accept(connection: TcpConnection): void {
     // The login is mutual: the peer has proved that it has our password's record. Only the cluster's own
     // servers have such records. So after a login, the peer is known to be one of those servers (`MEMBER`).
-    connection.accept(this.#peer, this.#dialler.prover === null ? UNRESTRICTED_PRINCIPAL : CLUSTER_PRINCIPAL)
+    connection.accept(
+      this.#peer,
+      this.#dialler.prover === null ? UNRESTRICTED_PRINCIPAL : CLUSTER_MEMBER_PRINCIPAL,
+    )
     this.#proof = null
     this.#up = true
     this.#upSinceMs = performance.now()
@@ -335,7 +338,7 @@ class TcpLink {
     // (`#up`) is not such a failure. So subtract one in that case, which makes the first reconnection
     // immediate.
     this.#dialNotBeforeMs =
-      performance.now() + backoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
+      performance.now() + reconnectBackoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
     this.#reset()
     runInMicrotask(() => {
       if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason, isRefused)

@@ -4,18 +4,18 @@ import { formatRemoteAddress } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
 import type { Address, Transport } from '../protocol/transport.ts'
-import { ConnectionsPerAddress } from './address-counts.ts'
+import { PerAddressConnectionLimiter } from './address-counts.ts'
 import { ScramAuthenticator, type ScramAuthenticatorOptions } from './authenticator.ts'
 import { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { CertificateAuthenticator } from './certificates.ts'
 import { InboundConnection } from './inbound.ts'
 import { listen } from './listen.ts'
 import { createSocketServer } from './socket-server.ts'
-import { CLOSE_GRACE_MS, TcpDialTransport, type TcpOptions } from './tcp-dial.ts'
-import type { ListenerTls } from './tls-options.ts'
+import { CLOSE_GRACE_MS, OutboundTcpTransport, type TcpTransportOptions } from './tcp-dial.ts'
+import type { ListenerTlsCertificates } from './tls-options.ts'
 import { UserQuotas } from './user-quotas.ts'
 
-export interface TcpListenOptions extends TcpOptions {
+export interface TcpServerTransportOptions extends TcpTransportOptions {
   readonly host: string
   /** Port 0 selects a free port. The transport's `address` reports it. */
   readonly port: number
@@ -44,7 +44,7 @@ export interface TcpListenOptions extends TcpOptions {
   /** Requires SCRAM authentication. Default: every peer is accepted. */
   readonly gate?: ScramAuthenticatorOptions
   /** TLS for incoming connections, and also for outgoing ones unless `tls` is set. Default: none. */
-  readonly secure?: ListenerTls | null
+  readonly secure?: ListenerTlsCertificates | null
   /**
    * Authenticates clients by their TLS certificates, if password authentication (`gate`) is off. Default:
    * null, every client is accepted.
@@ -69,21 +69,21 @@ const TOO_MANY = 'its address has too many connections'
  * itself. So two servers have two connections, one for each direction, and TCP keeps the messages of each
  * direction in order. A client accepts no connections, so it is answered over the connection that it opened.
  */
-class TcpTransport extends TcpDialTransport implements ListeningTransport {
-  readonly #options: TcpListenOptions
+class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
+  readonly #options: TcpServerTransportOptions
   readonly #server: Server
   readonly #gate: ScramAuthenticator | null
   readonly #forgetChanges: () => void
   /** The newest accepted connection of each peer. */
   readonly #inbound = new Map<string, InboundConnection>()
   readonly #unauthenticated = new Set<InboundConnection>()
-  readonly #addresses: ConnectionsPerAddress
+  readonly #addresses: PerAddressConnectionLimiter
   readonly #users: UserQuotas
   /** Whether everybody must authenticate. */
   readonly #asks: boolean
   readonly #held: BufferMemoryLimit
 
-  constructor(options: TcpListenOptions) {
+  constructor(options: TcpServerTransportOptions) {
     super({ ...(options.secure && { tls: options.secure.dial }), ...options, listens: true })
     this.#options = options
     const { connectionsMax = CONNECTIONS_MAX, secure = null, gate, certificates } = options
@@ -97,7 +97,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
       onSocket: (socket) => this.#onConnection(socket),
     })
     const { connectionsPerAddressMax = Math.ceil(connectionsMax / 2) } = options
-    this.#addresses = new ConnectionsPerAddress(connectionsPerAddressMax, connectionsMax)
+    this.#addresses = new PerAddressConnectionLimiter(connectionsPerAddressMax, connectionsMax)
     this.#users = new UserQuotas(connectionsMax)
     this.#held = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
     this.#gate = gate === undefined ? null : new ScramAuthenticator(gate)
@@ -269,7 +269,9 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
  * @example
  * const transport = await openTcpServerTransport({ self: 'n1', cluster: 'main', host: '127.0.0.1', port: 0, events })
  */
-export async function openTcpServerTransport(options: TcpListenOptions): Promise<ListeningTransport> {
+export async function openTcpServerTransport(
+  options: TcpServerTransportOptions,
+): Promise<ListeningTransport> {
   const transport = new TcpTransport(options)
   await transport.listen()
   return transport

@@ -14,7 +14,7 @@ const begins = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1
  * Checks the first bytes that arrive on a connection without TLS. @returns advice if the peer uses TLS,
  * otherwise null.
  */
-export function detectUnexpectedTls(firstChunk: Uint8Array): string | null {
+export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
   if (begins(firstChunk, HANDSHAKE))
     return 'it speaks TLS, and here nobody does: --tls-cert and --tls-key would'
   if (begins(firstChunk, ALERT)) return 'the server speaks TLS: give --tls-ca (in programs `tls`)'
@@ -27,7 +27,7 @@ interface SocketError {
 }
 
 /** Explains the error of an outgoing connection. */
-export const tlsFailureText = (error: SocketError): string => withAdvice(error, DIALLED)
+export const outboundTlsFailureText = (error: SocketError): string => withAdvice(error, DIALLED)
 
 /** Whether a retry would fail too, because the cause is the TLS configuration and not the network. */
 export const isPermanentTlsError = (error: SocketError): boolean =>
@@ -37,7 +37,7 @@ export const isPermanentTlsError = (error: SocketError): boolean =>
  * Explains the handshake error of an incoming connection. @param untrusted - what is wrong with the peer's
  * certificate.
  */
-export function handshakeFailureText(
+export function inboundTlsFailureText(
   error: SocketError,
   untrusted: Error | string | null | undefined,
 ): string {

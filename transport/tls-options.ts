@@ -26,7 +26,7 @@ export interface TlsOptions {
 export type TlsSource = TlsOptions | (() => TlsOptions)
 
 /** The certificates of a process that listens. They may be replaced while it runs. */
-export interface ListenerTls {
+export interface ListenerTlsCertificates {
   /** Returns the TLS options for outgoing connections. It is called for each connection. */
   readonly dial: () => TlsOptions
   serverOptions(): TlsServerOptions

@@ -1,4 +1,4 @@
-import { OPERATOR_SESSION_OWNER } from '../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../protocol/access.ts'
 
 /**
  * Divides a limited resource of a process, such as connections, among users. A user may have half of what the
@@ -22,7 +22,7 @@ export class UserQuotas {
   take(owner: string, amount = 1): boolean {
     const own = this.#taken.get(owner) ?? 0
     const left = this.#max - (this.#all - own)
-    if (own + amount > (owner === OPERATOR_SESSION_OWNER ? left : Math.ceil(left / 2))) return false
+    if (own + amount > (owner === NON_USER_SESSION_OWNER ? left : Math.ceil(left / 2))) return false
     this.#count(owner, own + amount)
     this.#all += amount
     return true

@@ -10,7 +10,7 @@
 import { purgeDeletedCollections } from '../collections/collections.ts'
 import { deleteTrimmedCollectionParts } from '../collections/trims.ts'
 import type { ReplicaOutbox } from '../events.ts'
-import { expireKeys } from '../expiry/expiry.ts'
+import { deleteExpiredKeysStep } from '../expiry/expiry.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
 import { expireIdleSessions } from '../sessions/idle-sessions.ts'
 import { isHead, type Replica } from '../state.ts'
@@ -21,7 +21,7 @@ import { type BackgroundThrottles, newBackgroundThrottles } from './background-s
 type Step = (replica: Replica, out: ReplicaOutbox) => boolean
 
 const STEPS = [
-  ['expiry', expireKeys],
+  ['expiry', deleteExpiredKeysStep],
   ['parts', purgeDeletedCollections],
   ['trims', deleteTrimmedCollectionParts],
   ['sessions', expireIdleSessions],
@@ -70,7 +70,7 @@ export function runBackgroundWork(replica: Replica, out: ReplicaOutbox): void {
 /**
  * Restarts every kind of work from the beginning, because in a new epoch other keys may belong to this chain.
  */
-export function restartBackgroundWork(replica: Replica): void {
+export function resetBackgroundWorkProgress(replica: Replica): void {
   replica.background = newBackgroundThrottles()
   replica.expiry.expiryFrom = EXPIRY_INDEX_START
   replica.collections.partsFrom = null

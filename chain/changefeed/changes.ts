@@ -26,12 +26,12 @@ import { newFailure } from '../commands/validation.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { refuseOrParkIfNotSlotOwner } from '../slots/slot-owner.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
-import { toClientPosition, toLogPosition } from '../slots/version-clock.ts'
+import { clientPositionToLogPosition, logPositionToClientPosition } from '../slots/version-clock.ts'
 import { isLeaseValid, ownMemberRecord, type Replica } from '../state.ts'
 import { writesForChangefeed } from './visible-writes.ts'
 
 /** A changefeed request that waits for changes after the position `after`. */
-export interface WaitingChangesRequest {
+export interface WaitingChangefeedRequest {
   readonly request: RequestId
   readonly command: ChangefeedCommand
   after: LogPosition
@@ -39,7 +39,7 @@ export interface WaitingChangesRequest {
 }
 
 interface Changefeed {
-  waiting: WaitingChangesRequest[]
+  waiting: WaitingChangefeedRequest[]
   /** The commit point up to which all waiting requests have been checked. */
   shownUpTo: Seq
   /**
@@ -75,7 +75,7 @@ const LOOKED_AT_IN_ITERATION = 2048
  */
 const WRITES_PER_ENTRY = 8
 
-export function onChangesRequest(
+export function onChangefeedRequest(
   replica: Replica,
   { request, command }: { readonly request: RequestId; readonly command: ChangefeedCommand },
   out: ReplicaOutbox,
@@ -83,7 +83,12 @@ export function onChangesRequest(
   const refusal = refuse(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
   if (command.after === null) return begin(replica, request, command, out)
-  const waiting = { request, command, after: toLogPosition(replica, command.after), since: replica.nowMs }
+  const waiting = {
+    request,
+    command,
+    after: clientPositionToLogPosition(replica, command.after),
+    since: replica.nowMs,
+  }
   const isLate = replica.changefeed.lookedAt >= LOOKED_AT_IN_ITERATION
   if (isLate) replica.changefeed.shownUpTo = NO_SEQ
   if (isLate || !answer(replica, waiting, out)) replica.changefeed.waiting.push(waiting)
@@ -110,7 +115,7 @@ function begin(
  * differ after keys have moved here from another chain.
  */
 const reply = (replica: Replica, request: RequestId, result: ChangefeedPage, out: ReplicaOutbox): void =>
-  out.reply(request, { ...result, next: toClientPosition(replica, result.next) })
+  out.reply(request, { ...result, next: logPositionToClientPosition(replica, result.next) })
 
 function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
   const { limits, self, chain } = replica
@@ -132,7 +137,7 @@ function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
 }
 
 /** Answers a request if possible. @returns false if there are no changes for it yet. */
-function answer(replica: Replica, waiting: WaitingChangesRequest, out: ReplicaOutbox): boolean {
+function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): boolean {
   const { log } = replica
   if (waiting.after.seq < log.base.seq || isOfOtherLog(replica, waiting.after)) {
     out.reply(waiting.request, lost(replica, waiting.after))
@@ -176,7 +181,7 @@ const lost = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
  * Builds the next page of changes for a watching client. A page holds whole entries, so a transaction is
  * never split. It ends early at an entry that moves slots to or from another chain.
  */
-function pageAfter(replica: Replica, { after, command }: WaitingChangesRequest): ChangefeedPage {
+function pageAfter(replica: Replica, { after, command }: WaitingChangefeedRequest): ChangefeedPage {
   const { log, limits, changefeed } = replica
   const changes: ChangeRecord[] = []
   let bytes = 0
@@ -211,12 +216,12 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangesRequest):
  * each event loop iteration. If the limit on scanned entries is reached, the next iteration starts with the
  * remaining requests.
  */
-export function answerChangesRequests(replica: Replica, out: ReplicaOutbox): void {
+export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
   const { log } = replica
   const waitingChanges = replica.changefeed.waiting
   if (log.commit.seq !== replica.changefeed.shownUpTo) {
     // Look at the waiting requests only if new entries have committed. Otherwise they cost no time at all.
-    const left: WaitingChangesRequest[] = []
+    const left: WaitingChangefeedRequest[] = []
     let looked = 0
     for (const waiting of waitingChanges) {
       if (replica.changefeed.lookedAt >= LOOKED_AT_IN_ITERATION) break
@@ -235,13 +240,13 @@ export function answerChangesRequests(replica: Replica, out: ReplicaOutbox): voi
  * Ends the changefeed requests that have timed out: each gets an empty page and a newer position. Also drops
  * the requests of disconnected clients.
  */
-export function timeOutChangesRequests(replica: Replica, out: ReplicaOutbox): void {
+export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
   const { nowMs, limits } = replica
   const waitingChanges = replica.changefeed.waiting
   if (waitingChanges.length === 0) return
-  const isLate = ({ since, command }: WaitingChangesRequest) =>
+  const isLate = ({ since, command }: WaitingChangefeedRequest) =>
     nowMs - since >= Math.min(command.waitMs, limits.changesWaitMsMax)
-  const isOver = (waiting: WaitingChangesRequest) =>
+  const isOver = (waiting: WaitingChangefeedRequest) =>
     isLate(waiting) || out.isWanted?.(waiting.request) === false
   if (!waitingChanges.some(isOver)) return
   replica.changefeed.waiting = waitingChanges.filter((waiting) => !isOver(waiting))
@@ -255,17 +260,18 @@ export function timeOutChangesRequests(replica: Replica, out: ReplicaOutbox): vo
  */
 function endWait(
   replica: Replica,
-  { request, command, after }: WaitingChangesRequest,
+  { request, command, after }: WaitingChangefeedRequest,
   out: ReplicaOutbox,
 ): void {
-  const hasAdvanced = command.after !== null && after.seq > toLogPosition(replica, command.after).seq
+  const hasAdvanced =
+    command.after !== null && after.seq > clientPositionToLogPosition(replica, command.after).seq
   if (hasAdvanced || isLeaseValid(replica))
     return reply(replica, request, { type: 'changes', changes: [], next: after }, out)
   const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`
   out.reply(request, newFailure('NOT_SERVING', message))
 }
 
-export function failChangesRequests(replica: Replica, reason: string, out: ReplicaOutbox): void {
+export function failChangefeedRequests(replica: Replica, reason: string, out: ReplicaOutbox): void {
   const waitingChanges = replica.changefeed.waiting
   replica.changefeed.waiting = []
   const message = `${replica.self} ${reason}; ask another replica`

@@ -6,8 +6,8 @@ import {
   isHideFromChangefeedHintKey,
   isReservedKey,
   partPrefixOfTombstoneOrTrim,
-  TOMBSTONE_KEYS_START,
-  TRIM_RECORD_KEYS_START,
+  TOMBSTONE_KEY_PREFIX,
+  TRIM_RECORD_KEY_PREFIX,
   targetKeyOfChangefeedHint,
 } from '../../protocol/collections.ts'
 import type { KeyWrite } from '../../protocol/entry.ts'
@@ -40,7 +40,7 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
    */
   const dead = new Map<Key, Key>()
   for (const write of withNotesApplied(writes)) {
-    const isTombstone = write.key.startsWith(TOMBSTONE_KEYS_START)
+    const isTombstone = write.key.startsWith(TOMBSTONE_KEY_PREFIX)
     const part = decodeCollectionPartKey(isTombstone ? partPrefixOfTombstoneOrTrim(write.key) : write.key)
     if (part === null || (part.type === null && !isTombstone)) continue
     const siblings = parts.get(part.siblings)
@@ -77,4 +77,4 @@ function withNotesApplied(writes: readonly KeyWrite[]): readonly KeyWrite[] {
 /** Whether these are the writes of a background step after a trim: a trim record, and no root. */
 const isTrimStep = (writes: readonly KeyWrite[]): boolean =>
   writes.every(({ key }) => isReservedKey(key)) &&
-  writes.some(({ key }) => key.startsWith(TRIM_RECORD_KEYS_START))
+  writes.some(({ key }) => key.startsWith(TRIM_RECORD_KEY_PREFIX))

@@ -14,7 +14,7 @@ import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
 import {
-  findTombstonedKeys,
+  findPurgeablePartsAndTombstones,
   type TombstoneCleanupCursor,
   tombstonesForDeletedCollections,
 } from './tombstones.ts'
@@ -40,11 +40,11 @@ declare module '../state.ts' {
 
 export const newCollectionsState = (): Collections => ({ hasLoggedParts: false, partsFrom: null })
 
-export function noteCollectionPartsInEntry({ collections }: Replica, { writes }: Entry): void {
+export function flagIfEntryHasCollectionParts({ collections }: Replica, { writes }: Entry): void {
   for (const { key } of writes) collections.hasLoggedParts ||= isReservedKey(key) && !isChangefeedHintKey(key)
 }
 
-export function noteDirtyCollectionParts({ collections, log }: Replica): void {
+export function flagIfLogHasDirtyCollectionParts({ collections, log }: Replica): void {
   for (const key of log.dirtyKeys()) collections.hasLoggedParts ||= isReservedKey(key)
 }
 
@@ -78,7 +78,7 @@ export function purgeDeletedCollections(replica: Replica, out: ReplicaOutbox): b
   // deletions of the last pass are uncommitted. The store does not show those deletions yet, so the new pass
   // would find the same keys.
   if (from === null && background.parts.uncommitted.length > 0) return false
-  const { keys, next } = findTombstonedKeys(store, new BackgroundStepBudget(limits), {
+  const { keys, next } = findPurgeablePartsAndTombstones(store, new BackgroundStepBudget(limits), {
     from,
     isOwn: ownedKeyFilter(replica),
   })

@@ -10,7 +10,7 @@ import {
   decodeCollectionRoot,
   isReservedKey,
   partPrefixOfTombstoneOrTrim,
-  TOMBSTONE_KEYS_START,
+  TOMBSTONE_KEY_PREFIX,
   tombstoneKey,
 } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
@@ -80,7 +80,7 @@ export interface TombstoneCleanupCursor {
  * @param options.isOwn - whether a tombstone belongs to this chain and not to a slot move. If null, all do.
  * @returns the keys, and the cursor for the next step, which is null after the last tombstone.
  */
-export function findTombstonedKeys(
+export function findPurgeablePartsAndTombstones(
   store: CleanStore,
   budget: BackgroundStepBudget,
   {
@@ -121,4 +121,4 @@ export function findTombstonedKeys(
 const TOMBSTONE_ITEMS = 2
 
 const tombstoneAfter = (store: CleanStore, after: Key | null): Key | null =>
-  store.scan({ prefix: TOMBSTONE_KEYS_START, after, limit: 1 })[0]?.key ?? null
+  store.scan({ prefix: TOMBSTONE_KEY_PREFIX, after, limit: 1 })[0]?.key ?? null

@@ -9,7 +9,7 @@ import {
   collectionOfTrimRecord,
   decodeCollectionRoot,
   isReservedKey,
-  TRIM_RECORD_KEYS_START,
+  TRIM_RECORD_KEY_PREFIX,
 } from '../../protocol/collections.ts'
 import type { KeyWrite } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
@@ -65,7 +65,7 @@ export function deleteTrimmedCollectionParts(replica: Replica, out: ReplicaOutbo
   if (!store.hasParts) return false
   const isOwn = ownedKeyFilter(replica)
   const record = store
-    .scan({ prefix: TRIM_RECORD_KEYS_START, after: null, limit: RECORDS_LOOKED_AT })
+    .scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: RECORDS_LOOKED_AT })
     .find(({ key }) => isOwn?.(key) !== false && newestVersionOfKey(replica, key) !== null)
   if (record === undefined) return false
   // A step must see the uncommitted writes, too:

@@ -10,7 +10,7 @@ import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Key, Millis } from '../../protocol/ids.ts'
-import { isValidMillis, MILLIS_MAX, whyTooManyKeys } from '../../protocol/limits.ts'
+import { isValidMillis, MILLIS_MAX, whyKeysExceedCommandLimit } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
 
 export const newFailure = (code: ErrorCode, message: string): Failure => ({ type: 'failure', code, message })
@@ -138,7 +138,7 @@ function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): F
     const refusal = validateKey(key, limits.keyBytesMax)
     if (refusal !== null) return refusal
   }
-  const excess = whyTooManyKeys(keys, limits.commandKeyBytesMax)
+  const excess = whyKeysExceedCommandLimit(keys, limits.commandKeyBytesMax)
   return excess === null ? null : newFailure('TOO_LARGE', excess)
 }
 

@@ -1,6 +1,6 @@
 /**
  * Expiry is a delete that the head issues by its own clock, so that replicas never disagree about it
- * (docs/architecture/chain.md). The head finds expired keys in the background (`expireKeys`), in a write that
+ * (docs/architecture/chain.md). The head finds expired keys in the background (`deleteExpiredKeysStep`), in a write that
  * reads one (`withExpiryDeletions`), or when a replica asks about one for a read (`expiry-reads.ts`).
  */
 
@@ -11,7 +11,7 @@ import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ReplicaOutbox, WaitingRead } from '../events.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import { isHead, type Replica } from '../state.ts'
-import type { ExpiringKey } from '../store/clean-store.ts'
+import type { ExpiryIndexEntry } from '../store/clean-store.ts'
 import { EXPIRY_INDEX_START } from '../store/memory-store.ts'
 import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
 import { ReadsAwaitingExpiryCheck } from './reads-awaiting-verdict.ts'
@@ -22,7 +22,7 @@ interface KeyExpiry {
    * Where the search for expired keys continues, in the index of keys by expiry time. All keys before this
    * point were deleted, or belong to other chains.
    */
-  expiryFrom: ExpiringKey
+  expiryFrom: ExpiryIndexEntry
 }
 
 declare module '../state.ts' {
@@ -65,7 +65,7 @@ export function deletionsForExpiredKeys(
 }
 
 /** Runs one step of background work. @returns whether expired keys are left. */
-export function expireKeys(replica: Replica, out: ReplicaOutbox): boolean {
+export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boolean {
   const { expiry, store, wallMs } = replica
   const budget = new BackgroundStepBudget(replica.limits)
   function* dueKeys() {
@@ -119,7 +119,7 @@ export function withExpiryDeletions(
  * Whether this replica is the head and a key expires soon. If so, the server must not slow down its timer as
  * it usually does when idle, or the key would be deleted late.
  */
-export function hasKeyExpiringSoon(replica: Replica): boolean {
+export function isHeadWithKeyExpiringSoon(replica: Replica): boolean {
   const { store, wallMs, limits, expiry } = replica
   if (!isHead(replica)) return false
   return store.expired(asMillis(wallMs + limits.stallMs), 1, expiry.expiryFrom).length > 0

@@ -14,7 +14,7 @@ import type { Millis } from '../../protocol/ids.ts'
 import { recallAllCacheDelegations } from '../client-caches/delegations.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../events.ts'
-import type { PreviousConfig } from '../hooks.ts'
+import type { PreviousConfigAndRole } from '../hooks.ts'
 import {
   parkRequestForRetry,
   parkRequestUntilNextConfig,
@@ -39,7 +39,7 @@ declare module '../state.ts' {
  * Whether this replica is a head that is stepping down. Its successor may already have become the head, and
  * this replica may not know that yet.
  */
-export const isSteppingDown = (replica: Replica): boolean =>
+export const isSteppingDownAsHead = (replica: Replica): boolean =>
   replica.config?.yielding === true && isHead(replica)
 
 /**
@@ -59,7 +59,7 @@ export const isDrainingWrites = (replica: Replica): boolean =>
 export function reportLeavingProgress(replica: Replica): void {
   const { leavingSince, delegations, waiters, log } = replica
   if (leavingSince === null) return
-  if (isSteppingDown(replica)) {
+  if (isSteppingDownAsHead(replica)) {
     if (replica.serving)
       replica.reportState = isDrainingWrites(replica) && log.dirtyCount === 0 ? 'yielded' : 'member'
   } else if (delegations.count === 0 && (waiters.size === 0 || !isDrainingWrites(replica)))
@@ -71,7 +71,7 @@ export function reportLeavingProgress(replica: Replica): void {
  * earlier writes are still held, the new write also waits, so that it does not overtake them.
  */
 export const mustHoldWrites = (replica: Replica): boolean =>
-  isDrainingWrites(replica) || (replica.parked.length > 0 && isSteppingDown(replica))
+  isDrainingWrites(replica) || (replica.parked.length > 0 && isSteppingDownAsHead(replica))
 
 /**
  * Holds a write while this head leaves or steps down. A head that only steps down keeps the whole request,
@@ -79,7 +79,7 @@ export const mustHoldWrites = (replica: Replica): boolean =>
  */
 export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite): void {
   const message = `${replica.self} takes no more writes of ${replica.chain}; ask the next head`
-  if (isSteppingDown(replica)) parkRequestForRetry(replica, write, newFailure('NOT_HEAD', message))
+  if (isSteppingDownAsHead(replica)) parkRequestForRetry(replica, write, newFailure('NOT_HEAD', message))
   else parkRequestUntilNextConfig(replica, write.request, newFailure('NOT_HEAD', message))
 }
 
@@ -88,26 +88,31 @@ export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite): voi
  * was not replaced in time, it executes the writes that it has held.
  */
 export function retryOrTimeOutParkedRequests(replica: Replica, out: ReplicaOutbox): void {
-  if (isSteppingDown(replica) && !isDrainingWrites(replica))
+  if (isSteppingDownAsHead(replica) && !isDrainingWrites(replica))
     retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
   timeOutParkedRequests(replica, out)
 }
 
-const hasYielded = ({ config, wasHead }: PreviousConfig): boolean => wasHead && config?.yielding === true
+const hasYielded = ({ config, wasHead }: PreviousConfigAndRole): boolean =>
+  wasHead && config?.yielding === true
 
 /** Whether the new configuration has replaced this head while it had dirty entries. */
-export function isHeadReplacedWhileDirty(replica: Replica, previous: PreviousConfig): boolean {
+export function isHeadReplacedWhileDirty(replica: Replica, previous: PreviousConfigAndRole): boolean {
   // Mutant: overtaken-head-serves
   const isAhead = replica.isOvertaken || (hasYielded(previous) && replica.log.dirtyCount > 0)
   return isAhead && ownMemberRecord(replica) !== null && !isHead(replica)
 }
 
 /** Begins to leave the chain, or to step down as the head, if the new configuration says so. */
-export function beginLeavingIfOrdered(replica: Replica, previous: PreviousConfig, out: ReplicaOutbox): void {
+export function beginLeavingOrStepDownIfOrdered(
+  replica: Replica,
+  previous: PreviousConfigAndRole,
+  out: ReplicaOutbox,
+): void {
   const isLeaving = ownMemberRecord(replica)?.leaving === true
   if (hasYielded(previous)) replica.leavingSince = null // restart the timeout for a later leave
   replica.leavingSince = isLeaving ? (replica.leavingSince ?? replica.nowMs) : null
-  if (isSteppingDown(replica)) replica.leavingSince = replica.nowMs
+  if (isSteppingDownAsHead(replica)) replica.leavingSince = replica.nowMs
   if (!isLeaving) return
   failAllWaitingReads(replica, 'is leaving the chain', out)
   recallAllCacheDelegations(replica, out)

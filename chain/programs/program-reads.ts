@@ -3,13 +3,13 @@ import type { Seq } from '../../protocol/ids.ts'
 import type { CleanStoreRead, ReplicaOutbox } from '../events.ts'
 import { holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
 import { mayAnswerLocally, toWaitingRead } from '../read-path.ts'
-import { admitReadIfSlotOwner, willOwnKeysSoon } from '../slots/slot-owner.ts'
+import { admitReadIfSlotOwner, isAboutToOwnMovedKeys } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import { type ProgramRunner, runReadOnlyProgram } from './programs.ts'
 import {
-  type GetCommandForUsedKeys,
   UndeclaredKeyCollector,
+  type UsedKeysReadCommand,
   validateKeysUsedByProgram,
 } from './undeclared-keys.ts'
 
@@ -42,7 +42,7 @@ export function answerReadOnlyProgram(
 function isDiscarded(
   replica: Replica,
   read: CleanStoreRead,
-  all: GetCommandForUsedKeys | null,
+  all: UsedKeysReadCommand | null,
   out: ReplicaOutbox,
 ): boolean {
   if (all === null) return false
@@ -50,7 +50,7 @@ function isDiscarded(
     replica.waitingReads.push(toWaitingRead(replica, read))
     return true
   }
-  const refusal = validateKeysUsedByProgram(all, replica, willOwnKeysSoon(replica, all.keys))
+  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, all.keys))
   if (refusal !== null) out.reply(read.request, refusal)
   return refusal !== null || admitReadIfSlotOwner(replica, read, out, all) === null
 }

@@ -4,13 +4,13 @@ import type { Key, Millis, Seq } from '../../protocol/ids.ts'
 import type { ClientWrite, ReplicaOutbox } from '../events.ts'
 import type { WriteEvaluationContext } from '../hooks.ts'
 import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
-import { refuseOrParkIfNotSlotOwner, willOwnKeysSoon } from '../slots/slot-owner.ts'
+import { isAboutToOwnMovedKeys, refuseOrParkIfNotSlotOwner } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import type { ProgramOutcome, ProgramStoreView, UndeclaredKeyAccess } from './programs.ts'
 import {
-  type GetCommandForUsedKeys,
   UndeclaredKeyCollector,
+  type UsedKeysReadCommand,
   validateKeysUsedByProgram,
 } from './undeclared-keys.ts'
 
@@ -61,11 +61,11 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
 export function refuseOrParkForUndeclaredKeys(
   replica: Replica,
   write: ClientWrite,
-  all: GetCommandForUsedKeys | null,
+  all: UsedKeysReadCommand | null,
   out: ReplicaOutbox,
 ): boolean {
   if (all === null) return false
-  const refusal = validateKeysUsedByProgram(all, replica, willOwnKeysSoon(replica, all.keys))
+  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, all.keys))
   if (refusal !== null) out.reply(write.request, refusal)
   return refusal !== null || refuseOrParkIfNotSlotOwner(replica, write, out, all)
 }

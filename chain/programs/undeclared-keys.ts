@@ -17,7 +17,7 @@ import type { UndeclaredKeyAccess } from './programs.ts'
  * A `get` command that lists all keys that a program has really used. The replica runs its usual checks on
  * this command, because the program's own request may not list all of them.
  */
-export type GetCommandForUsedKeys = Extract<ReadCommand, { type: 'get' }>
+export type UsedKeysReadCommand = Extract<ReadCommand, { type: 'get' }>
 
 /** Collects the keys that one run of a program, such as a Lua script, uses without having declared them. */
 export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
@@ -41,7 +41,7 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
   }
 
   /** All keys that the run has used, or null if it has used only declared keys. */
-  get all(): GetCommandForUsedKeys | null {
+  get all(): UsedKeysReadCommand | null {
     return this.#keys === null ? null : { type: 'get', keys: [...this.#keys] }
   }
 }
@@ -54,7 +54,7 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
  * @param areToCome - whether this chain is about to become the owner of the slots of all these keys.
  */
 export function validateKeysUsedByProgram(
-  all: GetCommandForUsedKeys,
+  all: UsedKeysReadCommand,
   { config, limits }: { readonly config: ChainConfig | null; readonly limits: ChainLimits },
   areToCome = false,
 ): Failure | null {

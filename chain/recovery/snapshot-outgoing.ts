@@ -11,10 +11,10 @@ import {
   type Seq,
   type ServerId,
 } from '../../protocol/ids.ts'
-import { chainMessageBytes, entryOriginBytes } from '../../protocol/message-bytes.ts'
+import { entryOriginBytes, peerMessageBytes } from '../../protocol/message-bytes.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import type { DownstreamLink, Replica } from '../state.ts'
-import type { CleanStore, SessionRecord, StoredItem } from '../store/clean-store.ts'
+import type { CleanStore, ClientSessionRecord, StoredItem } from '../store/clean-store.ts'
 import type { OutgoingSnapshot, SentSnapshotPage, SnapshotCursor } from './snapshot-state.ts'
 
 type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
@@ -74,7 +74,7 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
     snapshot.unconfirmed.push({
       page: message.page,
       before,
-      bytes: chainMessageBytes(message),
+      bytes: peerMessageBytes(message),
       sentAt: replica.nowMs,
       requests: requestsOf(replica),
     })
@@ -161,7 +161,7 @@ const pagesBytes = (pages: OutgoingSnapshot['unconfirmed']): number =>
   pages.reduce((sum, { bytes }) => sum + bytes, 0)
 
 /** Size of the entries and pages that were sent to the successor or joiner and are not confirmed. */
-export const bytesInFlight = ({ unconfirmedBytes, snapshot }: DownstreamLink): number =>
+export const downstreamBytesInFlight = ({ unconfirmedBytes, snapshot }: DownstreamLink): number =>
   unconfirmedBytes + (snapshot === null ? 0 : pagesBytes(snapshot.unconfirmed))
 
 interface Page {
@@ -222,7 +222,7 @@ function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: number)
  * Returns a session's results after seq `after`, until they reach `bytesMax`. `next` is null if no results
  * are left.
  */
-function partOf(record: SessionRecord, after: Seq, bytesMax: number) {
+function partOf(record: ClientSessionRecord, after: Seq, bytesMax: number) {
   const { session, owner, lastSeq } = record
   const left = record.origins.filter(({ seq }) => seq > after)
   let bytes = SESSION_BYTES
@@ -246,7 +246,10 @@ const SESSION_BYTES = 32
  * keeps the write results from earlier parts, and from entries that were applied meanwhile. It drops a result
  * if a later request says, in `answeredBelow`, that the client has received it.
  */
-export function mergeSnapshotSession(held: SessionRecord | null, part: SnapshotClientSession): SessionRecord {
+export function mergeSnapshotSession(
+  held: ClientSessionRecord | null,
+  part: SnapshotClientSession,
+): ClientSessionRecord {
   if (held === null) return part
   const bySeq = new Map([...held.origins, ...part.origins].map((kept) => [kept.seq, kept]))
   const newestFirst = [...bySeq.values()].sort((a, b) => b.seq - a.seq)

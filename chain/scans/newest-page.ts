@@ -30,7 +30,7 @@ const SKIPPED_AT_ONCE = 512
  * @param options.skippedMax - after this many keys of other chains, an empty page with `skippedTo` is
  * returned. Default: no limit.
  */
-export function scanPageOfClientKeys(
+export function scanPageOfClientVisibleKeys(
   store: CleanStore,
   options: PageOptions & { readonly isOwn?: ((key: Key) => boolean) | null; readonly skippedMax?: number },
 ): Page & { readonly skippedTo?: Key } {
@@ -73,7 +73,7 @@ export function scanPageWithDirtyVersions(
   replica: Replica,
   options: Omit<PageOptions, 'bytesMax'> & { readonly skippedMax?: number },
   dirtyOf: (key: Key) => DirtyVersion | null,
-): ReturnType<typeof scanPageOfClientKeys> & { readonly committed: boolean } {
+): ReturnType<typeof scanPageOfClientVisibleKeys> & { readonly committed: boolean } {
   const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
   const found = new Map<Key, VersionedValue | null>()
   const isOwn = ownedKeyFilter(replica)
@@ -92,7 +92,7 @@ export function scanPageWithDirtyVersions(
   // so far. The page must not be empty, because the client continues after the page's last key.
   for (let from = after; more && present.length === 0; ) {
     const range = { prefix, after: from, limit: limit + hiddenMax, bytesMax }
-    const clean = scanPageOfClientKeys(replica.store, { isOwn, skippedMax, ...range })
+    const clean = scanPageOfClientVisibleKeys(replica.store, { isOwn, skippedMax, ...range })
     more = clean.more
     // Keys after the last clean key that was read belong to a later page.
     const end = more ? (clean.items.at(-1)?.key ?? clean.skippedTo ?? null) : null

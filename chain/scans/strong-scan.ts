@@ -4,7 +4,7 @@ import type { CleanStoreRead, ReplicaOutbox } from '../events.ts'
 import { cutPageAtExpiredKey, holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
 import { countOwnedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
-import { SCAN_SKIPPED_KEYS_MAX, scanPageOfClientKeys } from './newest-page.ts'
+import { SCAN_SKIPPED_KEYS_MAX, scanPageOfClientVisibleKeys } from './newest-page.ts'
 
 /** Answers a scan with one page of the clean store, whose commit point is `at`. */
 export function answerScan(
@@ -14,7 +14,7 @@ export function answerScan(
   at: Seq,
   out: ReplicaOutbox,
 ): void {
-  const page = scanPageOfClientKeys(replica.store, {
+  const page = scanPageOfClientVisibleKeys(replica.store, {
     prefix,
     after,
     limit,

@@ -1,5 +1,5 @@
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
-import { type Entry, writeResultBytes } from '../../protocol/entry.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
+import { bytesOfWriteResult, type Entry } from '../../protocol/entry.ts'
 import {
   asSeq,
   asSessionId,
@@ -63,7 +63,7 @@ export class UncommittedSessionIndex {
 
   #add({ seq, origin, sessions }: Entry): void {
     if (sessions?.opens) {
-      const owner = sessions.owner ?? OPERATOR_SESSION_OWNER
+      const owner = sessions.owner ?? NON_USER_SESSION_OWNER
       this.#openers.set(asSessionId(seq), owner)
       addTo(this.#openingCounts, owner, 1)
     }
@@ -72,7 +72,7 @@ export class UncommittedSessionIndex {
     const requests = this.#requests.get(origin.session) ?? new ShortLivedEntryMap()
     if (requests.size === 0) this.#requests.set(origin.session, requests)
     requests.set(origin.requestNumber, seq)
-    addTo(this.#resultBytes, origin.session, writeResultBytes(origin.result))
+    addTo(this.#resultBytes, origin.session, bytesOfWriteResult(origin.result))
   }
 
   /** Removes an entry from this index, because the entry has committed. */
@@ -80,14 +80,14 @@ export class UncommittedSessionIndex {
     if (seq > this.#upTo) return
     if (sessions?.opens) {
       this.#openers.delete(asSessionId(seq))
-      addTo(this.#openingCounts, sessions.owner ?? OPERATOR_SESSION_OWNER, -1)
+      addTo(this.#openingCounts, sessions.owner ?? NON_USER_SESSION_OWNER, -1)
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.delete(session)
     if (origin === null) return
     const requests = this.#requests.get(origin.session)
     requests?.delete(origin.requestNumber)
     if (requests?.size === 0) this.#requests.delete(origin.session)
-    addTo(this.#resultBytes, origin.session, -writeResultBytes(origin.result))
+    addTo(this.#resultBytes, origin.session, -bytesOfWriteResult(origin.result))
   }
 
   clear(): void {

@@ -4,16 +4,16 @@
  * retry.
  */
 
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { Failure, WriteResult } from '../../protocol/commands.ts'
-import type { EntryOriginRequest, SessionChange } from '../../protocol/entry.ts'
+import type { EntryOriginRequest, SessionTableChange } from '../../protocol/entry.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../events.ts'
 import { holdWriteWhileLeaving, mustHoldWrites } from '../leaving/leaving.ts'
 import type { Replica } from '../state.ts'
-import { answerOnCommit, appendAtHead } from '../write-path.ts'
+import { appendAtHead, deferReplyUntilCommit } from '../write-path.ts'
 import { validateSessionNotFull } from './quotas.ts'
 import { getUncommittedSessionIndex } from './session-state.ts'
 
@@ -22,7 +22,7 @@ import { getUncommittedSessionIndex } from './session-state.ts'
  * 13). If the first attempt has committed, the retry gets the stored result. If its entry is still dirty, the
  * retry waits for the commit. @returns false for a new request that may be executed.
  */
-export function answerRetriedWrite(
+export function answerWriteIfRetried(
   replica: Replica,
   identity: ExactlyOnceWriteId,
   write: ClientWrite,
@@ -51,7 +51,7 @@ export function answerRetriedWrite(
       result !== undefined,
       () => `${replica.chain}: entry ${dirty} has lost its origin`,
     )
-    answerOnCommit(replica, dirty, { request, result })
+    deferReplyUntilCommit(replica, dirty, { request, result })
     return true
   }
   // Mutant: forget-first-results
@@ -80,7 +80,7 @@ export function answerRetriedWrite(
 function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: ReplicaOutbox): void {
   if (mustHoldWrites(replica)) return holdWriteWhileLeaving(replica, write)
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
-  answerOnCommit(replica, replica.log.last, { request: write.request, result: answer })
+  deferReplyUntilCommit(replica, replica.log.last, { request: write.request, result: answer })
 }
 
 /**
@@ -100,5 +100,5 @@ export const newEntryOrigin = (
   result: WriteResult,
 ): EntryOriginRequest => ({ session, requestNumber, answeredBelow, result })
 
-export const newSessionOpeningChange = (owner: string): SessionChange =>
-  owner === OPERATOR_SESSION_OWNER ? { opens: true } : { opens: true, owner }
+export const newSessionOpeningChange = (owner: string): SessionTableChange =>
+  owner === NON_USER_SESSION_OWNER ? { opens: true } : { opens: true, owner }

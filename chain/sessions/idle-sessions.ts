@@ -19,7 +19,7 @@ const RESULT_BYTES = 8
  * @returns the sessions to expire, and the cursor for the next step, which is null when the search is
  * complete.
  */
-export function findIdleSessions(
+export function scanForIdleSessionsStep(
   {
     store,
     limits,
@@ -53,7 +53,7 @@ export function expireIdleSessions(replica: Replica, out: ReplicaOutbox): boolea
     if (nowMs - clientSessions.searchedAt < limits.sessionIdleMs / 60) return false
     clientSessions.searchedAt = nowMs
   }
-  const { idle, next } = findIdleSessions(
+  const { idle, next } = scanForIdleSessionsStep(
     { store, limits, nowMs, sessionHeard: clientSessions.heard },
     clientSessions.searchAfter,
   )

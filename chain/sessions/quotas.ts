@@ -4,10 +4,10 @@
  * write.
  */
 
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { Failure, WriteCommand, WriteResult } from '../../protocol/commands.ts'
-import { writeResultBytes } from '../../protocol/entry.ts'
+import { bytesOfWriteResult } from '../../protocol/entry.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { Replica } from '../state.ts'
@@ -29,7 +29,7 @@ const USERS_SHARE = 10
  */
 export function sessionOwnerQuota(owner: string, own: number, all: number, max: number): number {
   const left = Math.max(0, max - (all - own))
-  return owner === OPERATOR_SESSION_OWNER ? left : Math.ceil(left / USERS_SHARE)
+  return owner === NON_USER_SESSION_OWNER ? left : Math.ceil(left / USERS_SHARE)
 }
 
 /**
@@ -103,7 +103,7 @@ export function validateStoredResultQuota(
   const own = store.sessionUse(owner).bytes
   if (own < sessionOwnerQuota(owner, own, store.sessionUse().bytes, limits.resultBytesMax)) return null
   const held = store.results(session)?.bytes ?? 0
-  if (requestNumber === answeredBelow && writeResultBytes(result) <= held) return null
+  if (requestNumber === answeredBelow && bytesOfWriteResult(result) <= held) return null
   return newFailure(
     'OVERLOADED',
     `${chain}: the results that are kept for your client sessions take ${own} bytes, and there is no room for more; those of idle ones expire`,

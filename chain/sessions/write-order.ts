@@ -17,7 +17,7 @@ export function validateWriteOrder(replica: Replica, identity: ExactlyOnceWriteI
   if (identity?.after === undefined) return null
   const { log, store } = replica
   const { session } = identity
-  return validateEarlierWritesLogged(identity, (earlier) => {
+  return validateEarlierWritesExecuted(identity, (earlier) => {
     const dirty = getUncommittedSessionIndex(replica).seqOf(session, earlier)
     const result =
       dirty === null ? store.results(session)?.result(earlier) : log.entryAt(dirty)?.origin?.result
@@ -34,7 +34,7 @@ export function validateWriteOrder(replica: Replica, identity: ExactlyOnceWriteI
  *
  * @param resultOf - returns the logged result of a request of the same session, or null if there is none.
  */
-export function validateEarlierWritesLogged(
+export function validateEarlierWritesExecuted(
   { session, requestNumber, after }: ExactlyOnceWriteId,
   resultOf: (earlier: SessionRequestNumber) => WriteResult | null,
 ): Failure | null {

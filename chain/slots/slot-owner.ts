@@ -131,7 +131,7 @@ function refusedAsForeign(
     command.lastMove !== undefined &&
     command.lastMove !== lastSlotMoveNumber(config)
   if (ownsKeys && !hasOtherMap) return false
-  if (willOwnKeysSoon(replica, keys)) parkRequestForRetry(replica, asked, wrongChainFailure(replica))
+  if (isAboutToOwnMovedKeys(replica, keys)) parkRequestForRetry(replica, asked, wrongChainFailure(replica))
   else out.reply(request, wrongChainFailure(replica))
   return true
 }
@@ -164,7 +164,7 @@ export function admitReadIfSlotOwner(
  * only the new configuration is missing. A request for such keys should wait. The client may have seen the
  * new configuration first, so a redirect would only send it here again.
  */
-export function willOwnKeysSoon({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
+export function isAboutToOwnMovedKeys({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
   const move = config?.moving
   if (config === null || move?.to !== chain || slots.kept === null || keys.length === 0) return false
   return keys.every((key) => rangesContainSlot([...config.slots, ...move.slots], slotOfKey(key)))

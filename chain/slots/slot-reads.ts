@@ -11,7 +11,7 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { takeAnswerableMovingSlotReads } from '../parking/parked.ts'
-import { isCertainlyServingMember, scheduleReadAnswer } from '../read-path.ts'
+import { isServingMemberWithLease, scheduleReadAnswer } from '../read-path.ts'
 import type { Replica } from '../state.ts'
 
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
@@ -21,7 +21,7 @@ type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
  * If new reads are waiting for keys that are moving to another chain, asks that chain to confirm that it has
  * not written those keys yet. One query serves all reads that have arrived so far.
  */
-export function askTargetIfSlotsUnwritten(replica: Replica, out: ReplicaOutbox): void {
+export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbox): void {
   const { slots, parked } = replica
   if (!parked.some(({ query = 0 }) => query > slots.queries)) return
   slots.queries++
@@ -52,7 +52,7 @@ export function onSlotsUnwrittenQuery(
   const { epoch, query } = asked
   // Mutant: unwritten-after-taking
   const move = replica.config?.moving
-  if (move?.number !== asked.move || move.to !== replica.chain || !isCertainlyServingMember(replica)) return
+  if (move?.number !== asked.move || move.to !== replica.chain || !isServingMemberWithLease(replica)) return
   out.tellChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })
 }
 

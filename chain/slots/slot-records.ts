@@ -7,8 +7,8 @@ import {
   isReservedKey,
   partPrefixOfTombstoneOrTrim,
   reservedKey,
-  TOMBSTONE_KEYS_START,
-  TRIM_RECORD_KEYS_START,
+  TOMBSTONE_KEY_PREFIX,
+  TRIM_RECORD_KEY_PREFIX,
 } from '../../protocol/collections.ts'
 import type { ChangefeedSlotMove } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -128,7 +128,7 @@ export function slotMoveInEntry({ writes, copied }: Entry): ChangefeedSlotMove |
 export function slotOfStoredKey(key: Key): number | null {
   if (!isReservedKey(key)) return slotOfKey(key)
   const part = decodeCollectionPartKey(
-    key.startsWith(TOMBSTONE_KEYS_START) || key.startsWith(TRIM_RECORD_KEYS_START)
+    key.startsWith(TOMBSTONE_KEY_PREFIX) || key.startsWith(TRIM_RECORD_KEY_PREFIX)
       ? partPrefixOfTombstoneOrTrim(key)
       : key,
   )

@@ -62,6 +62,6 @@ export function durableSlotMoveReport({ slots: { kept } }: Replica): ReplicaRepo
  * Called when a flush of the store has completed. If it was the last pending flush, this replica's data for
  * the slot move is now on the disk.
  */
-export function onSlotsFlushed({ slots, flushesPending }: Replica): void {
+export function markSlotMoveDurableIfFlushed({ slots, flushesPending }: Replica): void {
   if (flushesPending === 0 && slots.kept !== null) slots.kept.isOnDisk = true
 }

@@ -8,7 +8,7 @@ import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../protocol/cha
 import type { ChainMessage, SlotMoveKeyValue } from '../../protocol/chain-messages.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { rangesContainAllSlots, rangesContainSlot } from '../../protocol/slots.ts'
+import { rangesContainRanges, rangesContainSlot } from '../../protocol/slots.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
@@ -192,7 +192,7 @@ export function cleanUpAfterSlotMove(replica: Replica, out: ReplicaOutbox): void
   if (state.swept === ended) return
   const sweep = slots.sweep?.ended === ended ? slots.sweep : { upTo: null, isOver: false, last: null }
   const { copy } = state
-  const isTaken = copy?.move === ended && rangesContainAllSlots(config.slots, copy.slots)
+  const isTaken = copy?.move === ended && rangesContainRanges(config.slots, copy.slots)
   if (isTaken || sweep.isOver) {
     slots.sweep = null
     return writeState(replica, { ...state, swept: ended, copy: null }, [], out)
@@ -247,7 +247,7 @@ function search(
  * waiting for the timer, if the last step has committed and no client has written since. Larger steps would
  * be faster too, but they would delay the server's other chains.
  */
-export function deleteForeignKeysWhileIdle(replica: Replica, out: ReplicaOutbox): void {
+export function continueSlotCleanupIfIdle(replica: Replica, out: ReplicaOutbox): void {
   const { slots, log } = replica
   if (slots.sweep?.hasDeleted && slots.sweep.last === log.last && log.dirtyCount === 0)
     cleanUpAfterSlotMove(replica, out)
@@ -257,13 +257,13 @@ export function deleteForeignKeysWhileIdle(replica: Replica, out: ReplicaOutbox)
  * Describes the stored keys of other chains' slots: how many a move has copied here, and whether there are
  * any at all, including leftovers of an earlier move.
  */
-export function countKeysOfOtherChains({ config, store }: Replica): {
+export function summarizeKeysOfOtherChains({ config, store }: Replica): {
   readonly copied: number
   readonly any: boolean
 } {
   if (config === null || !hasPastOrCurrentSlotMove(config)) return { copied: 0, any: false }
   const { copy, swept } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
-  const isTaken = copy !== null && rangesContainAllSlots(config.slots, copy.slots)
+  const isTaken = copy !== null && rangesContainRanges(config.slots, copy.slots)
   return {
     copied: isTaken ? 0 : (copy?.keys ?? 0),
     any: copy !== null || swept !== lastSlotMoveNumber(config),

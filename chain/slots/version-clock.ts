@@ -47,7 +47,10 @@ export const versionOfLastEntry = (replica: Replica): Seq =>
  * the newest entry whose version is not higher than the client's. If the log has already dropped entries that
  * follow that one, the returned seq is below `log.base`.
  */
-export function toLogPosition(replica: Replica, { epoch, seq: version }: LogPosition): LogPosition {
+export function clientPositionToLogPosition(
+  replica: Replica,
+  { epoch, seq: version }: LogPosition,
+): LogPosition {
   const { log } = replica
   const shift = newestSeqToVersionOffset(replica)
   const direct = asSeq(version - shift)
@@ -63,7 +66,7 @@ export function toLogPosition(replica: Replica, { epoch, seq: version }: LogPosi
 }
 
 /** Converts a log position to the version that clients see. */
-export function toClientPosition(replica: Replica, { epoch, seq }: LogPosition): LogPosition {
+export function logPositionToClientPosition(replica: Replica, { epoch, seq }: LogPosition): LogPosition {
   const { log } = replica
   const shift = newestSeqToVersionOffset(replica)
   if (shift === 0 || seq >= log.last) return { epoch, seq: asSeq(seq + shift) }

@@ -4,13 +4,13 @@ import { hasBackgroundWork } from '../background/background.ts'
 import { describeChainRole } from '../configuration.ts'
 import { describeDecodeFailure } from '../recovery/decode-failures.ts'
 import { newestSlotHandover } from '../slots/slot-owner.ts'
-import { countKeysOfOtherChains } from '../slots/slot-target.ts'
+import { summarizeKeysOfOtherChains } from '../slots/slot-target.ts'
 import { isLeaseValid, type Replica } from '../state.ts'
 
 /** Describes one replica for status pages. */
 export function replicaStatus(replica: Replica): ReplicaStatus {
   const { log, config, downstream, upstream } = replica
-  const foreign = countKeysOfOtherChains(replica)
+  const foreign = summarizeKeysOfOtherChains(replica)
   return {
     chain: replica.chain,
     role: describeChainRole(replica),

@@ -11,7 +11,7 @@ import type {
 } from '../../protocol/ids.ts'
 
 /** The newest results of one client session, as replicated state. */
-export interface SessionRecord {
+export interface ClientSessionRecord {
   readonly session: SessionId
   /** The owner of the session, as `sessionOwnerName` names it. */
   readonly owner: string
@@ -61,7 +61,7 @@ export interface ScanOptions {
 }
 
 /** A key and when it expires. Such pairs are ordered by time, and then by key. */
-export interface ExpiringKey {
+export interface ExpiryIndexEntry {
   readonly key: Key
   readonly at: Millis
 }
@@ -98,7 +98,7 @@ export interface CleanStore {
    * Stores one item of a snapshot unless the store has a newer version of its key. Does not move `applied`.
    */
   putSnapshotItem(item: StoredItem): void
-  putSnapshotSession(record: SessionRecord): void
+  putSnapshotSession(record: ClientSessionRecord): void
   /**
    * Deletes all data and metadata except `memberEpoch`, the last epoch in which the replica was a member.
    * `applied` goes back to the position before the first entry.
@@ -111,12 +111,12 @@ export interface CleanStore {
    *
    * @param from - the first pair that may be returned. Default: the soonest one.
    */
-  expired(wallMs: Millis, limit: number, from?: ExpiringKey): ExpiringKey[]
-  session(session: SessionId): SessionRecord | null
+  expired(wallMs: Millis, limit: number, from?: ExpiryIndexEntry): ExpiryIndexEntry[]
+  session(session: SessionId): ClientSessionRecord | null
   /** Returns a live view of a session's results. It is valid only until the next entry is applied. */
   results(session: SessionId): SessionWriteResults | null
   /** Session ids greater than `after`, ascending, at most `limit`: for snapshots. */
-  sessionsAfter(after: SessionId, limit: number): SessionRecord[]
+  sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[]
   /** Number of keys that clients see. */
   readonly keyCount: number
   /** Whether there may be parts of collections. */

@@ -1,7 +1,7 @@
 // A clean store that keeps everything in memory, for the simulator, the teaching page and clusters without a
 // disk. The LMDB store reuses its helper classes (ordered keys, expiry index, session table) for the changes
 // that it has not written to the disk yet.
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
@@ -18,10 +18,10 @@ import {
 } from '../../protocol/ids.ts'
 import type {
   CleanStore,
-  ExpiringKey,
+  ClientSessionRecord,
+  ExpiryIndexEntry,
   ScanOptions,
   SessionQuotaUsage,
-  SessionRecord,
   SessionWriteResults,
   StoredItem,
   StoreMeta,
@@ -42,7 +42,7 @@ export const EMPTY_STORE_META: StoreMeta = {
 const NEVER = asMillis(0)
 
 /** A position before all keys in the expiry index. */
-export const EXPIRY_INDEX_START: ExpiringKey = { key: asKey(''), at: NEVER }
+export const EXPIRY_INDEX_START: ExpiryIndexEntry = { key: asKey(''), at: NEVER }
 
 /** A scan with `keysOnly` has this in place of each value. */
 export const KEYS_ONLY_EMPTY_VALUE = new Uint8Array(0)
@@ -97,7 +97,7 @@ export class MemoryStore implements CleanStore {
     this.#put(item.key, { value, version, expiresAtWallMs })
   }
 
-  putSnapshotSession(record: SessionRecord): void {
+  putSnapshotSession(record: ClientSessionRecord): void {
     this.#sessions.put(record)
   }
 
@@ -118,11 +118,11 @@ export class MemoryStore implements CleanStore {
     return this.#meta
   }
 
-  expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiringKey[] {
+  expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiryIndexEntry[] {
     return takeFirstMatching(this.#expiries.until(wallMs, from), limit)
   }
 
-  session(session: SessionId): SessionRecord | null {
+  session(session: SessionId): ClientSessionRecord | null {
     return this.#sessions.copy(session)
   }
 
@@ -130,7 +130,7 @@ export class MemoryStore implements CleanStore {
     return this.#sessions.results(session)
   }
 
-  sessionsAfter(after: SessionId, limit: number): SessionRecord[] {
+  sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[] {
     return this.#sessions.after(after, limit)
   }
 
@@ -200,7 +200,7 @@ export class OrderedKeys {
 
 /** Keys by time of expiry. */
 export class ExpiryIndex {
-  readonly #current = new Map<Key, ExpiringKey>()
+  readonly #current = new Map<Key, ExpiryIndexEntry>()
   readonly #sorted = new SortedList(expiresBefore)
 
   /** Sets when `key` expires; 0: never. */
@@ -223,7 +223,7 @@ export class ExpiryIndex {
   }
 
   /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
-  *until(wallMs: Millis, from: ExpiringKey): Generator<ExpiringKey, void> {
+  *until(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
     for (const due of this.#sorted.from(from)) {
       if (due.at > wallMs) return
       yield due
@@ -243,7 +243,7 @@ export function takeFirstMatching<Item>(
   return found
 }
 
-export const expiresBefore = (a: ExpiringKey, b: ExpiringKey) =>
+export const expiresBefore = (a: ExpiryIndexEntry, b: ExpiryIndexEntry) =>
   a.at < b.at || (a.at === b.at && a.key < b.key)
 
 const NOTHING: SessionQuotaUsage = { count: 0, bytes: 0 }
@@ -272,18 +272,18 @@ export class SessionTable {
   }
 
   /** Returns a copy of a session's record. Later entries do not change the copy. */
-  copy(session: SessionId): SessionRecord | null {
+  copy(session: SessionId): ClientSessionRecord | null {
     return this.#sessions.get(session)?.record ?? null
   }
 
-  after(after: SessionId, limit: number): SessionRecord[] {
+  after(after: SessionId, limit: number): ClientSessionRecord[] {
     return takeFirstMatching(this.#ids.from(asSessionId(after + 1)), limit).flatMap(
       (id) => this.copy(id) ?? [],
     )
   }
 
   /** Stores the record unless the stored one is newer. */
-  put(record: SessionRecord): void {
+  put(record: ClientSessionRecord): void {
     const live = this.#sessions.get(record.session)
     if (live !== undefined && live.lastSeq > record.lastSeq) return
     this.#set(SessionResultBuffer.of(record))
@@ -324,7 +324,7 @@ export class SessionTable {
   }
 
   /** Opens a session. While a snapshot is received, the owner may be unknown until a later page names it. */
-  #open(session: SessionId, owner = OPERATOR_SESSION_OWNER): SessionResultBuffer {
+  #open(session: SessionId, owner = NON_USER_SESSION_OWNER): SessionResultBuffer {
     const live = new SessionResultBuffer(session, owner)
     this.#set(live)
     return live

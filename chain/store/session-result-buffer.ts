@@ -1,11 +1,11 @@
 /** One client session in a store, with the write results that answer retries. */
 import type { WriteResult } from '../../protocol/commands.ts'
-import { type EntryOriginRequest, writeResultBytes } from '../../protocol/entry.ts'
+import { bytesOfWriteResult, type EntryOriginRequest } from '../../protocol/entry.ts'
 import { NO_SEQ, type Seq, type SessionId, type SessionRequestNumber } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
-import type { SessionRecord, SessionWriteResults } from './clean-store.ts'
+import type { ClientSessionRecord, SessionWriteResults } from './clean-store.ts'
 
-type Kept = SessionRecord['origins'][number]
+type Kept = ClientSessionRecord['origins'][number]
 
 /** Approximate size of a result without a value. */
 const RESULT_BYTES = 200
@@ -31,7 +31,7 @@ export class SessionResultBuffer implements SessionWriteResults {
     this.owner = owner
   }
 
-  static of({ session, owner, lastSeq, origins }: SessionRecord): SessionResultBuffer {
+  static of({ session, owner, lastSeq, origins }: ClientSessionRecord): SessionResultBuffer {
     const live = new SessionResultBuffer(session, owner)
     for (const { seq, origin } of origins) live.#keep(seq, origin)
     live.lastSeq = lastSeq
@@ -52,7 +52,7 @@ export class SessionResultBuffer implements SessionWriteResults {
   }
 
   /** Returns a copy that later entries do not change. */
-  get record(): SessionRecord {
+  get record(): ClientSessionRecord {
     const { session, owner, lastSeq } = this
     return { session, owner, lastSeq, origins: [...this.#kept.values()] }
   }
@@ -66,7 +66,7 @@ export class SessionResultBuffer implements SessionWriteResults {
   #keep(seq: Seq, origin: EntryOriginRequest): void {
     if (this.#kept.size === 0 || origin.requestNumber < this.#lowest) this.#lowest = origin.requestNumber
     this.#kept.set(origin.requestNumber, { seq, origin })
-    this.bytes += writeResultBytes(origin.result)
+    this.bytes += bytesOfWriteResult(origin.result)
     this.answeredBelow = Math.max(this.answeredBelow, origin.answeredBelow)
   }
 
@@ -84,6 +84,6 @@ export class SessionResultBuffer implements SessionWriteResults {
     const kept = this.#kept.get(request)
     if (kept === undefined) return
     this.#kept.delete(request)
-    this.bytes -= writeResultBytes(kept.origin.result)
+    this.bytes -= bytesOfWriteResult(kept.origin.result)
   }
 }

@@ -16,7 +16,7 @@ import {
 import { asMillis, type Key, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { ClientRead, ReplicaOutbox, WaitingRead } from '../events.ts'
-import { isSteppingDown } from '../leaving/leaving.ts'
+import { isSteppingDownAsHead } from '../leaving/leaving.ts'
 import { type DirtyVersion, dirtyVersionToValue } from '../log.ts'
 import {
   failReads,
@@ -61,7 +61,7 @@ export function onWeakRead(replica: Replica, read: ClientRead, out: ReplicaOutbo
  */
 export function hasVersionSeenByClient(replica: Replica, atLeast: Seq): boolean {
   if (atLeast <= versionAtCommitPoint(replica)) return true
-  if (isSteppingDown(replica)) return false
+  if (isSteppingDownAsHead(replica)) return false
   return (
     atLeast <= versionOfLastEntry(replica) &&
     isLeaseValid(replica) &&

@@ -9,16 +9,16 @@ import {
   BACKUP_FORMAT_VERSION,
   BACKUP_MAGIC_BYTES,
   type BackupBlock,
+  type BackupChainHeader,
+  type BackupChainTrailer,
   BackupDamagedError,
   type BackupHeader,
   type BackupTrailer,
+  backupChainHeaderSchema,
+  backupChainTrailerSchema,
   backupHeaderSchema,
   backupTrailerSchema,
-  type ChainHeader,
-  type ChainTrailer,
-  chainHeaderSchema,
-  chainTrailerSchema,
-  countItemsInBlock,
+  countItemsAndKeysInBlock,
   encodeJsonBlock,
   parseJsonBlock,
   readBlocks,
@@ -120,13 +120,13 @@ export class BackupWriter {
 
 export interface BackupSummary {
   readonly head: BackupHeader
-  readonly chains: readonly ChainHeader[]
+  readonly chains: readonly BackupChainHeader[]
   readonly end: BackupTrailer
   readonly bytes: number
 }
 
 /** Sums the key counts of all chains in a backup. A collection, such as a hash, counts as one key. */
-export const countBackupKeys = (chains: readonly ChainHeader[]): number =>
+export const countBackupKeys = (chains: readonly BackupChainHeader[]): number =>
   chains.reduce((sum, { keys }) => sum + keys, 0)
 
 interface BackupVisitor {
@@ -179,8 +179,8 @@ export async function readAndVerifyBackup(
  */
 class Order {
   #head: BackupHeader | null = null
-  #chain: ChainHeader | null = null
-  #chains: ChainHeader[] = []
+  #chain: BackupChainHeader | null = null
+  #chains: BackupChainHeader[] = []
   /** Number of items and keys of the current chain that have been read so far. */
   #came = { items: 0, keys: 0 }
   #items = 0
@@ -203,17 +203,17 @@ class Order {
         this.#znodes += parseJsonBlock(savedZnodesSchema, block).length
         return 0
       case 'chain':
-        this.#chain = parseJsonBlock(chainHeaderSchema, block)
+        this.#chain = parseJsonBlock(backupChainHeaderSchema, block)
         this.#chains.push(this.#chain)
         this.#came = { items: 0, keys: 0 }
         return 0
       case 'items': {
-        const { items, keys } = countItemsInBlock(block.payload)
+        const { items, keys } = countItemsAndKeysInBlock(block.payload)
         this.#came = { items: this.#came.items + items, keys: this.#came.keys + keys }
         return keys
       }
       case 'chain-end':
-        this.#endChain(parseJsonBlock(chainTrailerSchema, block))
+        this.#endChain(parseJsonBlock(backupChainTrailerSchema, block))
         return 0
       case 'end':
         this.#end = parseJsonBlock(backupTrailerSchema, block)
@@ -223,7 +223,7 @@ class Order {
     }
   }
 
-  #endChain({ chain, items }: ChainTrailer): void {
+  #endChain({ chain, items }: BackupChainTrailer): void {
     const came = this.#came
     if (chain !== this.#chain?.chain || items !== came.items || this.#chain.keys !== came.keys)
       throw new BackupDamagedError(`${chain} has ${came.items} items; it should have ${items}`)

@@ -1,7 +1,7 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import { collectionMemberNameOfItem, collectionTypeOfItem } from '../../server/backup/format.ts'
 import { CollectionRecordBatcher } from '../records/member-batch.ts'
-import type { ImportRecord } from '../records/record.ts'
+import type { ImportExportRecord } from '../records/record.ts'
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
@@ -11,7 +11,7 @@ export class BackupItemConverter {
   #open: CollectionRecordBatcher | null = null
 
   /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
-  take(item: StoredItem): ImportRecord[] {
+  take(item: StoredItem): ImportExportRecord[] {
     const name = collectionMemberNameOfItem(item)
     if (name !== null) {
       const full = this.#open?.add(bytesOf(name), Buffer.from(item.value)) ?? null
@@ -27,7 +27,7 @@ export class BackupItemConverter {
   }
 
   /** Returns the records that are still buffered. Call this after the last item of a chain. */
-  end(): ImportRecord[] {
+  end(): ImportExportRecord[] {
     const rest = this.#open?.end() ?? null
     this.#open = null
     return rest === null ? [] : [rest]

@@ -2,11 +2,11 @@ import type { StoredItem } from '../../chain/store/clean-store.ts'
 import {
   partPrefixOfTombstoneOrTrim,
   RESERVED_KEYS_START,
-  TOMBSTONE_KEYS_START,
+  TOMBSTONE_KEY_PREFIX,
 } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { CollectionRecordBatcher } from '../records/member-batch.ts'
-import type { CollectionRecord, ImportRecord } from '../records/record.ts'
+import type { CollectionRecord, ImportExportRecord } from '../records/record.ts'
 import { decodeLegacyPartKey, type LegacyCollectionPart, legacyCollectionType } from './old-layout.ts'
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
@@ -28,11 +28,11 @@ export class LegacyBackupItemConverter {
   readonly #early: CollectionRecord[] = []
 
   /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
-  take(item: StoredItem): ImportRecord[] {
+  take(item: StoredItem): ImportExportRecord[] {
     const { key } = item
     const part = decodeLegacyPartKey(key)
     if (part !== null) return this.#takeMember(part, item.value)
-    if (key.startsWith(TOMBSTONE_KEYS_START)) {
+    if (key.startsWith(TOMBSTONE_KEY_PREFIX)) {
       this.#dead.add(partPrefixOfTombstoneOrTrim(key))
       return []
     }
@@ -44,11 +44,14 @@ export class LegacyBackupItemConverter {
   }
 
   /** Returns the records that are still buffered. Call this after the last item of a chain. */
-  end(): ImportRecord[] {
+  end(): ImportExportRecord[] {
     return [...this.#close(), ...this.#early]
   }
 
-  #takeMember({ key, siblings, type, member }: LegacyCollectionPart, value: Uint8Array): ImportRecord[] {
+  #takeMember(
+    { key, siblings, type, member }: LegacyCollectionPart,
+    value: Uint8Array,
+  ): ImportExportRecord[] {
     if (member === null || this.#dead.has(siblings)) return []
     const records = this.#open?.siblings === siblings ? [] : this.#close()
     this.#open ??= {
@@ -59,7 +62,7 @@ export class LegacyBackupItemConverter {
     return full === null ? records : [...records, full]
   }
 
-  #close(): ImportRecord[] {
+  #close(): ImportExportRecord[] {
     const rest = this.#open?.batch.end() ?? null
     this.#open = null
     return rest === null ? [] : [rest]
@@ -70,7 +73,7 @@ export class LegacyBackupItemConverter {
  * Converts an item to a record. Returns null for a collection without an expiry, because its members are
  * enough to restore it.
  */
-function recordOf({ key, value, expiresAtWallMs }: StoredItem): ImportRecord | null {
+function recordOf({ key, value, expiresAtWallMs }: StoredItem): ImportExportRecord | null {
   const type = legacyCollectionType(value)
   const expiresAt = expiresAtWallMs > 0 ? expiresAtWallMs : null
   if (type === null) return { key: bytesOf(key), value: Buffer.from(value), expiresAt }

@@ -7,7 +7,7 @@ import type { ClusterTarget } from '../target/target.ts'
 import type { BackupClusterInfo } from './take-backup.ts'
 
 /** Collects what a backup needs to know about the cluster from the data servers, without the coordinators. */
-export async function readClusterFromServers(target: ClusterTarget): Promise<BackupClusterInfo> {
+export async function fetchBackupClusterInfoFromServers(target: ClusterTarget): Promise<BackupClusterInfo> {
   const { asked, statuses: heard } = await surveyServerStatuses(target)
   const options = newestClusterOptions(heard.flatMap(({ cluster }) => cluster ?? []))
   if (options === null)

@@ -1,9 +1,9 @@
 import type { Client } from '../../client/index.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
-import { chainHeaderSchema, decodeItemBlock, parseJsonBlock } from '../../server/backup/format.ts'
-import { createImportDestination, Importer } from '../records/importer.ts'
+import { backupChainHeaderSchema, decodeItemBlock, parseJsonBlock } from '../../server/backup/format.ts'
+import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import type { ProgressIndicator } from '../records/progress.ts'
-import type { ImportRecord } from '../records/record.ts'
+import type { ImportExportRecord } from '../records/record.ts'
 import { readAndVerifyBackup } from './backup-file.ts'
 import { BackupItemConverter } from './item-converter.ts'
 import { LegacyBackupItemConverter } from './legacy-item-converter.ts'
@@ -27,9 +27,9 @@ export async function restoreBackup(
   options: { readonly outstandingMax: number; readonly progress?: ProgressIndicator },
 ): Promise<Restored> {
   const { outstandingMax, progress } = options
-  const importer = new Importer(createImportDestination(client), { outstandingMax, unit: 'record' })
+  const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'record' })
   let [records, keys, expired] = [0, 0, 0]
-  const put = async (made: readonly ImportRecord[]) => {
+  const put = async (made: readonly ImportExportRecord[]) => {
     for (const record of made) await importer.put(++records, record)
     if (importer.error !== null) throw importer.error
   }
@@ -41,7 +41,7 @@ export async function restoreBackup(
         const { type, payload } = block
         if (type === 'chain')
           collections =
-            parseJsonBlock(chainHeaderSchema, block).format === undefined
+            parseJsonBlock(backupChainHeaderSchema, block).format === undefined
               ? new LegacyBackupItemConverter()
               : new BackupItemConverter()
         if (type === 'chain-end') await put(collections.end())

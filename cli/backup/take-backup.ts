@@ -8,13 +8,13 @@ import { servingMembers } from '../../protocol/chain-config.ts'
 import { countSlots, mergeRanges, SLOT_COUNT } from '../../protocol/slots.ts'
 import {
   BACKUP_FORMAT_VERSION,
+  type BackupChainHeader,
   BackupDamagedError,
   type BackupHeader,
   type BackupTrailer,
-  type ChainHeader,
-  chainHeaderSchema,
-  chainTrailerSchema,
-  countItemsInBlock,
+  backupChainHeaderSchema,
+  backupChainTrailerSchema,
+  countItemsAndKeysInBlock,
   encodeJsonBlock,
   parseJsonBlock,
   readBlocks,
@@ -65,7 +65,7 @@ export interface BackupClusterInfo {
 export interface BackupResult {
   readonly path: string
   readonly bytes: number
-  readonly chains: readonly ChainHeader[]
+  readonly chains: readonly BackupChainHeader[]
   /** Number of the coordinators' znodes. */
   readonly znodes: number
   readonly end: BackupTrailer
@@ -104,7 +104,7 @@ async function takeOnce(
   const writer = await BackupWriter.create(path, znodes === null ? head : { ...head, znodes: znodes.count })
   try {
     for (const block of znodes?.blocks ?? []) await writer.write(encodeJsonBlock('znodes', block))
-    const heads: ChainHeader[] = []
+    const heads: BackupChainHeader[] = []
     for (const chain of chains)
       heads.push(await copyChain(writer, { chain, clusterId, look, authorization, tls, told }))
     checkSlots(heads)
@@ -117,7 +117,7 @@ async function takeOnce(
 }
 
 /** @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated. */
-function checkSlots(heads: readonly ChainHeader[]): void {
+function checkSlots(heads: readonly BackupChainHeader[]): void {
   if (heads.some(({ slots }) => slots === undefined)) return
   const all = heads.flatMap(({ slots = [] }) => slots)
   if (countSlots(all) !== SLOT_COUNT || countSlots(mergeRanges(all)) !== SLOT_COUNT)
@@ -133,7 +133,7 @@ interface Copy {
   readonly told: BackupProgressCallbacks
 }
 
-async function copyChain(writer: BackupWriter, copy: Copy): Promise<ChainHeader> {
+async function copyChain(writer: BackupWriter, copy: Copy): Promise<BackupChainHeader> {
   const { chain, look, told } = copy
   writer.beginChain()
   let problem = 'no member of it serves'
@@ -176,31 +176,31 @@ export function listBackupSourceServers({ chains, servers }: BackupClusterInfo, 
   })
 }
 
-async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promise<ChainHeader> {
+async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promise<BackupChainHeader> {
   const { chain, clusterId, told } = copy
   const response = await httpRequestToDataServer(
     source,
     `/backup?chain=${encodeURIComponent(chain)}&format=${BACKUP_FORMAT_VERSION}`,
     copy,
   )
-  let head: ChainHeader | null = null
+  let head: BackupChainHeader | null = null
   let [items, keys] = [0, 0]
   for await (const block of readBlocks(response)) {
     if (block.type === 'chain') {
-      head = parseJsonBlock(chainHeaderSchema, block)
+      head = parseJsonBlock(backupChainHeaderSchema, block)
       if (head.chain !== chain || head.clusterId !== clusterId)
         throw new BackupDamagedError(`it sent ${head.chain} of the cluster ${head.clusterId}`)
       told.onBegun?.(head.keys)
     }
     if (block.type === 'items') {
-      const count = countItemsInBlock(block.payload)
+      const count = countItemsAndKeysInBlock(block.payload)
       items += count.items
       keys += count.keys
       told.onKeys?.(count.keys)
     }
     await writer.write(block.bytes)
     if (block.type !== 'chain-end') continue
-    const end = parseJsonBlock(chainTrailerSchema, block)
+    const end = parseJsonBlock(backupChainTrailerSchema, block)
     if (head === null || end.items !== items || head.keys !== keys)
       throw new BackupDamagedError(`${items} items came, of ${end.items}`)
     writer.addItems(items)

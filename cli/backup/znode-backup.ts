@@ -7,7 +7,7 @@ import {
   CLUSTER_ZNODE_PATHS,
   isClusterOwnedZnodePath,
 } from '../../runtime/cluster-znodes.ts'
-import { ITEM_BLOCK_BYTES, type SavedZnode } from '../../server/backup/format.ts'
+import { ITEM_BLOCK_TARGET_BYTES, type SavedZnode } from '../../server/backup/format.ts'
 import {
   aclHasRedactedDigests,
   advanceSequenceCounter,
@@ -35,14 +35,14 @@ export async function readZnodesForBackup(client: CoordinatorClient): Promise<Zn
   for await (const path of listDescendants(client, '/')) if (path !== CONFIG) paths.push(path)
   const refused: string[] = []
   const blocks: SavedZnode[][] = []
-  let bytes = ITEM_BLOCK_BYTES
+  let bytes = ITEM_BLOCK_TARGET_BYTES
   let count = 0
   for (let i = 0; i < paths.length; i += READ_AT_ONCE) {
     const found = await Promise.all(paths.slice(i, i + READ_AT_ONCE).map((path) => readZnode(client, path)))
     for (const znode of found) {
       if (typeof znode === 'string') refused.push(znode)
       if (znode === null || typeof znode === 'string') continue
-      if (bytes >= ITEM_BLOCK_BYTES) {
+      if (bytes >= ITEM_BLOCK_TARGET_BYTES) {
         blocks.push([])
         bytes = 0
       }

@@ -9,7 +9,7 @@ import type { CheckerModelName } from '../../sim/checker/operations.ts'
 import type { LinearizabilityConclusion, LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { renderVerdictPage } from '../../sim/verdict-page/render.ts'
 import { printJson, printToStderr, printToStdout } from '../output/print.ts'
-import { HistoryCheckProgress } from './search-progress.ts'
+import { HistoryCheckProgressIndicator } from './search-progress.ts'
 import { formatVerdictLines, verdictToJson } from './verdict-text.ts'
 
 interface CheckFilesOptions {
@@ -70,7 +70,7 @@ async function checkFile(
 }
 
 function verdictOn(history: ParsedHistory, options: CheckFilesOptions): LinearizabilityVerdict {
-  const progress = new HistoryCheckProgress()
+  const progress = new HistoryCheckProgressIndicator()
   const end = options.timeoutMs === null ? null : performance.now() + options.timeoutMs
   try {
     return checkLinearizability(history.operations, {

@@ -3,7 +3,7 @@ import type { LinearizabilityCheckProgress } from '../../sim/checker/limits.ts'
 const SHOW_EVERY_MS = 200
 
 /** Shows the progress of a long search in one line of standard error, if that is a terminal. */
-export class HistoryCheckProgress {
+export class HistoryCheckProgressIndicator {
   #shownMs = performance.now()
   #isShown = false
 

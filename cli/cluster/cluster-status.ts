@@ -35,7 +35,7 @@ export const statusesOfAnsweringServers = (servers: readonly ServerStatus[]): Da
 export function collectReportedChains(servers: readonly ServerStatus[]): ReportedChain[] {
   const statuses = statusesOfAnsweringServers(servers)
   const rows = statuses.flatMap(({ server, replicas }) => replicas.map((replica) => ({ server, replica })))
-  const names = [...new Set(rows.map(({ replica }) => replica.chain))].sort(compareNumberedNames)
+  const names = [...new Set(rows.map(({ replica }) => replica.chain))].sort(compareByTrailingNumber)
   const options = newestClusterOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
   return names.map((chain) => {
     const wanted = options === null ? null : desiredChainLength(options, chain)
@@ -91,7 +91,7 @@ export const formatChainStatusNotes = (notes: readonly ChainStatusNote[]): strin
   notes.map(({ reason, isProgress }) => (isProgress ? reason : `! ${reason}`))
 
 /** Sorts c2 before c10. */
-export const compareNumberedNames = (a: string, b: string): number =>
+export const compareByTrailingNumber = (a: string, b: string): number =>
   Number(/\d+$/.exec(a)?.[0] ?? 0) - Number(/\d+$/.exec(b)?.[0] ?? 0) || (a < b ? -1 : a > b ? 1 : 0)
 
 interface Marked {

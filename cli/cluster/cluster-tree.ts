@@ -12,14 +12,14 @@ import {
   chainStatusNotesFromJson,
   clusterOptionsFromJson,
   parseOperatorOrders,
-  registrationFromJson,
   serverProbationsFromJson,
+  serverRegistrationFromJson,
   serverRegistrationPath,
   slotMoveOrderFromJson,
   slotMoveOrderPath,
 } from '../../runtime/cluster-znodes.ts'
 import { nullIfNoNode } from '../coordinators/znodes.ts'
-import { compareNumberedNames, formatChainMembers } from './cluster-status.ts'
+import { compareByTrailingNumber, formatChainMembers } from './cluster-status.ts'
 
 export interface ClusterMetadata {
   readonly options: ClusterOptions
@@ -51,16 +51,16 @@ export async function readClusterMetadata(client: CoordinatorClient): Promise<Cl
   // request only after it has carried it out. So if a request is already gone, the chains that we read next
   // show its result.
   const slotOrders = await readSlotOrders(client)
-  const names = (await childrenOf(client, CLUSTER_ZNODE_PATHS.chains)).sort(compareNumberedNames)
+  const names = (await childrenOf(client, CLUSTER_ZNODE_PATHS.chains)).sort(compareByTrailingNumber)
   const chains = (await Promise.all(names.map((chain) => readChainZnode(client, chain)))).filter(
     (chain) => chain !== null,
   )
   const servers = new Map<string, ServerRegistration>()
-  for (const id of (await childrenOf(client, CLUSTER_ZNODE_PATHS.servers)).sort(compareNumberedNames)) {
-    const registration = registrationFromJson((await textAt(client, serverRegistrationPath(id))) ?? '')
+  for (const id of (await childrenOf(client, CLUSTER_ZNODE_PATHS.servers)).sort(compareByTrailingNumber)) {
+    const registration = serverRegistrationFromJson((await textAt(client, serverRegistrationPath(id))) ?? '')
     if (registration !== null) servers.set(id, registration)
   }
-  const drains = (await childrenOf(client, CLUSTER_ZNODE_PATHS.drain)).sort(compareNumberedNames)
+  const drains = (await childrenOf(client, CLUSTER_ZNODE_PATHS.drain)).sort(compareByTrailingNumber)
   const orders = new Map<string, string>()
   for (const name of await childrenOf(client, CLUSTER_ZNODE_PATHS.orders)) {
     const order = await textAt(client, `${CLUSTER_ZNODE_PATHS.orders}/${name}`)

@@ -11,7 +11,7 @@ import { fetchServerStatuses } from './server-statuses.ts'
  * Returns the addresses of the listeners that answer. Over nats, servers are named by their ids instead.
  * @throws if no data server answers.
  */
-export async function findHttpAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
+export async function findReachableHttpAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
   const [servers, coordinators] = await Promise.all([
     fetchServerStatuses(target),
     fetchCoordinatorAddresses(target),

@@ -1,15 +1,15 @@
 /** `catenary rebalance --by`: moves slots until the chains have about equally many bytes, or requests. */
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
-import { planWeightedSlotMoves } from '../../coordinator/manager/weigh-slots.ts'
+import { planLoadBalancingSlotMoves } from '../../coordinator/manager/weigh-slots.ts'
 import { slotMoveOrderCreateOp } from '../../coordinator/manager-process/chain-orders.ts'
-import { isChainWanted } from '../../protocol/cluster.ts'
+import { isChainMeantToExist } from '../../protocol/cluster.ts'
 import { formatSlotRanges, type SlotRange, subtractRanges, sumOverSlots } from '../../protocol/slots.ts'
 import { formatDecimalBytes } from '../../runtime/number-text.ts'
 import { formatTable, printToStdout } from '../output/print.ts'
 import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
 import { readClusterMetadata } from './cluster-tree.ts'
-import { checkSlotsMayMove, trackPendingSlotMoves } from './scale-chains.ts'
+import { checkSlotsMayMove, createPendingSlotMovesDescriber } from './scale-chains.ts'
 import { fetchBytesPerSlot, fetchRequestRatePerSlot } from './slot-usage.ts'
 import { waitForClusterState } from './wait-for.ts'
 
@@ -30,8 +30,11 @@ export async function rebalanceSlots(
   const text = (slots: readonly SlotRange[]) => MEASURES[by].text(sumOverSlots(slots, weights))
   const configs = tree.chains
     .flatMap(({ config }) => config ?? [])
-    .filter(({ chain }) => isChainWanted(tree.options, chain))
-  const moves = planWeightedSlotMoves(new Map(configs.map(({ chain, slots }) => [chain, slots])), weights)
+    .filter(({ chain }) => isChainMeantToExist(tree.options, chain))
+  const moves = planLoadBalancingSlotMoves(
+    new Map(configs.map(({ chain, slots }) => [chain, slots])),
+    weights,
+  )
   const moved = moves.flatMap(({ slots }) => slots)
   const rows = configs.map(({ chain, slots }) => {
     const gained = moves.flatMap((move) => (move.to === chain ? move.slots : []))
@@ -45,6 +48,6 @@ export async function rebalanceSlots(
   if (args.plan) return
   await client.multi(moves.map(slotMoveOrderCreateOp))
   if (!args.wait) return printToStdout('the manager does it; `catenary slots list` shows how far it is')
-  await waitForClusterState(client, trackPendingSlotMoves(), 'The manager goes on by itself')
+  await waitForClusterState(client, createPendingSlotMovesDescriber(), 'The manager goes on by itself')
   printToStdout('the slots have moved')
 }

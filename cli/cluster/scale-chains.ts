@@ -8,7 +8,7 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { whySlotsCannotMove } from '../../coordinator/manager/slot-moves.ts'
 import { submitChainCountOrder } from '../../coordinator/manager-process/chain-orders.ts'
 import { OPEN_ACL } from '../../coordinator/znodes/acl.ts'
-import { isChainWanted } from '../../protocol/cluster.ts'
+import { isChainMeantToExist } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../../protocol/ids.ts'
 import { formatSlotRanges, SLOT_COUNT, subtractRanges } from '../../protocol/slots.ts'
 import { DEFAULT_PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
@@ -82,7 +82,7 @@ function workUnderWay({ options, chains, removed, slotOrders }: ClusterMetadata)
 }
 
 /** Describes the chains that still wait for slots or for their removal, or returns null if there are none. */
-export function describePendingChainScaling({
+export function describePendingChainCountChange({
   options,
   chains,
   slotOrders,
@@ -92,7 +92,7 @@ export function describePendingChainScaling({
   const late =
     growing.length > 0
       ? growing
-      : chains.map(({ chain }) => asChainId(chain)).filter((chain) => !isChainWanted(options, chain))
+      : chains.map(({ chain }) => asChainId(chain)).filter((chain) => !isChainMeantToExist(options, chain))
   if (late.length === 0) return null
   const why = notes.filter(({ chain }) => late.includes(chain)).map(({ reason }) => `; ${reason}`)
   return `${late.join(', ')} will ${growing.length > 0 ? 'get more slots' : 'be removed'}${why.join('')}`
@@ -103,11 +103,11 @@ export function describePendingChainScaling({
  * first call. That function throws if the orders have ended although slots have not arrived, as after
  * `slots cancel`.
  */
-export function trackPendingSlotMoves(): (tree: ClusterMetadata) => string | null {
+export function createPendingSlotMovesDescriber(): (tree: ClusterMetadata) => string | null {
   let orders: ClusterMetadata['slotOrders'] | null = null
   return (tree) => {
     orders ??= tree.slotOrders
-    const story = describePendingChainScaling(tree)
+    const story = describePendingChainCountChange(tree)
     if (story !== null) return story
     for (const { to, slots } of orders) {
       const left = subtractRanges(slots, tree.chains.find(({ chain }) => chain === to)?.config?.slots ?? [])

@@ -11,7 +11,7 @@ import { type ClusterMetadata, readClusterMetadata } from './cluster-tree.ts'
 
 /** @throws if no server answers, or {@link RefusedError} if they do not accept the login. */
 export async function fetchServerStatuses(given: ClusterTarget): Promise<readonly ServerStatus[]> {
-  const target = await withRegisteredDataServers(given)
+  const target = await completeTargetWithDataServers(given)
   const statuses = await withStoreClientForTarget(target, (client) => client.status()).catch(
     (error: Error) => error,
   )
@@ -31,7 +31,7 @@ export const isPermanentError = (error: Error & { code?: unknown }): boolean =>
   error.name === 'UsageError' || error.code === 'BAD_ARGUMENT'
 
 /** Completes a target that names only coordinators with the data servers that are registered there. */
-export async function withRegisteredDataServers(target: ClusterTarget): Promise<ClusterTarget> {
+export async function completeTargetWithDataServers(target: ClusterTarget): Promise<ClusterTarget> {
   if (target.servers.length > 0) return target
   const tree = await treeOf(target)
   if (tree.servers.size === 0)

@@ -3,7 +3,7 @@
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type AccessGrant, grantFromText, grantToText } from '../../protocol/access.ts'
-import { CLUSTER_ZNODE_PATHS, userPath } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import {
   GRANTS_PER_USER_MAX,
   type UserZnode,
@@ -108,7 +108,7 @@ export async function listUsers(client: CoordinatorClient): Promise<readonly Lis
   })
   return Promise.all(
     [...names].sort().map(async (name) => {
-      const { data } = await client.getData(userPath(name))
+      const { data } = await client.getData(userZnodePath(name))
       return { name, znode: userFromJson(new TextDecoder().decode(data)) }
     }),
   )
@@ -117,7 +117,7 @@ export async function listUsers(client: CoordinatorClient): Promise<readonly Lis
 export async function addUser(client: CoordinatorClient, name: string, znode: UserZnode): Promise<void> {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
   try {
-    await client.create(userPath(name), jsonOf(znode))
+    await client.create(userZnodePath(name), jsonOf(znode))
   } catch (error) {
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     throw new Error(
@@ -138,15 +138,17 @@ export async function changeUser(
 ): Promise<UserZnode> {
   for (;;) {
     await client.sync(CLUSTER_ZNODE_PATHS.users)
-    const { data, stat } = await client.getData(userPath(name)).catch((error: unknown) => {
+    const { data, stat } = await client.getData(userZnodePath(name)).catch((error: unknown) => {
       throw isCoordinatorError(error, 'NO_NODE') ? noSuchUser(name) : error
     })
     const znode = userFromJson(new TextDecoder().decode(data))
     if (znode === null)
-      throw new Error(`${userPath(name)} holds no user: \`catenary user remove ${name}\`, and add it again`)
+      throw new Error(
+        `${userZnodePath(name)} holds no user: \`catenary user remove ${name}\`, and add it again`,
+      )
     const next = change(znode)
     try {
-      await client.setData(userPath(name), jsonOf(next), stat.version)
+      await client.setData(userZnodePath(name), jsonOf(next), stat.version)
       return next
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
@@ -156,7 +158,7 @@ export async function changeUser(
 
 export async function removeUser(client: CoordinatorClient, name: string): Promise<void> {
   try {
-    await client.delete(userPath(name))
+    await client.delete(userZnodePath(name))
   } catch (error) {
     throw isCoordinatorError(error, 'NO_NODE') ? noSuchUser(name) : error
   }

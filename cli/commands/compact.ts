@@ -22,10 +22,10 @@ import { parseDurationMs } from '../options/parse-values.ts'
 import {
   exitWithSignalStatus,
   formatShortDuration,
+  printErrorAndSetExitCode,
   printJson,
   printToStderr,
   printToStdout,
-  reportFailure,
   waitForInterrupt,
 } from '../output/print.ts'
 import {
@@ -88,7 +88,8 @@ async function compactAll(client: CoordinatorClient, stores: Store[], patienceMs
   for (const store of stores) {
     const outcome = await compactStore(client, store, patienceMs)
     results.push({ ...store, ...outcome })
-    if (outcome.state === 'failed') reportFailure(`${nameOf(store)} was not compacted: ${outcome.reason}`)
+    if (outcome.state === 'failed')
+      printErrorAndSetExitCode(`${nameOf(store)} was not compacted: ${outcome.reason}`)
     else if (!isQuiet)
       printToStdout(`${nameOf(store)}: ${changeText(outcome)} in ${formatShortDuration(outcome.tookMs)}`)
   }

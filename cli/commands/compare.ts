@@ -115,13 +115,13 @@ export const compareCommand = defineCommand({
   epilogue:
     'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/EXPERIMENTS.md explains all of them.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
   handler: async (args) => {
-    const { printExperimentList, regenerateReports, runComparisonExperiments } = await import(
+    const { printExperimentsAndProtocols, regenerateReports, runComparisonExperiments } = await import(
       '../compare/run-compare.ts'
     )
     const { experiments: given = [], out } = args
     if (args.list) {
       refuseOptionsExcept(['list'], 'does nothing beside --list')
-      return printExperimentList()
+      return printExperimentsAndProtocols()
     }
     if (args.redraw) {
       refuseOptionsExcept(['redraw', 'out'], 'does nothing beside --redraw')

@@ -12,7 +12,7 @@ import { numberOption, stringOptionWithDefault } from '../options/option-kinds.t
 import { UsageError } from '../options/parse-values.ts'
 import { logLevelOption } from '../options/shared-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
-import { runUntilSignal } from '../run-until-signal.ts'
+import { runServerUntilSignal } from '../run-until-signal.ts'
 import { loginProfilePath } from '../target/profile.ts'
 
 export const devCommand = defineCommand({
@@ -56,7 +56,7 @@ export const devCommand = defineCommand({
       requireIntegerInRange(args.replicas, '--replicas', 1, LOCAL_STORE_REPLICAS_MAX)
     const ports = await chooseDevPorts(args)
     const log = new StartupMutingLogStream()
-    const start: Parameters<typeof runUntilSignal>[1] = async (logger) => {
+    const start: Parameters<typeof runServerUntilSignal>[1] = async (logger) => {
       const { startDevStore } = await import('../../launcher/dev-store.ts')
       const store = await startDevStore({
         directory: resolve(args.data),
@@ -82,7 +82,7 @@ export const devCommand = defineCommand({
       }
     }
     const level = args['log-level']
-    await runUntilSignal(level ?? 'warn', start, level === undefined ? log : process.stderr)
+    await runServerUntilSignal(level ?? 'warn', start, level === undefined ? log : process.stderr)
   },
 })
 

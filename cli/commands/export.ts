@@ -7,7 +7,7 @@ import { UsageError } from '../options/parse-values.ts'
 import { keyPrefixOption } from '../options/shared-options.ts'
 import { BufferedLineWriter, exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 import { ProgressIndicator } from '../records/progress.ts'
-import { type ImportRecord, recordToJsonLine } from '../records/record.ts'
+import { type ImportExportRecord, recordToJsonLine } from '../records/record.ts'
 import { INCOMPLETE_EXPORT_RESP_MARKER, RespRecordEncoder } from '../records/resp.ts'
 import { readKeyAsExportRecords } from '../records/store-records.ts'
 import { storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
@@ -61,7 +61,7 @@ export const exportCommand = defineCommand({
 
 interface Format {
   readonly encoding: BufferEncoding
-  textOf(record: ImportRecord): string
+  textOf(record: ImportExportRecord): string
   /**
    * The text that is written at the end of a failed export, so that its reader can tell that the output is
    * incomplete.

@@ -5,7 +5,7 @@ import { defineCommand } from '../command.ts'
 import { flagOption, requiredStringListOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseConsistencyOption, UsageError } from '../options/parse-values.ts'
 import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../output/bytes-as-text.ts'
-import { BufferedLineWriter, reportFailure } from '../output/print.ts'
+import { BufferedLineWriter, printErrorAndSetExitCode } from '../output/print.ts'
 import { bytesToJsonField } from '../records/json-records.ts'
 import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
@@ -54,12 +54,12 @@ export const getCommand = defineCommand({
         const values = await client.getMany(some, how)
         for (const [j, key] of some.entries()) {
           const value = values[j] ?? null
-          if (json) await lines.line(JSON.stringify(keyValueToJson(Buffer.from(key), value)))
+          if (json) await lines.line(JSON.stringify(storedItemToJson(Buffer.from(key), value)))
           else if (value !== null && raw) process.stdout.write(value.value)
           else if (value !== null && keys.length === 1) await lines.line(escapeForTerminal(value.value))
           else if (value !== null)
             await lines.line(`${escapeToOneLine(Buffer.from(key))}\t${escapeToOneLine(value.value)}`)
-          if (value === null) reportFailure(`no such key: ${quoteForMessage(key)}`)
+          if (value === null) printErrorAndSetExitCode(`no such key: ${quoteForMessage(key)}`)
         }
       }
       await lines.flush()
@@ -70,7 +70,7 @@ export const getCommand = defineCommand({
 /**
  * An item in JSON, as all commands print it. `export` leaves out the version, which an import cannot keep.
  */
-export function keyValueToJson(key: Uint8Array, value: StoredValue | null): Record<string, unknown> {
+export function storedItemToJson(key: Uint8Array, value: StoredValue | null): Record<string, unknown> {
   if (value === null) return { ...bytesToJsonField('key', key), value: null }
   return {
     ...bytesToJsonField('key', key),

@@ -1,11 +1,11 @@
 import type { LiveHealthReport } from '../../learn/live/snapshot.ts'
 import { MIB } from '../cluster/cluster-status.ts'
 import { defineCommand } from '../command.ts'
-import { collectHealthFindings } from '../health/collect-findings.ts'
+import { collectClusterState } from '../health/collect-findings.ts'
 import {
+  type CollectedClusterState,
   describeHealthProblems,
   describeOngoingClusterChanges,
-  type HealthFindings,
 } from '../health/problems.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
 import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
@@ -29,7 +29,7 @@ export const healthCommand = defineCommand({
     'same conditions as alerts, and `catenary lab --connect` shows them on a page. `catenary status` shows more about the chains.',
   ].join(' '),
   handler: async (args) => {
-    const findings = await collectHealthFindings(resolveClusterTarget(args))
+    const findings = await collectClusterState(resolveClusterTarget(args))
     const problems = describeHealthProblems(findings)
     if (problems.length > 0) process.exitCode = 1
     const progress = describeOngoingClusterChanges(findings)
@@ -41,7 +41,7 @@ export const healthCommand = defineCommand({
 
 /** Runs the checks of `catenary health` for the health page of the live view. */
 export async function collectHealthForLiveView(target: ClusterTarget): Promise<LiveHealthReport> {
-  const findings = await collectHealthFindings(target)
+  const findings = await collectClusterState(target)
   return {
     command: `catenary health --servers ${target.servers}`,
     problems: describeHealthProblems(findings),
@@ -50,7 +50,7 @@ export async function collectHealthForLiveView(target: ClusterTarget): Promise<L
   }
 }
 
-function rowsOf({ coordinators, servers, certificates, tree }: HealthFindings) {
+function rowsOf({ coordinators, servers, certificates, tree }: CollectedClusterState) {
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
     process: `coordinator ${client}`,
     state,
@@ -75,7 +75,7 @@ function rowsOf({ coordinators, servers, certificates, tree }: HealthFindings) {
 
 const HEAD = ['process', 'state', 'version', 'MiB free', 'MiB memory', 'ms session', 'certificate']
 
-const cellsOf = (findings: HealthFindings) =>
+const cellsOf = (findings: CollectedClusterState) =>
   rowsOf(findings).map(({ process, state, version, freeMiB, memoryMiB, sessionMs, certificateDays }) => [
     process,
     state,
@@ -86,7 +86,7 @@ const cellsOf = (findings: HealthFindings) =>
     certificateDays === null ? '' : `${certificateDays} days`,
   ])
 
-export function formatHealthReport(findings: HealthFindings, problems: readonly string[]): string {
+export function formatHealthReport(findings: CollectedClusterState, problems: readonly string[]): string {
   return [
     formatTable(HEAD, cellsOf(findings)),
     ...describeOngoingClusterChanges(findings),

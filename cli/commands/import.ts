@@ -2,7 +2,7 @@ import type { Client } from '../../client/index.ts'
 import { DATABASE_COUNT } from '../../redis/keys/databases.ts'
 import { hasRdbSignature, RDB_HEADER_BYTES } from '../../redis/rdb/items.ts'
 import { defineCommand } from '../command.ts'
-import { checkRdb, importRdb } from '../migration/from-rdb.ts'
+import { checkRdbAndReportImportPlan, importRdb } from '../migration/from-rdb.ts'
 import { spoolToTempFile } from '../migration/rdb-file.ts'
 import {
   flagOption,
@@ -13,11 +13,11 @@ import {
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { recordsInFlightOption } from '../options/shared-options.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
-import { createImportDestination, Importer } from '../records/importer.ts'
+import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import { type ImportInputStream, openImportInput } from '../records/input.ts'
 import { type NumberedLine, readNumberedLines } from '../records/ndjson.ts'
 import { ProgressIndicator } from '../records/progress.ts'
-import { type ImportRecord, parseImportRecord, RECORD_BYTES_MAX } from '../records/record.ts'
+import { type ImportExportRecord, parseImportRecord, RECORD_BYTES_MAX } from '../records/record.ts'
 import { storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const importCommand = defineCommand({
@@ -65,7 +65,7 @@ export const importCommand = defineCommand({
         const fd = source.file?.fd ?? (await spoolToTempFile(source.chunks))
         // Check the file before connecting. The check may block this process for minutes, and during that
         // time an open connection could not answer the servers.
-        const records = checkRdb({ fd, name }, { database, fromKey: fromLine })
+        const records = checkRdbAndReportImportPlan({ fd, name }, { database, fromKey: fromLine })
         await withStoreClient(args, (client) => importRdb(client, records, { name, ...run }))
       } else if (database === null) await withStoreClient(args, (client) => importAll(client, run))
       else throw new UsageError(`--db is for RDB files, and ${source.name} is not one`)
@@ -102,7 +102,7 @@ interface Run {
 async function importAll(client: Client, run: Run): Promise<void> {
   const { source, outstandingMax } = run
   const progress = new ProgressIndicator('importing', source.file?.bytes ?? null)
-  const importer = new Importer(createImportDestination(client), { outstandingMax })
+  const importer = new RecordImporter(createImportDestination(client), { outstandingMax })
   let signal: NodeJS.Signals | null = null
   waitForInterrupt().then((received) => {
     signal = received
@@ -132,7 +132,7 @@ async function importAll(client: Client, run: Run): Promise<void> {
 /** Starts a put for each line, until a put fails. Returns the number of invalid lines that were skipped. */
 async function importLines(
   { source, fromLine, skipBad }: Run,
-  importer: Importer,
+  importer: RecordImporter,
   progress: ProgressIndicator,
 ): Promise<number> {
   let bad = 0
@@ -154,7 +154,7 @@ async function importLines(
 }
 
 /** Parses a line. Returns the record, null for an empty line, or an error message. */
-function recordOf({ bytes }: NumberedLine): ImportRecord | string | null {
+function recordOf({ bytes }: NumberedLine): ImportExportRecord | string | null {
   if (bytes === null) return `longer than ${RECORD_BYTES_MAX} bytes`
   return bytes.length === 0 ? null : parseImportRecord(bytes)
 }

@@ -2,7 +2,7 @@ import type { InferredOptionTypes } from 'yargs'
 import type { ClientListenerAddresses, ClusterStatusPollerOptions } from '../../learn/live/watch-cluster.ts'
 import { restoreUmask } from '../../runtime/storage/private-files.ts'
 import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
-import { findHttpAddresses } from '../cluster/http-addresses.ts'
+import { findReachableHttpAddresses } from '../cluster/http-addresses.ts'
 import { defineCommand } from '../command.ts'
 import { stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -70,7 +70,7 @@ async function serve(args: Arguments): Promise<void> {
       ? resolveClusterTarget(args)
       : resolveClusterTarget(args, connectionSettingsFromUrl(args, connect))
   const target = await discoverCluster(given)
-  const watch = watchOf(target, toHttpCredentials(target), await findHttpAddresses(target))
+  const watch = watchOf(target, toHttpCredentials(target), await findReachableHttpAddresses(target))
   const health = ({ servers }: ClientListenerAddresses) =>
     collectHealthForLiveView({
       ...given,

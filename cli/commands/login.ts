@@ -1,10 +1,10 @@
 import { existsSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { formatStoreUrl, type UrlTls } from '../../client/url.ts'
+import { formatStoreUrl, type UrlTlsOptions } from '../../client/url.ts'
 import { defineCommand } from '../command.ts'
 import { requiredStringOption } from '../options/option-kinds.ts'
 import { askPassword, passwordFileOption } from '../options/read-password.ts'
-import { secretOption } from '../options/secret-option.ts'
+import { secretFileOption } from '../options/secret-option.ts'
 import { clientTlsOptions } from '../options/tls-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
 import { discoverClusterViaServer } from '../target/discover-cluster.ts'
@@ -22,7 +22,7 @@ export const loginCommand = defineCommand({
   options: {
     user: clusterTargetOptions.user,
     ...passwordFileOption,
-    ...secretOption,
+    ...secretFileOption,
     ...clientTlsOptions,
     timeout: clusterTargetOptions.timeout,
   },
@@ -64,7 +64,7 @@ const withPassword = async (settings: ConnectionSettings): Promise<ConnectionSet
     ? settings
     : { ...settings, password: await askPassword(settings.user) }
 
-const withAbsolutePaths = ({ servername, ...paths }: UrlTls): UrlTls => ({
+const withAbsolutePaths = ({ servername, ...paths }: UrlTlsOptions): UrlTlsOptions => ({
   ...Object.fromEntries(Object.entries(paths).map(([name, path]) => [name, resolve(path)])),
   ...(servername !== undefined && { servername }),
 })

@@ -1,21 +1,21 @@
 import { defineCommand } from '../command.ts'
-import { insecureOption, refuseInsecureBind } from '../options/open-binds.ts'
+import { allowInsecureBindOption, refuseInsecureBind } from '../options/open-binds.ts'
 import {
-  formerSecretOption,
+  formerSecretFileOption,
   readFormerSecretOption,
   readSecretOption,
-  secretOption,
+  secretFileOption,
 } from '../options/secret-option.ts'
 import {
-  coordinatorOption,
-  httpOptions,
+  coordinatorOptionWithLocalDefault,
+  httpListenerOptions,
   logLevelOption,
   newClusterOptions,
   parseNewClusterOptions,
   splitCommaList,
 } from '../options/shared-options.ts'
-import { parseTlsFileOptions, serverTlsOptions } from '../options/tls-options.ts'
-import { runUntilSignal } from '../run-until-signal.ts'
+import { parseServerTlsOptions, serverTlsOptions } from '../options/tls-options.ts'
+import { runServerUntilSignal } from '../run-until-signal.ts'
 
 export const managerCommand = defineCommand({
   command: 'manager',
@@ -27,13 +27,13 @@ export const managerCommand = defineCommand({
       describe: 'Name of this manager in logs and in the election',
       defaultDescription: 'manager-<pid>',
     },
-    ...httpOptions,
-    ...coordinatorOption,
+    ...httpListenerOptions,
+    ...coordinatorOptionWithLocalDefault,
     ...newClusterOptions,
-    ...secretOption,
-    ...formerSecretOption,
+    ...secretFileOption,
+    ...formerSecretFileOption,
     ...serverTlsOptions,
-    ...insecureOption,
+    ...allowInsecureBindOption,
     ...logLevelOption,
   },
   examples: {
@@ -42,12 +42,12 @@ export const managerCommand = defineCommand({
   handler: async (args) => {
     const options = parseNewClusterOptions(args)
     await refuseInsecureBind(args, args['http-host'], '--http-host')
-    return runUntilSignal(args['log-level'], async (logger) =>
+    return runServerUntilSignal(args['log-level'], async (logger) =>
       (await import('../../coordinator/manager-process/manager-process.ts')).startManagerProcess({
         coordinator: splitCommaList(args.coordinator),
         name: args.name,
         secret: readSecretOption(args),
-        tls: parseTlsFileOptions(args),
+        tls: parseServerTlsOptions(args),
         formerSecret: readFormerSecretOption(args),
         http: { host: args['http-host'], port: args['http-port'] },
         options,

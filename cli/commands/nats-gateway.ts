@@ -3,8 +3,8 @@ import { MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { httpOptions, logLevelOption } from '../options/shared-options.ts'
-import { runUntilSignal } from '../run-until-signal.ts'
+import { httpListenerOptions, logLevelOption } from '../options/shared-options.ts'
+import { runServerUntilSignal } from '../run-until-signal.ts'
 import { connectStore, storeConnectionOptions } from '../target/connect-store.ts'
 import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 
@@ -15,7 +15,7 @@ const options = {
   feed: flagOption(
     'Also publish every change on catenary.<cluster>.feed.<chain>; use it at one gateway only',
   ),
-  ...httpOptions,
+  ...httpListenerOptions,
   insecure: flagOption('Let every client of the broker do everything, although the cluster has logins'),
   ...storeConnectionOptions,
   timeout: { ...storeConnectionOptions.timeout, default: '4s' },
@@ -39,7 +39,7 @@ export const natsGatewayCommand = defineCommand({
       throw new UsageError('which broker? Name it by --broker nats://host:port, or by --transport')
     const target = resolveClusterTarget(args)
     const rights = rightsOfAskers(target, args.insecure)
-    return runUntilSignal(args['log-level'], async (logger) => {
+    return runServerUntilSignal(args['log-level'], async (logger) => {
       const client = await connectStore(target)
       const { openNatsGateway } = await import('../nats-gateway/gateway.ts')
       const [{ cluster }, { feed }] = [target, args]

@@ -4,9 +4,9 @@ import { defineCommand } from '../command.ts'
 import { flagOption, requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseDurationMs, parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
-import { printJson, printToStdout, reportFailure } from '../output/print.ts'
+import { printErrorAndSetExitCode, printJson, printToStdout } from '../output/print.ts'
 import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
-import { keyValueToJson } from './get.ts'
+import { storedItemToJson } from './get.ts'
 
 export const putCommand = defineCommand({
   command: 'put <key> <value>',
@@ -81,10 +81,10 @@ export function printConditionalWriteResult(
   }
   const { current } = outcome
   if (json)
-    printJson({ applied, current: current === null ? null : keyValueToJson(Buffer.from(key), current) })
+    printJson({ applied, current: current === null ? null : storedItemToJson(Buffer.from(key), current) })
   const met =
     current === null
       ? 'there is no such key'
       : `it has version ${current.version}, value ${quoteForMessage(current.value)}`
-  reportFailure(`not ${done}: ${quoteForMessage(key)}: ${met}`)
+  printErrorAndSetExitCode(`not ${done}: ${quoteForMessage(key)}: ${met}`)
 }

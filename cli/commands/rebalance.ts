@@ -14,7 +14,7 @@ import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
 } from '../target/connect-coordinators.ts'
-import { describeUnfinishedScaling } from './scale.ts'
+import { describePendingReplicaScaling } from './scale.ts'
 
 export const rebalanceCommand = defineCommand({
   command: 'rebalance',
@@ -62,7 +62,9 @@ export const rebalanceCommand = defineCommand({
 function stillUneven(tree: ClusterMetadata): string | null {
   if (!tree.orders.balance) return null
   return (
-    describeUnfinishedScaling(tree, undefined) ?? movesOf(tree)[0]?.reason ?? 'the manager looks once more'
+    describePendingReplicaScaling(tree, undefined) ??
+    movesOf(tree)[0]?.reason ??
+    'the manager looks once more'
   )
 }
 
@@ -72,7 +74,7 @@ const movesOf = (tree: ClusterMetadata) =>
 
 export function formatRebalancePlan(tree: ClusterMetadata): string {
   const moves = movesOf(tree).map(({ reason }, i) => `${i + 1}. ${reason}`)
-  const first = describeUnfinishedScaling(tree, undefined)
+  const first = describePendingReplicaScaling(tree, undefined)
   return [
     ...(first === null ? [] : [`nothing is moved before all chains are well: ${first}`]),
     ...(moves.length === 0 ? ['nothing to move: the work of the servers is as even as it can be'] : moves),

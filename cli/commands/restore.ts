@@ -5,14 +5,14 @@ import { parseJsonBlock, type SavedZnode, savedZnodesSchema } from '../../server
 import { countBackupKeys, readAndVerifyBackup } from '../backup/backup-file.ts'
 import { restoreBackup } from '../backup/restore-backup.ts'
 import { restoreZnodes } from '../backup/znode-backup.ts'
-import { withRegisteredDataServers } from '../cluster/server-statuses.ts'
+import { completeTargetWithDataServers } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
 import { znodeCommandOptions } from '../coordinators/znodes.ts'
 import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber } from '../options/parse-values.ts'
 import { recordsInFlightOption } from '../options/shared-options.ts'
 import { refuseOptionsIfGiven } from '../options/unused-options.ts'
-import { printToStderr, reportFailure } from '../output/print.ts'
+import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
 import { ProgressIndicator } from '../records/progress.ts'
 import {
   coordinatorConnectionOptions,
@@ -60,8 +60,9 @@ export const restoreCommand = defineCommand({
     const { znodes = 0 } = head
     printToStderr(`${args.file} is whole: ${countBackupKeys(chains)} keys, ${znodes} znodes`)
     if (args.tree) return restoreTree(args)
-    await withStoreClientForTarget(await withRegisteredDataServers(resolveClusterTarget(args)), (client) =>
-      restore(client, args, outstandingMax),
+    await withStoreClientForTarget(
+      await completeTargetWithDataServers(resolveClusterTarget(args)),
+      (client) => restore(client, args, outstandingMax),
     )
   },
 })
@@ -82,7 +83,7 @@ async function restoreTree(args: Arguments): Promise<void> {
     `restored ${created} znodes${replaced > 0 ? `, replaced ${replaced}` : ''}; ${kept} were there`,
   )
   if (refused.length > 0)
-    reportFailure(
+    printErrorAndSetExitCode(
       `${refused.join(', ')}: their access lists do not let us write. Name who may, by --auth, and repeat`,
     )
 }

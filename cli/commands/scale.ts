@@ -10,7 +10,7 @@ import {
   readClusterMetadata,
   requireChainByName,
 } from '../cluster/cluster-tree.ts'
-import { requestChainCount, trackPendingSlotMoves } from '../cluster/scale-chains.ts'
+import { createPendingSlotMovesDescriber, requestChainCount } from '../cluster/scale-chains.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption, numberOption, stringOption } from '../options/option-kinds.ts'
@@ -91,7 +91,7 @@ async function scaleChains(
   printToStdout(`the cluster is to have ${counted}: the slots are shared out among ${names.join(', ')}`)
   if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG)
   if (!wait) return printToStdout('the manager does it; `catenary slots list` shows how far it is')
-  await waitForClusterState(client, trackPendingSlotMoves(), 'The manager goes on by itself')
+  await waitForClusterState(client, createPendingSlotMovesDescriber(), 'The manager goes on by itself')
   printToStdout(`the cluster has ${counted}`)
 }
 
@@ -119,7 +119,7 @@ async function scaleMembers(
   if (!wait) return printToStdout('the manager does it; `catenary status` shows how far it is')
   await waitForClusterState(
     client,
-    (now) => describeUnfinishedScaling(now, chain),
+    (now) => describePendingReplicaScaling(now, chain),
     'The manager goes on by itself',
   )
   printToStdout(`${chain ?? 'every chain'} has ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
@@ -137,7 +137,10 @@ export function withReplicationFactor(
 }
 
 /** Describes the chains that do not have their wanted members yet, or returns null if all do. */
-export function describeUnfinishedScaling(tree: ClusterMetadata, only: string | undefined): string | null {
+export function describePendingReplicaScaling(
+  tree: ClusterMetadata,
+  only: string | undefined,
+): string | null {
   const stories = tree.chains.flatMap(({ chain, config }) => {
     if (only !== undefined && chain !== only) return []
     if (config === null) return [`${chain}: its znode holds no configuration`]

@@ -7,7 +7,7 @@ import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter } from '../output/print.ts'
 import { bytesToJsonField } from '../records/json-records.ts'
 import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
-import { keyValueToJson, readConsistencyOptions } from './get.ts'
+import { readConsistencyOptions, storedItemToJson } from './get.ts'
 
 const PAGE_SIZE = 256
 
@@ -53,7 +53,7 @@ export const scanCommand = defineCommand({
 function itemLine(item: ScanItem, { json, keysOnly }: { json: boolean; keysOnly: boolean }): string {
   const { keyBytes } = item
   if (json)
-    return JSON.stringify(keysOnly ? bytesToJsonField('key', keyBytes) : keyValueToJson(keyBytes, item))
+    return JSON.stringify(keysOnly ? bytesToJsonField('key', keyBytes) : storedItemToJson(keyBytes, item))
   if (keysOnly) return escapeToOneLine(keyBytes)
   return `${escapeToOneLine(keyBytes)}\t${item.type === 'string' ? escapeToOneLine(item.value) : `(${item.type})`}`
 }

@@ -1,7 +1,7 @@
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { defineCommand } from '../command.ts'
-import { insecureOption, refuseInsecureBind } from '../options/open-binds.ts'
+import { allowInsecureBindOption, refuseInsecureBind } from '../options/open-binds.ts'
 import {
   flagOption,
   numberOption,
@@ -10,17 +10,17 @@ import {
   stringOption,
   stringOptionWithDefault,
 } from '../options/option-kinds.ts'
-import { readSecretOption, secretOption } from '../options/secret-option.ts'
+import { readSecretOption, secretFileOption } from '../options/secret-option.ts'
 import {
   clusterNameOption,
-  coordinatorOption,
+  coordinatorOptionWithLocalDefault,
   logLevelOption,
   splitCommaList,
-  transportOption,
+  transportAndNatsOptions,
 } from '../options/shared-options.ts'
-import { parseTlsFileOptions, serverTlsOptions } from '../options/tls-options.ts'
+import { parseServerTlsOptions, serverTlsOptions } from '../options/tls-options.ts'
 import { refuseOptionsIfGiven } from '../options/unused-options.ts'
-import { runUntilSignal } from '../run-until-signal.ts'
+import { runServerUntilSignal } from '../run-until-signal.ts'
 
 export const serverCommand = defineCommand({
   command: 'server',
@@ -64,12 +64,12 @@ export const serverCommand = defineCommand({
       10,
       'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
     ),
-    ...coordinatorOption,
+    ...coordinatorOptionWithLocalDefault,
     ...clusterNameOption,
-    ...transportOption,
-    ...secretOption,
+    ...transportAndNatsOptions,
+    ...secretFileOption,
     ...serverTlsOptions,
-    ...insecureOption,
+    ...allowInsecureBindOption,
     ...logLevelOption,
   },
   examples: {
@@ -81,10 +81,10 @@ export const serverCommand = defineCommand({
     if (args['redis-port'] === undefined)
       refuseOptionsIfGiven(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
     await refuseInsecureBind(args, args.host, '--host')
-    return runUntilSignal(args['log-level'], async (logger) => {
-      const { startServerProcess } = await import('../../launcher/server-process.ts')
+    return runServerUntilSignal(args['log-level'], async (logger) => {
+      const { startDataServerInThisProcess } = await import('../../launcher/server-process.ts')
       const { replicationProtocolByName } = await import('../../replication/hosts.ts')
-      return startServerProcess({
+      return startDataServerInThisProcess({
         id: args.id,
         dataPath: args.data,
         host: args.host,
@@ -104,7 +104,7 @@ export const serverCommand = defineCommand({
         redisReplicaPort: args['redis-replica-port'] ?? null,
         redisProxy: args['redis-proxy'],
         secret: readSecretOption(args),
-        tls: parseTlsFileOptions(args),
+        tls: parseServerTlsOptions(args),
         version: packageVersion(),
         logger,
         protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),

@@ -11,9 +11,9 @@ import {
 } from '../../compare/description/description.ts'
 import { buildExperiment, type Experiment } from '../../compare/description/experiment.ts'
 import { ExperimentError } from '../../compare/description/experiment-error.ts'
-import { describeMachine, readGitCommit } from '../../compare/machine.ts'
+import { collectMachineDescription, readGitCommit } from '../../compare/machine.ts'
 import {
-  adaptDescriptionToCluster,
+  adaptExperimentToExistingCluster,
   type ExistingClusterOptions,
 } from '../../compare/measure/existing-cluster.ts'
 import { measureExperiment } from '../../compare/measure/measure.ts'
@@ -30,7 +30,7 @@ import { parseResults, serializeResults } from '../../compare/results-file.ts'
 import { simulateExperiment } from '../../compare/simulate/simulate.ts'
 import { UsageError } from '../options/parse-values.ts'
 import {
-  abortOnSignal,
+  createInterruptAbortSignal,
   EXIT_CODE_INTERRUPTED,
   formatTable,
   printToStderr,
@@ -71,7 +71,7 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
     planned.set(name, await explained(file, () => experimentFrom(file, flags, options.cluster)))
   }
   mkdirSync(options.out, { recursive: true })
-  const signal = abortOnSignal()
+  const signal = createInterruptAbortSignal()
   let status = 0
   for (const [name, experiment] of planned) {
     const results = await explained('', () => run(experiment, options, signal))
@@ -95,7 +95,7 @@ async function experimentFrom(
 ) {
   const description = file === '' ? flags : overrideExperimentWithFlags(readExperiment(file), flags)
   return buildExperiment(
-    cluster === null ? description : await adaptDescriptionToCluster(cluster, description),
+    cluster === null ? description : await adaptExperimentToExistingCluster(cluster, description),
   )
 }
 
@@ -126,7 +126,7 @@ async function run(
       mkdirSync(data, { recursive: true })
       // The path is absolute, because other stores run in working directories of their own.
       directory = mkdtempSync(resolve(data, 'data-'))
-      machine = describeMachine(directory)
+      machine = collectMachineDescription(directory)
       await measureExperiment(experiment, { directory, recorder, signal, cluster })
     } else await simulateExperiment(experiment, { recorder, signal })
   } catch (error) {
@@ -183,7 +183,7 @@ export async function regenerateReports(paths: readonly string[], out: string): 
     )
 }
 
-export function printExperimentList(): void {
+export function printExperimentsAndProtocols(): void {
   const contenders = COMPARED_PROTOCOLS_AND_STORES.map(({ name, title, kind, isLinearizable }) => [
     name,
     kind === 'peer' ? `${title} (must be installed)` : title,

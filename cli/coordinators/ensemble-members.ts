@@ -18,7 +18,7 @@ import { znodeCommandOptions } from './znodes.ts'
 
 const CONFIG = '/zookeeper/config'
 
-export const ensembleMemberOptions = {
+export const ensembleCommandOptions = {
   ...znodeCommandOptions,
   timeout: { ...coordinatorConnectionOptions.timeout, default: '60s' },
 } as const

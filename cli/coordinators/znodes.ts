@@ -25,7 +25,7 @@ export const znodeCommandOptions = {
   ...coordinatorConnectionOptions,
 } as const
 
-export const pathPositional = {
+export const znodePathPositional = {
   path: requiredStringOption('Path of the znode, such as /catenary/chains/c0'),
 } as const
 

@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import { redactUrlCredentials } from '../../transport/nats-url.ts'
+import { redactNatsUrlCredentials } from '../../transport/nats-url.ts'
 import { formatShortDuration } from '../output/print.ts'
 import type { DemoVerdict } from './verify.ts'
 import type { FaultImpactOnRequests } from './workload.ts'
@@ -53,7 +53,7 @@ export function formatDemoSuggestions(
   const address =
     transport === 'tcp'
       ? `--url ${formatStoreUrl({ servers })}`
-      : `--servers ${servers.join(',')} --transport ${redactUrlCredentials(transport)}`
+      : `--servers ${servers.join(',')} --transport ${redactNatsUrlCredentials(transport)}`
   return `The cluster runs until you press Ctrl-C. Watch it, and kill servers yourself:
   ${page}
 Read a city, in another terminal:

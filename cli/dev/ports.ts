@@ -1,5 +1,5 @@
 /** Chooses the ports of `catenary dev`, on a machine where other programs may have the usual ones. */
-import { DEFAULT_PORT } from '../../client/url.ts'
+import { DEFAULT_NATIVE_PORT } from '../../client/url.ts'
 import { dialLoopback, LOOPBACK_ADDRESS } from '../../launcher/forwarder.ts'
 import { isPortFree } from '../../launcher/free-ports.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
@@ -7,7 +7,7 @@ import { UsageError } from '../options/parse-values.ts'
 
 /** The usual port of each option. */
 export const DEFAULT_DEV_PORTS = {
-  port: DEFAULT_PORT,
+  port: DEFAULT_NATIVE_PORT,
   'redis-port': 6379,
   'page-port': 8300,
   'http-port': 8001,

@@ -15,13 +15,13 @@ import { fetchCoordinatorEnvironment, probeCoordinators } from '../coordinators/
 import { withCoordinatorSession } from '../target/connect-coordinators.ts'
 import { type DiscoveredClusterTarget, discoverCluster } from '../target/discover-cluster.ts'
 import { type ClusterTarget, RefusedError } from '../target/target.ts'
-import type { CoordinatorHealth, HealthFindings } from './problems.ts'
+import type { CollectedClusterState, DetailedCoordinatorProbeResult } from './problems.ts'
 
 const DAY_MS = 86_400_000
 const HANDSHAKE_MS = 2000
 
 /** @throws {RefusedError} a data server does not accept the login. */
-export async function collectHealthFindings(given: ClusterTarget): Promise<HealthFindings> {
+export async function collectClusterState(given: ClusterTarget): Promise<CollectedClusterState> {
   const target = await discoverCluster(given)
   const { tls } = target
   const [{ servers, silence }, addresses] = await Promise.all([
@@ -79,7 +79,10 @@ export async function fetchCoordinatorAddresses(target: DiscoveredClusterTarget)
   return config === null ? named : ensembleClientAddresses(config)
 }
 
-async function lookAtCoordinator(address: Address, tls: TlsSource | null): Promise<CoordinatorHealth> {
+async function lookAtCoordinator(
+  address: Address,
+  tls: TlsSource | null,
+): Promise<DetailedCoordinatorProbeResult> {
   const [[seen], facts] = await Promise.all([
     probeCoordinators([address], tls),
     fetchCoordinatorEnvironment(address, tls),

@@ -11,20 +11,20 @@ import {
 import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
 import type { CoordinatorProbeResult } from '../coordinators/member-states.ts'
 
-export interface CoordinatorHealth extends CoordinatorProbeResult {
+export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
   /** The coordinator's version, or null if it does not report one. */
   readonly version: string | null
   readonly freeMiB: number | null
 }
 
 /** The collected state of all processes. */
-export interface HealthFindings {
+export interface CollectedClusterState {
   readonly chains: readonly ReportedChain[]
   readonly servers: readonly ServerStatus[]
   /** Why no data server has answered, with advice. Absent if one has. */
   readonly silence?: string
   /** The coordinators that were asked. Empty if nobody has told us where they are. */
-  readonly coordinators: readonly CoordinatorHealth[]
+  readonly coordinators: readonly DetailedCoordinatorProbeResult[]
   /** Days until the certificate of each process expires. Those without TLS are missing. */
   readonly certificates: ReadonlyMap<string, number>
   /** Settings and registrations. Absent if they could not be read from the coordinators. */
@@ -42,7 +42,7 @@ const CERTIFICATE_DAYS_MIN = 14
 const LAG_MAX = 10_000
 
 /** Returns one sentence per problem, with its remedy. Empty if the cluster is healthy. */
-export function describeHealthProblems(findings: HealthFindings): string[] {
+export function describeHealthProblems(findings: CollectedClusterState): string[] {
   const { chains, servers } = findings
   return [
     ...coordinatorProblems(findings),
@@ -57,14 +57,14 @@ export function describeHealthProblems(findings: HealthFindings): string[] {
 }
 
 /** Returns one sentence for each piece of work that goes well, such as a move of slots. */
-export const describeOngoingClusterChanges = ({ servers }: HealthFindings): string[] =>
+export const describeOngoingClusterChanges = ({ servers }: CollectedClusterState): string[] =>
   newestChainStatusNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? reason : []))
 
 /**
  * Reports servers that do not answer, if they are members of a chain, or if a chain lacks members. A server
  * that was replaced is not reported, even if other servers still remember it.
  */
-function silentServers({ chains, servers, silence }: HealthFindings): string[] {
+function silentServers({ chains, servers, silence }: CollectedClusterState): string[] {
   if (servers.length === 0) return [`no data server was asked, because none was found: ${silence}`]
   if (servers.every(({ error }) => error !== null))
     return [`no data server answers: ${silence ?? 'are they running?'}`]
@@ -80,7 +80,7 @@ function silentServers({ chains, servers, silence }: HealthFindings): string[] {
 const servingCount = ({ members }: ReportedChain) => members.filter(({ serving }) => serving).length
 const lacksMembers = (chain: ReportedChain) => chain.wanted !== null && servingCount(chain) < chain.wanted
 
-function coordinatorProblems({ coordinators }: HealthFindings): string[] {
+function coordinatorProblems({ coordinators }: CollectedClusterState): string[] {
   if (coordinators.length === 0)
     return ['the coordinators were not asked, because no data server has named them: --coordinator does']
   const silent = coordinators.filter(({ answers }) => !answers)
@@ -113,7 +113,7 @@ function coordinatorProblems({ coordinators }: HealthFindings): string[] {
  * Reports coordinators that run another version than the data servers. `listClusterAlarms` compares only the
  * data servers.
  */
-function versionProblems({ coordinators, servers }: HealthFindings): string[] {
+function versionProblems({ coordinators, servers }: CollectedClusterState): string[] {
   const told = statusesOfAnsweringServers(servers).flatMap(({ version }) => version ?? [])
   const ofServers = new Set(told)
   const [version] = told
@@ -144,7 +144,7 @@ function chainProblems(picture: ReportedChain): string[] {
  * Reports data servers that do not reach the coordinators although these work. While the coordinators are
  * down, no server reaches them, so that is not reported for each server.
  */
-function cutOffServers({ servers, coordinators }: HealthFindings): string[] {
+function cutOffServers({ servers, coordinators }: CollectedClusterState): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []
   return statusesOfAnsweringServers(servers).flatMap(({ server, hearsCoordinators }) =>
     hearsCoordinators
@@ -153,7 +153,7 @@ function cutOffServers({ servers, coordinators }: HealthFindings): string[] {
   )
 }
 
-const certificateProblems = ({ certificates }: HealthFindings): string[] =>
+const certificateProblems = ({ certificates }: CollectedClusterState): string[] =>
   [...certificates].flatMap(([process, days]) =>
     days < CERTIFICATE_DAYS_MIN
       ? [

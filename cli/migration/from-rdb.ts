@@ -2,9 +2,9 @@ import { setImmediate } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
 import { RdbError } from '../../redis/rdb/rdb-error.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
-import { createImportDestination, Importer } from '../records/importer.ts'
+import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import { ProgressIndicator } from '../records/progress.ts'
-import { type KeyImportOutcome, type RdbKeyFilter, RdbRecordReader } from './rdb-records.ts'
+import { type RdbKeyFilter, type RdbKeyImportOutcome, RdbRecordReader } from './rdb-records.ts'
 
 interface Options {
   /** The name of the input, for messages. */
@@ -20,7 +20,7 @@ interface Options {
  */
 const KEYS_PER_PAUSE = 1000
 
-const FATES: readonly (readonly [KeyImportOutcome, string])[] = [
+const FATES: readonly (readonly [RdbKeyImportOutcome, string])[] = [
   ['stored', 'to store'],
   ['expired', 'expired'],
   ['refused', 'cannot be stored'],
@@ -31,7 +31,7 @@ const FATES: readonly (readonly [KeyImportOutcome, string])[] = [
  * Checks a whole RDB file, and reports what will happen to its keys.
  * @throws if the file cannot be imported.
  */
-export function checkRdb(
+export function checkRdbAndReportImportPlan(
   { fd, name }: { fd: number; name: string },
   selection: RdbKeyFilter,
 ): RdbRecordReader {
@@ -57,7 +57,7 @@ export function checkRdb(
 export async function importRdb(client: Client, records: RdbRecordReader, options: Options): Promise<void> {
   const { name, outstandingMax, skipBad } = options
   const file = records.open()
-  const importer = new Importer(createImportDestination(client), { outstandingMax, unit: 'key' })
+  const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'key' })
   let signal: NodeJS.Signals | null = null
   void waitForInterrupt().then((received) => {
     signal = received

@@ -6,7 +6,7 @@ import { type RdbKeyWithValue, readRdbItems } from '../../redis/rdb/items.ts'
 import type { RdbMember } from '../../redis/rdb/value-reader.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { CollectionRecordBatcher } from '../records/member-batch.ts'
-import type { ImportRecord } from '../records/record.ts'
+import type { ImportExportRecord } from '../records/record.ts'
 import { RdbFileReader } from './rdb-file.ts'
 import { rdbKeyToStoreKey, whyKeyCannotBeStored, whyMemberCannotBeStored } from './rdb-limits.ts'
 
@@ -22,7 +22,7 @@ export interface RdbKeyFilter {
  * What the import does with a key of the RDB file. `unwanted` means that the user's choice of database or
  * first key excludes it.
  */
-export type KeyImportOutcome = 'stored' | 'expired' | 'refused' | 'unwanted'
+export type RdbKeyImportOutcome = 'stored' | 'expired' | 'refused' | 'unwanted'
 
 /**
  * One step of the import: at most one record to store. A large collection takes several steps, all with the
@@ -31,7 +31,7 @@ export type KeyImportOutcome = 'stored' | 'expired' | 'refused' | 'unwanted'
 interface Step {
   /** The position of the key in the RDB file, counted from 1. */
   readonly number: number
-  readonly record?: ImportRecord
+  readonly record?: ImportExportRecord
   /** Names what cannot be stored here, and says why. */
   readonly leftOut?: string
 }
@@ -49,7 +49,7 @@ export class RdbRecordReader {
    */
   readonly #refusedCollections = new Map<number, string>()
   /** For each Redis database, how many of its keys are stored, expired, refused or unwanted. */
-  readonly counts = new Map<number, Record<KeyImportOutcome, number>>()
+  readonly counts = new Map<number, Record<RdbKeyImportOutcome, number>>()
 
   /** Checks the whole file. @throws {RdbError} it is damaged, or of an unknown format. */
   constructor(fd: number, selection: RdbKeyFilter) {
@@ -90,7 +90,7 @@ export class RdbRecordReader {
     return expiresAt !== null && expiresAt <= this.#nowMs ? 'expired' : null
   }
 
-  #check(item: RdbKeyWithValue, number: number): KeyImportOutcome {
+  #check(item: RdbKeyWithValue, number: number): RdbKeyImportOutcome {
     const fate = this.#whyNotNeeded(item, number) ?? (whyKeyCannotBeStored(item) === null ? null : 'refused')
     const { value } = item
     if (fate !== null || !('members' in value)) return fate ?? 'stored'
@@ -107,7 +107,7 @@ export class RdbRecordReader {
     return 'refused'
   }
 
-  *#recordsOf(item: RdbKeyWithValue): Generator<ImportRecord, void> {
+  *#recordsOf(item: RdbKeyWithValue): Generator<ImportExportRecord, void> {
     const { expiresAt, value } = item
     const key = Buffer.from(rdbKeyToStoreKey(item), 'latin1')
     if (value.type === 'string') yield { key, value: value.value, expiresAt }

@@ -2,18 +2,18 @@
 import type { Address } from '../../protocol/transport.ts'
 import { type HttpListener, openHttpListener } from '../../runtime/http/listener.ts'
 import {
-  counter,
-  gauge,
+  defineCounter,
+  defineGauge,
   type MetricFamily,
   PrometheusMetricsPage,
 } from '../../runtime/metrics/metric-page.ts'
 import type { NatsGateway, NatsGatewayStatus } from './gateway.ts'
 
 const FAMILIES: readonly MetricFamily<NatsGatewayStatus>[] = [
-  gauge('catenary_ready', '1 if /readyz answers 200', ({ connected }) => (connected ? 1 : 0)),
-  gauge('catenary_gateway_pending', 'Requests without an answer', ({ atWork }) => atWork),
-  counter('catenary_gateway_answered_total', 'Answered requests', ({ answered }) => answered),
-  counter('catenary_gateway_failed_total', 'Requests answered with an error', ({ failed }) => failed),
+  defineGauge('catenary_ready', '1 if /readyz answers 200', ({ connected }) => (connected ? 1 : 0)),
+  defineGauge('catenary_gateway_pending', 'Requests without an answer', ({ atWork }) => atWork),
+  defineCounter('catenary_gateway_answered_total', 'Answered requests', ({ answered }) => answered),
+  defineCounter('catenary_gateway_failed_total', 'Requests answered with an error', ({ failed }) => failed),
 ]
 
 export const createGatewayMetricsPage = (look: () => NatsGatewayStatus) =>

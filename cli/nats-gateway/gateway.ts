@@ -6,9 +6,9 @@
 import { headers, type NatsConnection, type Service, type ServiceMsg } from 'nats'
 import type { Change, Client, Watch } from '../../client/index.ts'
 import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
-import { checkNodeName } from '../../protocol/transport.ts'
+import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { connectNats } from '../../transport/nats-connect.ts'
-import { redactUrlCredentials } from '../../transport/nats-url.ts'
+import { redactNatsUrlCredentials } from '../../transport/nats-url.ts'
 import { keyChangeToJson } from '../records/json-records.ts'
 import {
   type GatewayReply,
@@ -74,7 +74,7 @@ const FEED_RETRY_MS = 1_000
  * @throws {StoreError} as `connectNats` does.
  */
 export async function openNatsGateway(options: NatsGatewayOptions): Promise<NatsGateway> {
-  checkNodeName('cluster', options.cluster)
+  checkClusterNodeOrSiteName('cluster', options.cluster)
   const { cluster, url, logger } = options
   const connection = await connectNats({ url, name: `catenary ${cluster} gateway` })
   const service = await connection.services.add({
@@ -111,7 +111,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
       feed?.close()
       await stopService(service)
       await connection.drain().catch(() => {})
-      logger.info({ broker: redactUrlCredentials(url) }, 'the gateway has stopped')
+      logger.info({ broker: redactNatsUrlCredentials(url) }, 'the gateway has stopped')
     },
   }
 }
@@ -124,7 +124,7 @@ async function reportConnection(
   { logger, url }: NatsGatewayOptions,
   onChange: (connected: boolean) => void,
 ): Promise<void> {
-  const broker = redactUrlCredentials(url)
+  const broker = redactNatsUrlCredentials(url)
   for await (const { type } of connection.status()) {
     if (type === 'disconnect' || type === 'reconnect') onChange(type === 'reconnect')
     if (type === 'disconnect') logger.warn({ broker }, 'the broker was lost: connecting again')

@@ -5,7 +5,7 @@ import { BlockList } from 'node:net'
 import { flagOption } from './option-kinds.ts'
 import { UsageError } from './parse-values.ts'
 
-export const insecureOption = {
+export const allowInsecureBindOption = {
   insecure: flagOption(
     'Listen on other addresses than loopback, although everybody may do everything without --secret-file',
   ),

@@ -4,7 +4,7 @@ import { type ClusterSecret, readSecretFile } from '../../runtime/security/secre
 import { CONNECTION_OPTION_GROUP, inHelpGroup } from './option-groups.ts'
 import { stringOption } from './option-kinds.ts'
 
-export const secretOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+export const secretFileOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
   'secret-file': {
     type: 'string',
     requiresArg: true,
@@ -13,7 +13,7 @@ export const secretOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
 })
 
 /** The option for replacing the cluster's secret. Only commands that may run the chain manager accept it. */
-export const formerSecretOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+export const formerSecretFileOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
   'former-secret-file': stringOption(
     'With a new --secret-file: file with the previous secret, which still protects the coordinators’ tree',
   ),

@@ -2,7 +2,7 @@
 
 import type { InferredOptionTypes } from 'yargs'
 import { parseHostPort } from '../../protocol/address.ts'
-import { DEFAULT_SILENCE_TIMEOUT_MS, DURABILITY_MODES } from '../../protocol/cluster.ts'
+import { DEFAULT_SERVER_SILENCE_TIMEOUT_MS, DURABILITY_MODES } from '../../protocol/cluster.ts'
 import { REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { CONNECTION_OPTION_GROUP, inHelpGroup, NATS_OPTION_GROUP } from './option-groups.ts'
@@ -28,7 +28,7 @@ export const clusterNameOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
   ),
 })
 
-export const transportOption = inHelpGroup(NATS_OPTION_GROUP, {
+export const transportAndNatsOptions = inHelpGroup(NATS_OPTION_GROUP, {
   transport: stringOptionWithDefault(
     'tcp',
     'Transport between processes: tcp, or nats://host:port[,host:port...]',
@@ -43,14 +43,14 @@ export const transportOption = inHelpGroup(NATS_OPTION_GROUP, {
   'nats-key': stringOption('With nats: the key of our certificate'),
 })
 
-export const coordinatorOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+export const coordinatorOptionWithLocalDefault = inHelpGroup(CONNECTION_OPTION_GROUP, {
   coordinator: stringOptionWithDefault(
     '127.0.0.1:2181,127.0.0.1:2182,127.0.0.1:2183',
     'Client addresses of the coordinators (ours, or Apache ZooKeeper), comma-separated',
   ),
 })
 
-export const httpOptions = {
+export const httpListenerOptions = {
   'http-host': stringOptionWithDefault('127.0.0.1', 'Address of the http port'),
   'http-port': numberOptionWithDefault(
     0,
@@ -101,7 +101,7 @@ export const newClusterOptions = {
     'Milliseconds after which the session of a silent manager ends. For a new cluster, also those of data servers; `catenary settings` changes them later',
   ),
   'silence-timeout': numberOptionWithDefault(
-    DEFAULT_SILENCE_TIMEOUT_MS,
+    DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
     'For a new cluster: milliseconds after which a member that does not answer the others leaves its chains',
   ),
 } as const

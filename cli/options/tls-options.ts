@@ -3,8 +3,8 @@
  * visible to everybody.
  */
 
-import type { UrlTls } from '../../client/url.ts'
-import type { TlsFiles } from '../../runtime/security/tls.ts'
+import type { UrlTlsOptions } from '../../client/url.ts'
+import type { TlsFilePaths } from '../../runtime/security/tls.ts'
 import { isClusterMemberCertificate, MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { inHelpGroup, TLS_OPTION_GROUP } from './option-groups.ts'
@@ -38,9 +38,9 @@ export interface TlsArguments {
  * Returns the TLS files, or null if TLS is off.
  * @throws {UsageError} if an option is missing.
  */
-export function parseTlsFileOptions(
+export function parseServerTlsOptions(
   args: TlsArguments & { readonly 'tls-mutual': boolean },
-): TlsFiles | null {
+): TlsFilePaths | null {
   const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca = null, 'tls-mutual': mutual } = args
   checkCertAndKeyGivenTogether(args)
   if (cert !== undefined && key !== undefined) return { cert, key, ca, mutual }
@@ -56,7 +56,7 @@ export function parseTlsFileOptions(
  * @throws {UsageError} if an option is missing, or a file cannot be read.
  */
 export function loadClientTls(
-  { ca, cert, key, servername }: UrlTls,
+  { ca, cert, key, servername }: UrlTlsOptions,
   { hasSecret }: { readonly hasSecret: boolean },
 ): TlsOptions {
   checkCertAndKeyGivenTogether({ 'tls-cert': cert, 'tls-key': key })

@@ -80,7 +80,7 @@ export const printToStderr = (text: string): void => {
 }
 
 /** Reports a failure. The command goes on and ends with status 1. */
-export function reportFailure(text: string): void {
+export function printErrorAndSetExitCode(text: string): void {
   printToStderr(`catenary: ${text}`)
   process.exitCode = 1
 }
@@ -122,7 +122,7 @@ export const exitWithSignalStatus = (signal: NodeJS.Signals): never =>
 export const EXIT_CODE_INTERRUPTED = 130
 
 /** Aborts at Ctrl-C, SIGTERM or SIGHUP, so that a long run can clean up. The next signal ends the process. */
-export function abortOnSignal(): AbortSignal {
+export function createInterruptAbortSignal(): AbortSignal {
   const stopping = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(signal, () =>

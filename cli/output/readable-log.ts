@@ -1,6 +1,6 @@
 /** The log of a `node` or a `dev` that was started without `--log-level`: short lines for a person. */
 import * as v from 'valibot'
-import { parseJson } from '../../protocol/json.ts'
+import { parseJsonWithSchema } from '../../protocol/json.ts'
 
 const WARN = 40
 /** A message is not printed again for this long, unless another one has come between. */
@@ -21,7 +21,7 @@ export function createPrettyLogStream(print = (text: string): void => void proce
   let last = { msg: '', atMs: 0 }
   return {
     write(line) {
-      const entry = parseJson(lineSchema, line)
+      const entry = parseJsonWithSchema(lineSchema, line)
       if (entry === null) return print(line)
       const { level, time: _, msg, ...fields } = entry
       const atMs = performance.now()

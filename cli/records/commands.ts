@@ -1,5 +1,5 @@
 import type { CollectionType } from '../../protocol/collections.ts'
-import type { CollectionRecord, ImportRecord } from './record.ts'
+import type { CollectionRecord, ImportExportRecord } from './record.ts'
 
 /** The name of a command of Redis, and the arguments that follow its key. */
 type RecordCommand = readonly [command: string, ...args: (string | Buffer)[]]
@@ -22,7 +22,7 @@ const ADDITIONS: Readonly<
  * first did, the key could expire between two records, and the next record would create a partial collection
  * that never expires.
  */
-export function recordToRedisCommands(record: ImportRecord): readonly RecordCommand[] {
+export function recordToRedisCommands(record: ImportExportRecord): readonly RecordCommand[] {
   const commands: RecordCommand[] = []
   if ('value' in record) commands.push(['SET', record.value])
   else {

@@ -5,7 +5,7 @@ import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { recordToRedisCommands } from './commands.ts'
-import type { CollectionRecord, ImportRecord } from './record.ts'
+import type { CollectionRecord, ImportExportRecord } from './record.ts'
 
 interface ImportLimits {
   /** Number of records that may wait for an answer. */
@@ -56,13 +56,13 @@ interface Taken {
    * records, it is the line of the first one. Otherwise it is the record's own line.
    */
   readonly firstLine: number
-  readonly record: ImportRecord
+  readonly record: ImportExportRecord
   /** The key as a string. */
   readonly name: string
   readonly bytes: number
 }
 
-export class Importer {
+export class RecordImporter {
   readonly #client: ImportDestination
   readonly #limits: ImportLimits
   /** For each key with a write in flight, the input line of that record. The oldest comes first. */
@@ -108,7 +108,7 @@ export class Importer {
    * Accepts a record as soon as the limits on outstanding records allow it. The record is sent at the end of
    * the current event loop iteration at the latest.
    */
-  async put(line: number, record: ImportRecord): Promise<void> {
+  async put(line: number, record: ImportExportRecord): Promise<void> {
     const bytes = bytesOf(record)
     const name = record.key.toString('latin1')
     // Wait until earlier writes of this key have finished. Otherwise a retry of an earlier write could
@@ -227,7 +227,7 @@ export class Importer {
   }
 }
 
-function bytesOf(record: ImportRecord): number {
+function bytesOf(record: ImportExportRecord): number {
   if ('value' in record) return record.key.length + record.value.length
   return record.members.reduce((sum, [name, value]) => sum + name.length + value.length, record.key.length)
 }

@@ -29,7 +29,7 @@ export interface CollectionRecord extends KeyRecord {
   readonly more: boolean
 }
 
-export type ImportRecord = ValueRecord | CollectionRecord
+export type ImportExportRecord = ValueRecord | CollectionRecord
 
 /**
  * Longest record: the largest value, key and field name, with each byte escaped as `\u00xx`, plus room for
@@ -52,7 +52,7 @@ const MEMBERS = {
 } as const satisfies Record<CollectionType, { readonly name: string; readonly example: string }>
 
 /** Parses a record. Returns an error message if it is invalid. */
-export function parseImportRecord(bytes: Buffer): ImportRecord | string {
+export function parseImportRecord(bytes: Buffer): ImportExportRecord | string {
   if (!isUtf8(bytes)) return 'not UTF-8; give such keys and values as keyBase64 and valueBase64'
   const data = parseObject(bytes.toString('utf8'))
   if (typeof data === 'string') return data
@@ -159,7 +159,7 @@ function expiryOf(moment: unknown): Date | null | string {
 }
 
 /** Writes a record as a line of JSON. */
-export function recordToJsonLine(record: ImportRecord): string {
+export function recordToJsonLine(record: ImportExportRecord): string {
   const { key, expiresAt } = record
   return JSON.stringify({
     ...bytesToJsonField('key', key),

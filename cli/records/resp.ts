@@ -2,7 +2,7 @@
 import { asKey } from '../../protocol/ids.ts'
 import { splitDatabaseKey } from '../../redis/keys/databases.ts'
 import { recordToRedisCommands } from './commands.ts'
-import type { ImportRecord } from './record.ts'
+import type { ImportExportRecord } from './record.ts'
 
 /** Converts records to Redis commands, one record at a time. It remembers which database is selected. */
 export class RespRecordEncoder {
@@ -12,7 +12,7 @@ export class RespRecordEncoder {
    */
   #selected: string | null = null
 
-  of(record: ImportRecord): string {
+  of(record: ImportExportRecord): string {
     const { database, name } = splitDatabaseKey(asKey(record.key.toString('latin1')))
     const selection = database === this.#selected ? '' : request(['SELECT', database])
     this.#selected = database

@@ -1,12 +1,12 @@
 import { type Client, type ScanItem, StoreError } from '../../client/index.ts'
 import { CollectionRecordBatcher } from './member-batch.ts'
-import type { ImportRecord } from './record.ts'
+import type { ImportExportRecord } from './record.ts'
 
 /** Yields one record for a plain value, or as many records as a collection needs. */
 export async function* readKeyAsExportRecords(
   client: Client,
   item: ScanItem,
-): AsyncGenerator<ImportRecord, void, void> {
+): AsyncGenerator<ImportExportRecord, void, void> {
   const { type, expiresAt, value } = item
   const key = Buffer.from(item.keyBytes)
   if (type === 'string') return yield { key, value: Buffer.from(value), expiresAt }

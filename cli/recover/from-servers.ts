@@ -1,7 +1,7 @@
 /** Collects what the data servers know: the cluster's options, and the newest configuration of each chain. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { chainIdsForCount } from '../../coordinator/manager/placement.ts'
-import { recoverChainConfigs, withRaisedChainCount } from '../../coordinator/manager/recovery.ts'
+import { recoverChainConfigs, withChainCountCoveringKnownChains } from '../../coordinator/manager/recovery.ts'
 import type { RecoveredClusterState } from '../../coordinator/manager-process/write-tree.ts'
 import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
@@ -54,7 +54,7 @@ export function chooseNewestClusterState(
   kept: RecoveredClusterState | null,
   force: boolean,
 ): RecoveredClusterState {
-  const options = withRaisedChainCount(
+  const options = withChainCountCoveringKnownChains(
     optionsOf(statuses, kept, asked),
     statuses.map(toCoordinatorRecoveryReport),
   )

@@ -11,8 +11,8 @@ import {
   chainConfigFromJson,
   chainConfigPath,
   clusterOptionsFromJson,
-  registrationFromJson,
   replicaReportsParentPath,
+  serverRegistrationFromJson,
   serverRegistrationPath,
 } from '../../runtime/cluster-znodes.ts'
 import type { ClusterTarget } from '../target/target.ts'
@@ -38,7 +38,7 @@ export async function updateSurvivingCoordinatorZnodes(
     .filter((config) => config !== null)
   const registered = tree
     .childrenOf(CLUSTER_ZNODE_PATHS.servers)
-    .map((server) => registrationFromJson(tree.read(serverRegistrationPath(server)) ?? ''))
+    .map((server) => serverRegistrationFromJson(tree.read(serverRegistrationPath(server)) ?? ''))
     .filter((registration) => registration !== null)
   const isTcp = target.transport === 'tcp'
   const known = registered.map(({ server, host, port }) => (isTcp ? formatAddress({ host, port }) : server))

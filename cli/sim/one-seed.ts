@@ -7,7 +7,7 @@ import { shrinkFaultPlan } from '../../sim/faults/shrink.ts'
 import type { SimulationResult } from '../../sim/result.ts'
 import { type SimulationOptions, simulate } from '../../sim/simulate.ts'
 import { renderVerdictPage } from '../../sim/verdict-page/render.ts'
-import { writeHistory } from '../../sim/write-history.ts'
+import { writeHistoryFile } from '../../sim/write-history.ts'
 import { printJson, printToStderr, printToStdout } from '../output/print.ts'
 import { describeCodeRevision } from './code-version.ts'
 import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
@@ -115,8 +115,8 @@ function writeFailure(folder: string, result: SimulationResult): void {
   mkdirSync(folder, { recursive: true })
   const { failure, history, znodeHistory, plan, seed } = result
   const write = (file: string, text: string) => writeFileSync(join(folder, file), text)
-  writeHistory(join(folder, 'history.ndjson'), history, { seed })
-  writeHistory(join(folder, 'znodes.ndjson'), znodeHistory, { seed }, 'znodes')
+  writeHistoryFile(join(folder, 'history.ndjson'), history, { seed })
+  writeHistoryFile(join(folder, 'znodes.ndjson'), znodeHistory, { seed }, 'znodes')
   write('plan.json', planToJson(plan))
   if (failure?.verdict) write('history.html', renderVerdictPage(failure.verdict, { title: `Seed ${seed}` }))
 }

@@ -8,7 +8,7 @@ import type { TlsOptions } from '../../transport/tls-options.ts'
 import { probeCoordinators } from '../coordinators/member-states.ts'
 import { probeServers, type ServerProbeResult, serverAddressesInClusterMap } from './probe-servers.ts'
 import { updateSavedLoginProfile } from './profile.ts'
-import { type ClusterTarget, describeTargetServers, NO_SERVER_HINT, RefusedError } from './target.ts'
+import { type ClusterTarget, describeTargetServers, NO_SERVER_ANSWERED_HINT, RefusedError } from './target.ts'
 
 /** A target, with what is known about its other processes. */
 export interface DiscoveredClusterTarget extends ClusterTarget {
@@ -106,7 +106,7 @@ export const noServerAnsweredMessage = (
   asked: readonly Pick<ServerProbeResult, 'error'>[],
 ): string =>
   `none of the servers ${describeTargetServers(target)} has answered as a member of the cluster "${target.cluster}". ` +
-  `${asked[0] === undefined ? '' : `The last try: ${asked[0].error}. `}Are they running? ${NO_SERVER_HINT}`
+  `${asked[0] === undefined ? '' : `The last try: ${asked[0].error}. `}Are they running? ${NO_SERVER_ANSWERED_HINT}`
 
 /** The login and the TLS options for the http listeners. A user's password is never among them. */
 export interface HttpCredentials {

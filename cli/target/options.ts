@@ -1,23 +1,23 @@
 /** The options with which a command names its cluster and logs in. `settings.ts` combines them. */
-import { DEFAULT_URL } from '../../client/url.ts'
+import { DEFAULT_STORE_URL } from '../../client/url.ts'
 import { CONNECTION_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import { stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
-import { type SecretArguments, secretOption } from '../options/secret-option.ts'
-import { clusterNameOption, transportOption } from '../options/shared-options.ts'
+import { type SecretArguments, secretFileOption } from '../options/secret-option.ts'
+import { clusterNameOption, transportAndNatsOptions } from '../options/shared-options.ts'
 import { clientTlsOptions, type TlsArguments } from '../options/tls-options.ts'
 
 export const clusterTargetOptions = inHelpGroup(CONNECTION_OPTION_GROUP, {
   url: {
     ...stringOption('Address of the store: catenary://[user:password@]host[:port]. One server is enough'),
-    defaultDescription: `CATENARY_URL, else that of \`catenary login\`, else ${DEFAULT_URL}`,
+    defaultDescription: `CATENARY_URL, else that of \`catenary login\`, else ${DEFAULT_STORE_URL}`,
   },
   servers: stringOption(
     'Instead of a URL: some data servers, comma-separated. Over nats: ids; default n1,n2,n3',
   ),
-  ...transportOption,
+  ...transportAndNatsOptions,
   ...clusterNameOption,
   'cluster-id': stringOption('Only use the cluster with this id; `catenary status --json` shows it'),
-  ...secretOption,
+  ...secretFileOption,
   user: stringOption('User name, if the cluster has users and the URL names none'),
   'password-file': stringOption('File with the password of the user'),
   ...clientTlsOptions,

@@ -5,8 +5,8 @@ import { toServerStatus } from '../../client/results.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
-import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
-import { parseJson } from '../../protocol/json.ts'
+import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
+import { parseJsonWithSchema } from '../../protocol/json.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { type AdminTicket, adminTicketSchema } from '../../protocol/ticket.ts'
 import type { Transport } from '../../protocol/transport.ts'
@@ -130,7 +130,7 @@ function open(
     ...(tls && transport === 'tcp' && { tls }),
     events: {
       onPayload: (from, payload) => {
-        for (const message of decodeServerBatch(payload))
+        for (const message of decodeServerToClientBatch(payload))
           update(from, (one) => onMessage(target, one, message))
       },
       onRefused: (peer, error) => update(peer, (one) => Object.assign(one, { state: 'refused', error })),
@@ -146,7 +146,7 @@ function onMessage({ clusterId }: ClusterTarget, one: Pending, message: ServerTo
   }
   if (message.type !== 'status-reply') return
   if (message.call === CALLS.ticket) {
-    one.ticket = parseJson(adminTicketSchema, message.json)
+    one.ticket = parseJsonWithSchema(adminTicketSchema, message.json)
     return
   }
   const { status, error } = toServerStatus(one.address, { type: 'status', json: message.json })

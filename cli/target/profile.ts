@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import * as v from 'valibot'
-import { parseJson, type SchemaOutput } from '../../protocol/json.ts'
+import { parseJsonWithSchema, type SchemaOutput } from '../../protocol/json.ts'
 import { adminTicketSchema } from '../../protocol/ticket.ts'
 
 export type LoginProfile = SchemaOutput<typeof profileSchema>
@@ -37,7 +37,7 @@ export function readProfile(): LoginProfile | null {
     if (code === 'ENOENT' || code === 'ENOTDIR') return null
     throw new Error(`the profile cannot be read: ${message}. --url names a store without it`)
   }
-  const profile = parseJson(profileSchema, json)
+  const profile = parseJsonWithSchema(profileSchema, json)
   if (profile !== null) return profile
   throw new Error(
     `${path} is not a profile: \`catenary login\` replaces it, and \`catenary logout\` deletes it`,

@@ -7,7 +7,7 @@
  */
 
 import { readFileSync } from 'node:fs'
-import { DEFAULT_URL, parseStoreUrl, type StoreUrl } from '../../client/url.ts'
+import { DEFAULT_STORE_URL, parseStoreUrl, type StoreUrl } from '../../client/url.ts'
 import { readFileNamedByOption, UsageError } from '../options/parse-values.ts'
 import { clusterNameOption, splitCommaList } from '../options/shared-options.ts'
 import { checkCertAndKeyGivenTogether } from '../options/tls-options.ts'
@@ -77,7 +77,10 @@ function unnamedSettings(args: ClusterTargetArguments): ConnectionSettings {
   const profile = readProfile()
   if (profile === null) {
     const source = { origin: 'the default', rank: RANKS.default }
-    return { ...combined(args, parseStoreUrl(DEFAULT_URL), source), likelyCoordinators: DEFAULT_COORDINATORS }
+    return {
+      ...combined(args, parseStoreUrl(DEFAULT_STORE_URL), source),
+      likelyCoordinators: DEFAULT_COORDINATORS,
+    }
   }
   const origin = `the profile ${loginProfilePath()}`
   const settings = combined(args, parseStoreUrl(profile.url, origin), { origin, rank: RANKS.profile })

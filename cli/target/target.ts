@@ -1,7 +1,7 @@
 /** The cluster that a command works on, with its login. */
 import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
 import { type ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
-import type { Credentials } from '../../transport/node-scram.ts'
+import type { PasswordCredentials } from '../../transport/node-scram.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { parseDurationMs, UsageError } from '../options/parse-values.ts'
 import { loadClientTls } from '../options/tls-options.ts'
@@ -10,7 +10,7 @@ import { type ConnectionSettings, resolveConnectionSettings } from './settings.t
 
 /** The settings of a command, after their files have been read. */
 export interface ClusterTarget extends Omit<ConnectionSettings, 'user' | 'password' | 'secretFile' | 'tls'> {
-  readonly user: Credentials | null
+  readonly user: PasswordCredentials | null
   readonly secret: ClusterSecret | null
   readonly tls: TlsOptions | null
   readonly timeoutMs: number
@@ -36,14 +36,18 @@ export function resolveClusterTarget(
 }
 
 /** Returns the login for the native port. Over nats the secret is not used, because the broker decides. */
-export const nativePortCredentials = ({ user, secret, transport }: ClusterTarget): Credentials | null =>
+export const nativePortCredentials = ({
+  user,
+  secret,
+  transport,
+}: ClusterTarget): PasswordCredentials | null =>
   user ?? (secret === null || transport !== 'tcp' ? null : clusterMemberCredentials(secret))
 
 /** Names the data servers of a target for a message, and says where their addresses come from. */
 export const describeTargetServers = ({ servers, origin }: ClusterTarget): string =>
   `${servers.join(',')} (from ${origin})`
 
-export const NO_SERVER_HINT =
+export const NO_SERVER_ANSWERED_HINT =
   '--url or `catenary login` names another store; `catenary dev` starts one on this machine'
 
 /** A data server has answered, but does not accept this command, or belongs to another cluster. */

@@ -1,5 +1,5 @@
 import type { ZkRequestOfOp } from '../../protocol/zookeeper/ops.ts'
-import { type CoordinatorError, errorFromCode } from './errors.ts'
+import { type CoordinatorError, coordinatorErrorFromWireCode } from './errors.ts'
 
 interface Entry {
   readonly request: ZkRequestOfOp<'auth'>
@@ -63,7 +63,7 @@ export class SessionCredentialList {
       return
     }
     this.#entries = this.#entries.filter((other) => other !== entry)
-    entry.onFail(errorFromCode(err, `addAuth ${entry.request.scheme}`))
+    entry.onFail(coordinatorErrorFromWireCode(err, `addAuth ${entry.request.scheme}`))
   }
 
   /**

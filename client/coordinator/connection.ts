@@ -3,7 +3,7 @@ import type { Address } from '../../protocol/transport.ts'
 import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import { decodeConnectResponse, encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
 import type { ConnectRequest, ConnectResponse } from '../../protocol/zookeeper/records.ts'
-import type { CoordinatorSocket, SessionSocketsAndClock } from './platform.ts'
+import type { CoordinatorSessionEnvironment, CoordinatorSocket } from './platform.ts'
 
 export interface CoordinatorConnectionEvents {
   /**
@@ -33,7 +33,7 @@ export class CoordinatorConnection {
   sentAtMs: number
 
   constructor(options: {
-    readonly platform: SessionSocketsAndClock
+    readonly platform: CoordinatorSessionEnvironment
     readonly address: Address
     readonly request: ConnectRequest
     /**

@@ -88,14 +88,17 @@ export class CoordinatorError extends Error {
 shareInstanceofAcrossCopies(CoordinatorError, 'catenary.CoordinatorError')
 
 /** Creates the error for a server's numeric error code. */
-export function errorFromCode(number: number, what: string, index?: number): CoordinatorError {
+export function coordinatorErrorFromWireCode(number: number, what: string, index?: number): CoordinatorError {
   const code = codeByNumber.get(number) ?? 'SERVER_ERROR'
   return new CoordinatorError(code, `${what}: ${zkErrorName(number)}`, index === undefined ? {} : { index })
 }
 
 /** Creates the error of a call whose signal has aborted. */
-export const abortedCallError = (what: string, signal: AbortSignal, outcome: 'definite' | 'indefinite') =>
-  new CoordinatorError('ABORTED', `${what}: the call was aborted`, { outcome, cause: signal.reason })
+export const abortedCoordinatorCallError = (
+  what: string,
+  signal: AbortSignal,
+  outcome: 'definite' | 'indefinite',
+) => new CoordinatorError('ABORTED', `${what}: the call was aborted`, { outcome, cause: signal.reason })
 
 /** Whether an error has one of these codes, as in `isCoordinatorError(error, 'NO_NODE', 'BAD_VERSION')`. */
 export const isCoordinatorError = (

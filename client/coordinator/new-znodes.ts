@@ -17,7 +17,7 @@ type CreateOp = Extract<MultiOp, { readonly type: 'create' | 'createContainer' |
  *
  * @throws {CoordinatorError} `BAD_ARGUMENTS`: the options contradict each other.
  */
-export function buildCreateOp(
+export function buildCreateZnodeOperation(
   path: string,
   data: Uint8Array | null,
   options: CreateOptions & { readonly acl: readonly Acl[] },

@@ -1,17 +1,17 @@
 import type { Address } from '../../protocol/transport.ts'
 import { dialSocket, socketConnectEventName } from '../../transport/dial-socket.ts'
 import { runInMicrotask } from '../../transport/microtask.ts'
-import { detectUnexpectedTls, tlsFailureText } from '../../transport/tls-mistakes.ts'
+import { adviceIfPeerUsesTls, outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { crashOnBug } from '../crash-on-bug.ts'
 import { nodeTimers } from '../node-timers.ts'
-import type { CoordinatorSocket, CoordinatorSocketEvents, SessionSocketsAndClock } from './platform.ts'
+import type { CoordinatorSessionEnvironment, CoordinatorSocket, CoordinatorSocketEvents } from './platform.ts'
 
 /**
  * The session platform for Node.js, with real sockets and timers.
  * @param tls - the TLS settings, or null for plain TCP.
  */
-export const createNodeSocketsAndClock = (tls: TlsSource | null): SessionSocketsAndClock => ({
+export const createNodejsSessionEnvironment = (tls: TlsSource | null): CoordinatorSessionEnvironment => ({
   timers: nodeTimers,
   random: () => Math.random(),
   uniqueId: () => crypto.randomUUID(),
@@ -26,14 +26,14 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
   let reason = 'the member closed the connection'
   let isFirst = true
   socket.on('data', (chunk) => {
-    const mistake = isFirst ? detectUnexpectedTls(chunk) : null
+    const mistake = isFirst ? adviceIfPeerUsesTls(chunk) : null
     isFirst = false
     if (mistake === null) return events.onData(chunk)
     reason = mistake
     socket.destroy()
   })
   socket.on('error', (error) => {
-    reason = tlsFailureText(error)
+    reason = outboundTlsFailureText(error)
   })
   socket.on('close', () => events.onClose(reason))
   return {

@@ -1,5 +1,5 @@
 /** The options that each call of the coordinator client accepts. All other options are rejected. */
-import { BYTES_ALLOWED_TYPES, findInvalidOptionField, type OptionsSchema } from '../fields.ts'
+import { BYTES_ALLOWED_TYPES, type OptionsSchema, whyInvalidOptions } from '../fields.ts'
 import type {
   AddWatchOptions,
   CallOptions,
@@ -20,7 +20,7 @@ export function checkCoordinatorOptionFields(
   given: unknown,
   fields: OptionsSchema<Record<string, unknown>>,
 ): void {
-  const mismatch = findInvalidOptionField(given, fields)
+  const mismatch = whyInvalidOptions(given, fields)
   if (mismatch !== null) throw new CoordinatorError('BAD_ARGUMENTS', `${call}: ${mismatch}`)
 }
 

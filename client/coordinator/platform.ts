@@ -19,7 +19,7 @@ export interface CoordinatorSocket {
 }
 
 /** The environment of a session: sockets and clock, from Node.js or from the simulator. */
-export interface SessionSocketsAndClock {
+export interface CoordinatorSessionEnvironment {
   readonly timers: Timers
   /** Returns a random number from 0 to below 1. */
   random(): number

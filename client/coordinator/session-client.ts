@@ -22,8 +22,8 @@ import type {
   ZnodeAcl,
   ZnodeData,
 } from './api.ts'
-import { CoordinatorError, errorFromCode, isCoordinatorError } from './errors.ts'
-import { buildCreateOp, OPEN_ACL_UNSAFE } from './new-znodes.ts'
+import { CoordinatorError, coordinatorErrorFromWireCode, isCoordinatorError } from './errors.ts'
+import { buildCreateZnodeOperation, OPEN_ACL_UNSAFE } from './new-znodes.ts'
 import {
   ADD_WATCH_OPTION_FIELDS,
   checkCoordinatorOptionFields,
@@ -33,7 +33,7 @@ import {
   ZNODE_CREATE_OPTION_FIELDS,
   ZNODE_WATCH_OPTION_FIELDS,
 } from './option-fields.ts'
-import type { SessionSocketsAndClock } from './platform.ts'
+import type { CoordinatorSessionEnvironment } from './platform.ts'
 import { readOnEveryChange } from './read-on-change.ts'
 import { type CallNameAndSignal, CoordinatorSession } from './session.ts'
 import type { OneShotWatchKind, PersistentWatchKind } from './watch-table.ts'
@@ -51,7 +51,7 @@ const encoder = new TextEncoder()
  */
 export function openCoordinatorClient(
   options: CoordinatorOptions,
-  platform: SessionSocketsAndClock,
+  platform: CoordinatorSessionEnvironment,
 ): CoordinatorClient {
   const { servers } = options
   const parsed = () => parseCoordinatorAddresses(typeof servers === 'function' ? servers() : servers)
@@ -75,13 +75,13 @@ class SessionClient implements CoordinatorClient {
   readonly #session: CoordinatorSession
   readonly #chroot: string
   readonly #acl: readonly Acl[]
-  readonly platform: SessionSocketsAndClock
+  readonly platform: CoordinatorSessionEnvironment
 
   constructor(options: {
     readonly session: CoordinatorSession
     readonly chroot: string
     readonly acl: readonly Acl[]
-    readonly platform: SessionSocketsAndClock
+    readonly platform: CoordinatorSessionEnvironment
   }) {
     this.#session = options.session
     this.#chroot = options.chroot
@@ -397,7 +397,7 @@ class SessionClient implements CoordinatorClient {
 
   #newZnode(path: string, data: ZnodeData, options: CreateOptions) {
     const { acl = this.#acl } = options
-    return buildCreateOp(this.#serverPath(path), bytesOf(data), { ...options, acl })
+    return buildCreateZnodeOperation(this.#serverPath(path), bytesOf(data), { ...options, acl })
   }
 
   #multiOp(step: MultiStep): MultiOp {
@@ -440,7 +440,7 @@ function throwFailure(results: readonly MultiResult[], what: string): void {
   const failed = results.map((result) => (result.type === 'error' ? result.err : null))
   if (failed.every((err) => err === null)) return
   const index = failed.findIndex((err) => err !== null && err !== 0)
-  throw errorFromCode(failed[index] ?? 0, `${what}, at ${index}`, index)
+  throw coordinatorErrorFromWireCode(failed[index] ?? 0, `${what}, at ${index}`, index)
 }
 
 /**

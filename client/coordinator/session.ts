@@ -22,13 +22,18 @@ import {
   splitReplyHeaderAndBody,
 } from '../../protocol/zookeeper/packets.ts'
 import type { ConnectResponse } from '../../protocol/zookeeper/records.ts'
-import { backoffMs } from '../../transport/backoff.ts'
+import { reconnectBackoffMs } from '../../transport/backoff.ts'
 import { onAbort } from '../abort.ts'
 import type { CoordinatorState, SessionInfo, Stop } from './api.ts'
 import { SessionCredentialList } from './auth-list.ts'
 import { CoordinatorConnection } from './connection.ts'
-import { abortedCallError, CoordinatorError, type CoordinatorErrorCode, errorFromCode } from './errors.ts'
-import type { SessionSocketsAndClock } from './platform.ts'
+import {
+  abortedCoordinatorCallError,
+  CoordinatorError,
+  type CoordinatorErrorCode,
+  coordinatorErrorFromWireCode,
+} from './errors.ts'
+import type { CoordinatorSessionEnvironment } from './platform.ts'
 import { ClientWatchTable, type WatchPathsByKind } from './watch-table.ts'
 
 /** A call of the application. `what` names it in errors. */
@@ -56,7 +61,7 @@ const EXCHANGES_MAX = 100_000
 export class CoordinatorSession {
   readonly watches: ClientWatchTable
   readonly #auths = new SessionCredentialList()
-  readonly #platform: SessionSocketsAndClock
+  readonly #platform: CoordinatorSessionEnvironment
   readonly #addresses: () => readonly Address[]
   readonly #askedTimeoutMs: number
   readonly #renewExpired: boolean
@@ -81,7 +86,7 @@ export class CoordinatorSession {
   #lastZxid = 0
 
   constructor(options: {
-    readonly platform: SessionSocketsAndClock
+    readonly platform: CoordinatorSessionEnvironment
     readonly addresses: () => readonly Address[]
     readonly sessionTimeoutMs: number
     readonly renewExpired: boolean
@@ -126,13 +131,13 @@ export class CoordinatorSession {
     onError: (error: CoordinatorError) => Result = rethrow,
   ): Promise<Result> {
     return new Promise<Result>((resolve, reject) => {
-      if (signal?.aborted) throw abortedCallError(what, signal, 'definite')
+      if (signal?.aborted) throw abortedCoordinatorCallError(what, signal, 'definite')
       // A request that was sent stays in `#sent`, because replies are matched by their order.
       const stopListening = onAbort(signal, (aborted) => {
         stopListening()
         const index = this.#waiting.indexOf(exchange)
         if (index >= 0) this.#waiting.splice(index, 1)
-        reject(abortedCallError(what, aborted, index >= 0 ? 'definite' : 'indefinite'))
+        reject(abortedCoordinatorCallError(what, aborted, index >= 0 ? 'definite' : 'indefinite'))
       })
       const finish = (result: () => Result) => {
         stopListening()
@@ -148,7 +153,9 @@ export class CoordinatorSession {
         request: { type: name, ...request } as unknown as ZkRequest,
         onReply: (err, body) =>
           finish(() =>
-            err === 0 ? onResult(decodeResponseBody(name, body)) : onError(errorFromCode(err, what)),
+            err === 0
+              ? onResult(decodeResponseBody(name, body))
+              : onError(coordinatorErrorFromWireCode(err, what)),
           ),
         onFail: (error) => {
           stopListening()
@@ -333,7 +340,7 @@ export class CoordinatorSession {
     const rounds = Math.floor(this.#failures / count)
     const roundEnds = this.#failures % count === 0
     if (roundEnds) this.#failWaiting(reason)
-    const waitMs = roundEnds ? backoffMs(rounds, this.#platform.random()) : 0
+    const waitMs = roundEnds ? reconnectBackoffMs(rounds, this.#platform.random()) : 0
     this.#redial?.cancel()
     this.#redial = this.#platform.timers.after(waitMs, () => this.#dial())
   }

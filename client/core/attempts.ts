@@ -17,7 +17,7 @@ import type { ClientOutbox, OperationResult, ReadOperation, WriteOperation } fro
 import { requestClusterMapIfDue } from './map-refresh.ts'
 import {
   type ClientState,
-  createRequest,
+  createPendingRequest,
   getChainWriteSession,
   mayWriteHaveBeenApplied,
   type PendingRequest,
@@ -27,8 +27,8 @@ import {
   buildWriteRequestIdentity,
   hasLowerRequestNumber,
   holdBehindEarlierWrite,
-  holdsForAllPrecedingWrites,
   isEarlierWriteInFlight,
+  isTrueOfDirectlyPrecedingWrites,
   unblockNextWrites,
   willHaveLowerRequestNumber,
 } from './write-order.ts'
@@ -162,14 +162,14 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
 
   // 2. Take a number, after the earlier writes have taken theirs.
   if (needsNumber(state, request, session)) {
-    if (!holdsForAllPrecedingWrites(request, willHaveLowerRequestNumber))
+    if (!isTrueOfDirectlyPrecedingWrites(request, willHaveLowerRequestNumber))
       return holdBehindEarlierWrite(state, request)
     if (session.mustQueue) return queueForNumber(state, request, session, chain, out)
     assignNumber(request, session)
   }
 
   // 3. Wait until the earlier writes are in flight, or the head would refuse this one.
-  if (namesEarlierWrites(request) && !holdsForAllPrecedingWrites(request, isEarlierWriteInFlight))
+  if (namesEarlierWrites(request) && !isTrueOfDirectlyPrecedingWrites(request, isEarlierWriteInFlight))
     return holdBehindEarlierWrite(state, request)
 
   // 4. Send the write, and let the writes behind it follow.
@@ -196,7 +196,8 @@ const namesEarlierWrites = (request: PendingRequest): boolean =>
 function hasOutdatedNumber(request: PendingRequest, session: ChainWriteSession<PendingRequest>): boolean {
   if (request.requestNumber === null || request.settles) return false
   return (
-    !holdsForAllPrecedingWrites(request, hasLowerRequestNumber) || session.isHeldUpBy(request.requestNumber)
+    !isTrueOfDirectlyPrecedingWrites(request, hasLowerRequestNumber) ||
+    session.isHeldUpBy(request.requestNumber)
   )
 }
 
@@ -267,7 +268,7 @@ function openSession(
     timeoutMs,
     bytes: 0,
   }
-  session.opening = createRequest(state, operation, session)
+  session.opening = createPendingRequest(state, operation, session)
   dispatchRequest(state, session.opening, out)
 }
 
@@ -316,7 +317,7 @@ export function sendRequestAttempt(
   // timeout of the attempt.
   const waitMs =
     operation.type === 'read' && operation.command.type === 'changes' ? operation.command.waitMs : 0
-  const patient = request.operation.type === 'status' || !isRetriable(state, request)
+  const patient = request.operation.type === 'status' || !isRequestSafeToRetry(state, request)
   const { nowMs, limits, health } = state
   const tryMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server))
   request.tryUntilMs = patient ? request.deadlineMs : Math.min(request.deadlineMs, nowMs + tryMs)
@@ -330,7 +331,7 @@ export function sendRequestAttempt(
  * Whether a retry is harmless, whatever the outcome of the last attempt. Reads have no effect, and the head
  * recognises a repeated write by its session id and request number.
  */
-export const isRetriable = (state: ClientState, request: PendingRequest): boolean =>
+export const isRequestSafeToRetry = (state: ClientState, request: PendingRequest): boolean =>
   request.operation.type === 'read' ||
   request.opens !== null ||
   (request.operation.type === 'write' && usesWriteSessions(state))

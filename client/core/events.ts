@@ -141,7 +141,7 @@ export interface ClientOutbox {
 }
 
 /** A source of random numbers. */
-export interface Rng {
+export interface ClientRng {
   /** Returns a number in [0, 1). */
   next(): number
 }

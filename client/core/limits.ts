@@ -37,7 +37,7 @@ export interface ClientLimits {
 /** Interval of the one timer that checks all timeouts. So a timeout may fire up to this much late. */
 export const CLIENT_TICK_MS = 20
 
-export const CLIENT_LIMITS: ClientLimits = {
+export const DEFAULT_CLIENT_LIMITS: ClientLimits = {
   outstandingMax: 10_000,
   outstandingBytesMax: 48 * 1024 * 1024,
   tryTimeoutMs: 1_000,

@@ -10,7 +10,7 @@ export interface CacheLimits {
 }
 
 /** The default limits of the cache. */
-export const CACHE_LIMITS: CacheLimits = { keysMax: 10_000, bytesMax: 64 * 1024 * 1024 }
+export const DEFAULT_CACHE_LIMITS: CacheLimits = { keysMax: 10_000, bytesMax: 64 * 1024 * 1024 }
 
 type ValueResult = Extract<ReadResult, { type: 'values' }>
 

@@ -1,11 +1,11 @@
 import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
-import type { ClusterMap, ServerAddress } from '../../protocol/cluster.ts'
+import type { ClusterMap, ServerAddressAndLocation } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { asServerId } from '../../protocol/ids.ts'
 import type { MembersServingStrongReads } from '../../protocol/replication.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import type { Address } from '../../protocol/transport.ts'
-import type { ReadPolicy, Rng } from './events.ts'
+import type { ClientRng, ReadPolicy } from './events.ts'
 import type { ServerHealthTracker } from './health.ts'
 
 /**
@@ -58,10 +58,10 @@ const STAY_MS = 20
 export class RequestRouter {
   readonly #zone: string | null
   readonly #site: string | undefined
-  readonly #rng: Rng
+  readonly #rng: ClientRng
   readonly #chains = new Map<ChainId, ChainRoute>()
   readonly #slots: (ChainId | null)[] = new Array(SLOT_COUNT).fill(null)
-  readonly #addresses = new Map<ServerId, ServerAddress>()
+  readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
   #cursor: number
   #movedOnAtMs = Number.NEGATIVE_INFINITY
   #stays = false
@@ -84,7 +84,7 @@ export class RequestRouter {
   constructor(options: {
     zone: string | null
     site?: string | undefined
-    rng: Rng
+    rng: ClientRng
     clusterId: string | null
   }) {
     this.clusterId = options.clusterId
@@ -164,7 +164,7 @@ export class RequestRouter {
     return newer.map((config) => config.chain)
   }
 
-  #adoptAddress(server: ServerId, address: ServerAddress, setAddress: SetAddress): void {
+  #adoptAddress(server: ServerId, address: ServerAddressAndLocation, setAddress: SetAddress): void {
     const before = this.#addresses.get(server)
     this.#addresses.set(server, address)
     if (before?.host !== address.host || before.port !== address.port) setAddress(server, address)

@@ -11,7 +11,7 @@ import {
 } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { ChainWriteSession } from './chain-session.ts'
-import type { Rng, SubmittedOperation } from './events.ts'
+import type { ClientRng, SubmittedOperation } from './events.ts'
 import { ServerHealthTracker } from './health.ts'
 import { type WriteOrderQueueNode, WriteOrderQueues } from './lanes.ts'
 import { type ClientLimits, checkClientLimits } from './limits.ts'
@@ -88,7 +88,7 @@ interface Refresh {
 
 export interface ClientState {
   readonly limits: ClientLimits
-  readonly rng: Rng
+  readonly rng: ClientRng
   /**
    * Whether writes carry a session id and a request number. The head recognises a repeated write by them, so
    * a retry is safe.
@@ -157,7 +157,7 @@ export interface ClientState {
 
 interface ClientOptions {
   readonly bootstrap: readonly string[]
-  readonly rng: Rng
+  readonly rng: ClientRng
   readonly zone: string | null
   readonly site?: string | undefined
   readonly exactlyOnce: boolean
@@ -212,7 +212,7 @@ const NOBODY: readonly string[] = []
 const NO_TRIES: readonly HedgedTry[] = []
 const NO_POSITIONS: readonly WriteOrderQueueNode<PendingRequest>[] = []
 
-export const createRequest = (
+export const createPendingRequest = (
   state: ClientState,
   operation: SubmittedOperation,
   opens: ChainWriteSession<PendingRequest> | null,

@@ -24,7 +24,7 @@ import {
   dispatchUnblockedWrites,
   endRequestAttempt,
   failRequest,
-  isRetriable,
+  isRequestSafeToRetry,
   releaseRequestNumber,
   restartAsNewWrite,
   sendRequestAttempt,
@@ -50,13 +50,17 @@ import { REQUEST_PHASE_TRANSITIONS } from './phases.ts'
 import { countReadCandidates } from './routing.ts'
 import {
   type ClientState,
-  createRequest,
+  createPendingRequest,
   mayWriteHaveBeenApplied,
   type PendingRequest,
   usesWriteSessions,
 } from './state.ts'
 import { checkUnansweredAttempt, recordHedgedReadWinner } from './unanswered-attempts.ts'
-import { hasLowerRequestNumber, holdBehindEarlierWrite, holdsForAllPrecedingWrites } from './write-order.ts'
+import {
+  hasLowerRequestNumber,
+  holdBehindEarlierWrite,
+  isTrueOfDirectlyPrecedingWrites,
+} from './write-order.ts'
 
 /**
  * Applies one event. The same state and event always give the same effects. Mutates only `state` and `out`.
@@ -130,7 +134,7 @@ function onSubmit(
   state.outstandingCount++
   state.outstandingBytes += operation.bytes
   if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) requestClusterMapIfDue(state, out)
-  const request = createRequest(state, operation, null)
+  const request = createPendingRequest(state, operation, null)
   if (operation.type === 'write' && usesWriteSessions(state))
     request.positions = state.lanes.join(operation, request)
   if (event.isAbortable) state.abortable.set(operation.id, request)
@@ -305,7 +309,7 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
 function isAtFormerServer(state: ClientState, request: PendingRequest): boolean {
   const { operation, chain, server } = request
   const route = chain === null ? null : state.routing.route(chain)
-  if (route === null || route.head === null || !isRetriable(state, request)) return false
+  if (route === null || route.head === null || !isRequestSafeToRetry(state, request)) return false
   return operation.type === 'write'
     ? route.head !== server
     : !route.allReaders.some((name) => name === server)
@@ -341,8 +345,8 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
       // already after this write was sent. Then the wait would never end, so resend this write immediately.
       // An earlier write may also have given up its request number meanwhile. This write must then give up
       // its own, which could otherwise keep the session from having a free number for the earlier write.
-      return holdsForAllPrecedingWrites(request, (earlier) => earlier.call > call) ||
-        !holdsForAllPrecedingWrites(request, hasLowerRequestNumber)
+      return isTrueOfDirectlyPrecedingWrites(request, (earlier) => earlier.call > call) ||
+        !isTrueOfDirectlyPrecedingWrites(request, hasLowerRequestNumber)
         ? dispatchRequest(state, request, out)
         : holdBehindEarlierWrite(state, request)
     case 'after-refresh':
@@ -430,7 +434,8 @@ function onTryEnded(
   how: 'refused' | 'lost',
   out: ClientOutbox,
 ): void {
-  const mayRetry = REQUEST_PHASE_TRANSITIONS['in-flight'][how] === 'retry' || isRetriable(state, request)
+  const mayRetry =
+    REQUEST_PHASE_TRANSITIONS['in-flight'][how] === 'retry' || isRequestSafeToRetry(state, request)
   if (mayRetry) retryElsewhere(state, request, out)
   else failRequest(state, request, request.lastFailure ?? NO_ANSWER, out)
 }

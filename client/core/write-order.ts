@@ -49,7 +49,7 @@ type Relation = (earlier: PendingRequest, later: PendingRequest) => boolean
  * Whether `holds(earlier, request)` is true for every write that directly precedes `request`. There is at
  * most one such write in each of its lanes (queues of ordered writes).
  */
-export function holdsForAllPrecedingWrites(request: PendingRequest, holds: Relation): boolean {
+export function isTrueOfDirectlyPrecedingWrites(request: PendingRequest, holds: Relation): boolean {
   for (const { previous } of request.positions)
     if (previous !== null && !holds(previous.write, request)) return false
   return true

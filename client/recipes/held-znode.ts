@@ -18,7 +18,7 @@ import {
 export const parseSequenceNumber = (name: string): number => Number(name.slice(-10))
 
 /** Whether a name looks like `lock-<guid>-0000000007`. */
-export const hasSequentialName = (name: string, label: string): boolean => name.startsWith(`${label}-`)
+export const hasZnodeLabelPrefix = (name: string, label: string): boolean => name.startsWith(`${label}-`)
 
 /** Sorts names by their sequence numbers. */
 export const sortBySequenceNumber = (names: readonly string[]): string[] =>

@@ -5,7 +5,7 @@ import {
   type HeldZnode,
   HOLD_OPTION_FIELDS,
   type HoldOptions,
-  hasSequentialName,
+  hasZnodeLabelPrefix,
   precedingZnode,
 } from './held-znode.ts'
 
@@ -45,5 +45,5 @@ export async function acquireReadLock(
 }
 
 function writerBefore(own: string, line: readonly string[]): string | null {
-  return line.slice(0, line.indexOf(own)).findLast((name) => hasSequentialName(name, 'write')) ?? null
+  return line.slice(0, line.indexOf(own)).findLast((name) => hasZnodeLabelPrefix(name, 'write')) ?? null
 }

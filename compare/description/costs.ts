@@ -5,7 +5,7 @@
 import * as v from 'valibot'
 import { nonArrayObjectSchema } from '../../protocol/json.ts'
 
-export interface SimulatedCosts {
+export interface SimulatedHardwareCosts {
   /** The CPU time of the replica that gets a read from a client. */
   readonly readUs: number
   /** The CPU time of the replica that gets a write from a client. */
@@ -25,7 +25,7 @@ export interface SimulatedCosts {
 }
 
 /** These costs are assumed, and not measured. They are round numbers for a slow core, an SSD and a LAN. */
-export const DEFAULT_SIMULATED_COSTS: SimulatedCosts = {
+export const DEFAULT_SIMULATED_HARDWARE_COSTS: SimulatedHardwareCosts = {
   readUs: 10,
   writeUs: 15,
   storeUs: 10,
@@ -52,22 +52,22 @@ const FIELDS = {
   batching: v.optional(v.boolean()),
 }
 
-export const simulatedCostsSchema = v.pipe(
+export const simulatedHardwareCostsSchema = v.pipe(
   nonArrayObjectSchema,
   v.transform((data): unknown => data),
   v.strictObject(FIELDS, `one of the fields ${Object.keys(FIELDS).join(', ')}`),
 )
 
 /** Fills in the default of each cost that is not given. */
-export function withDefaultSimulatedCosts(
-  given: { readonly [Name in keyof SimulatedCosts]?: SimulatedCosts[Name] | undefined } = {},
-): SimulatedCosts {
+export function withDefaultHardwareCosts(
+  given: { readonly [Name in keyof SimulatedHardwareCosts]?: SimulatedHardwareCosts[Name] | undefined } = {},
+): SimulatedHardwareCosts {
   const defined = Object.entries(given).filter(([, value]) => value !== undefined)
-  return { ...DEFAULT_SIMULATED_COSTS, ...Object.fromEntries(defined) }
+  return { ...DEFAULT_SIMULATED_HARDWARE_COSTS, ...Object.fromEntries(defined) }
 }
 
 /** Describes the costs for the caption of a chart. */
-export function describeSimulatedCosts(costs: SimulatedCosts): string {
+export function describeSimulatedHardwareCosts(costs: SimulatedHardwareCosts): string {
   const { readUs, writeUs, storeUs, messageUs, kilobyteUs, syncUs, latencyUs, batching } = costs
   const cpu = `read ${readUs}, write ${writeUs}, stored value ${storeUs}, message ${messageUs}, kB ${kilobyteUs}`
   return `assumed costs in µs: ${cpu}, sync ${syncUs}, network ${latencyUs}${batching ? '' : ', no batching'}`

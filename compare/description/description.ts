@@ -10,7 +10,7 @@ import {
   type SchemaOutput,
 } from '../../protocol/json.ts'
 import { YCSB_WORKLOAD_LETTERS } from '../workload/workloads.ts'
-import { simulatedCostsSchema } from './costs.ts'
+import { simulatedHardwareCostsSchema } from './costs.ts'
 import { ExperimentError } from './experiment-error.ts'
 import { METRIC_NAMES } from './metrics.ts'
 import { SWEEP_PARAMETER_NAMES } from './parameters.ts'
@@ -73,7 +73,7 @@ const EXPERIMENT = {
   warmUp: v.optional(within(0, 600)),
   seed: v.optional(wholeWithin(0, 2 ** 31)),
   simulate: v.optional(v.boolean()),
-  costs: v.optional(simulatedCostsSchema),
+  costs: v.optional(simulatedHardwareCostsSchema),
   /** The points `[x, y]` that a paper reports for each protocol, in the first figure of the first case. */
   published: v.optional(recordSchema(v.array(v.strictTuple([v.number(), v.number()], 'a pair of numbers')))),
 }

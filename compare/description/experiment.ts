@@ -8,7 +8,7 @@ import type { OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
 import { RECORD_COUNT_DEFAULT, readWriteWorkload, ycsbWorkload } from '../workload/workloads.ts'
 import { ZIPFIAN_CONSTANT } from '../workload/zipfian.ts'
 import { COMPARED_PROTOCOLS_AND_STORES, type ComparedProtocolOrStore } from './contenders.ts'
-import { type SimulatedCosts, withDefaultSimulatedCosts } from './costs.ts'
+import { type SimulatedHardwareCosts, withDefaultHardwareCosts } from './costs.ts'
 import {
   type ExperimentCaseSettings,
   type ExperimentDescription,
@@ -16,7 +16,7 @@ import {
   overrideExperimentSettings,
 } from './description.ts'
 import { ExperimentError } from './experiment-error.ts'
-import { parseReplicaFaults, type ReplicaFault } from './faults.ts'
+import { parseReplicaKillsAndSlowdowns, type ReplicaKillOrSlowdown } from './faults.ts'
 import type { MetricName } from './metrics.ts'
 import { type NetworkConditions, parseNetworkConditions } from './network.ts'
 import {
@@ -41,7 +41,7 @@ export interface Experiment {
   readonly warmUpMs: number
   readonly seed: number
   /** The costs of the simulated machines, or null if the experiment runs on real processes. */
-  readonly costs: SimulatedCosts | null
+  readonly costs: SimulatedHardwareCosts | null
 }
 
 /** A part of an experiment that gets its own chart. At most one parameter varies in it. */
@@ -76,7 +76,7 @@ export interface MeasurementConditions {
   readonly route: NonNullable<ExperimentCaseSettings['route']>
   readonly network: NetworkConditions
   /** If there are any, the measurement keeps a timeline. */
-  readonly faults: readonly ReplicaFault[]
+  readonly faults: readonly ReplicaKillOrSlowdown[]
   /** The length of one slice. */
   readonly sliceMs: number
 }
@@ -120,7 +120,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
     rounds: description.rounds ?? (isSimulated ? 1 : usualRounds(points.length * (contenders.length + 1))),
     warmUpMs: (description.warmUp ?? 4) * 1000,
     seed: description.seed ?? 1,
-    costs: isSimulated ? withDefaultSimulatedCosts(description.costs) : null,
+    costs: isSimulated ? withDefaultHardwareCosts(description.costs) : null,
   }
 }
 
@@ -226,7 +226,11 @@ function pointOf(settings: ExperimentCaseSettings, x: number | null): Measuremen
     sites: settings.site ?? [],
     links: settings.link ?? [],
   })
-  const faults = parseReplicaFaults({ replicas, kills: settings.kill ?? [], slows: settings.slow ?? [] })
+  const faults = parseReplicaKillsAndSlowdowns({
+    replicas,
+    kills: settings.kill ?? [],
+    slows: settings.slow ?? [],
+  })
   const [perSecond, outstanding] = [number('rate'), number('outstanding') ?? 64]
   if (perSecond === null && outstanding < clients)
     throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
@@ -271,7 +275,7 @@ function workloadOf(
 function sliceMsOf(
   { seconds }: ExperimentCaseSettings,
   { links }: NetworkConditions,
-  faults: readonly ReplicaFault[],
+  faults: readonly ReplicaKillOrSlowdown[],
 ): number {
   const lastMs = faults.at(-1)?.atMs ?? null
   if (seconds === undefined && lastMs !== null) return lastMs + AFTER_FAULT_MS

@@ -2,7 +2,7 @@
 import { ExperimentError } from './experiment-error.ts'
 
 /** `replica` is a position that counts from 0, where 0 is the head, the leader or the primary. */
-export type ReplicaFault =
+export type ReplicaKillOrSlowdown =
   /** The replica's process is killed, and does not return. */
   | { readonly type: 'kill'; readonly replica: number; readonly atMs: number }
   /** The replica works `times` as slowly from then on. */
@@ -16,19 +16,19 @@ const SLOWNESS_MAX = 100
  * @returns the faults in the order of their times.
  * @throws {ExperimentError} a text is malformed, or names a replica that does not exist.
  */
-export function parseReplicaFaults(settings: {
+export function parseReplicaKillsAndSlowdowns(settings: {
   readonly replicas: number
   readonly kills: readonly string[]
   readonly slows: readonly string[]
-}): ReplicaFault[] {
+}): ReplicaKillOrSlowdown[] {
   const { replicas } = settings
-  const kills = settings.kills.map((text): ReplicaFault => {
+  const kills = settings.kills.map((text): ReplicaKillOrSlowdown => {
     const [, name, time] = /^(\w+)@(\d+(?:\.\d+)?m?s)$/.exec(text) ?? []
     if (name === undefined || time === undefined)
       throw new ExperimentError(`kill: write "${text}" like n3@2s or last@500ms`)
     return { type: 'kill', replica: positionOf(name, replicas), atMs: msOf(time) }
   })
-  const slows = settings.slows.map((text): ReplicaFault => {
+  const slows = settings.slows.map((text): ReplicaKillOrSlowdown => {
     const [, name, factor, time = '0s'] = /^(\w+)=(\d+(?:\.\d+)?)x(?:@(\d+(?:\.\d+)?m?s))?$/.exec(text) ?? []
     const times = Number(factor)
     if (name === undefined || times <= 1 || times > SLOWNESS_MAX)
@@ -44,7 +44,7 @@ export function parseReplicaFaults(settings: {
   return faults
 }
 
-export const describeReplicaFault = (fault: ReplicaFault): string =>
+export const describeReplicaKillOrSlowdown = (fault: ReplicaKillOrSlowdown): string =>
   `n${fault.replica + 1} ${fault.type === 'kill' ? 'is killed' : `turns ${fault.times} times slower`}`
 
 function positionOf(name: string, replicas: number): number {

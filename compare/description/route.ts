@@ -5,7 +5,10 @@ import { clientNameAtIndex, findLinkConditions, replicaNameAtIndex } from './net
  * Returns the positions of the replicas that get a client's requests. A client whose site has replicas keeps
  * to those, as one that was given its site does.
  */
-export function replicaIndexesForClient({ route, replicas, network }: MeasurementConditions, client: number) {
+export function replicaIndexesServingClient(
+  { route, replicas, network }: MeasurementConditions,
+  client: number,
+) {
   if (route === 'own') return { positions: [client % replicas], seeksFastest: false }
   const all = Array.from({ length: replicas }, (_, position) => position)
   const site = network.sites[clientNameAtIndex(client)]

@@ -47,7 +47,7 @@ export class NetworkEmulator {
     return this.#relay.pid ?? 0
   }
 
-  /** Returns what a client needs to dial through the relay: see `transportThroughRelay`. */
+  /** Returns what a client needs to dial through the relay: see `createRelayedTransportFactory`. */
   viaOf(name: string): string {
     return join(this.#directory, name)
   }

@@ -4,7 +4,7 @@ import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { redirectDialsToRelay } from './relay-dialing.ts'
 
 /** Returns the second argument of `startClientEngine` for a native client that is behind the relay. */
-export const transportThroughRelay =
+export const createRelayedTransportFactory =
   (via: string) =>
   (events: TransportEvents): Transport => {
     redirectDialsToRelay(null)

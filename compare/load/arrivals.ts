@@ -4,7 +4,7 @@ import type { UniformRng } from '../workload/zipfian.ts'
  * The times at which the requests of an open loop are due: one at a random time in each period. So the rate
  * is exact even in a short slice, and the requests keep step neither with a timer nor with each other.
  */
-export class RequestArrivalSchedule {
+export class OpenLoopArrivalSchedule {
   readonly #startMs: number
   readonly #periodMs: number
   readonly #rng: UniformRng

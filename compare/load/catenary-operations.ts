@@ -6,7 +6,7 @@ import { slotOfKey } from '../../protocol/slots.ts'
 import type { LoadOperationCallback, LoadTarget } from './target.ts'
 
 /** An operation fails after this time. It equals the default timeout of the client that applications use. */
-export const OPERATION_TIMEOUT_MS = 10_000
+export const LOAD_OPERATION_TIMEOUT_MS = 10_000
 /** An open loop has a window for its reads, and another for its writes. */
 export const LOAD_CLIENT_IN_FLIGHT_LIMITS = { outstandingMax: 20_000 }
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
@@ -25,7 +25,7 @@ export function createCatenaryOperationSender(
 ): LoadTarget['submit'] {
   const { policy, prefix = '' } = how
   const consistency = { type: how.consistency }
-  const timeoutMs = OPERATION_TIMEOUT_MS
+  const timeoutMs = LOAD_OPERATION_TIMEOUT_MS
   const read = (destination: RequestDestination, command: ReadCommand, done: LoadOperationCallback) => {
     const id = client.newId()
     client.submit({ type: 'read', id, destination, command, timeoutMs, bytes: 0, consistency, policy }, done)

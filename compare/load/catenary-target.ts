@@ -5,12 +5,12 @@
  */
 import { startClientEngine } from '../../client/connect.ts'
 import type { OperationResultCallbacks } from '../../client/engine.ts'
-import { transportThroughRelay } from '../links/relay-transport.ts'
+import { createRelayedTransportFactory } from '../links/relay-transport.ts'
 import {
   type CatenaryLoadClient,
   createCatenaryOperationSender,
   LOAD_CLIENT_IN_FLIGHT_LIMITS,
-  OPERATION_TIMEOUT_MS,
+  LOAD_OPERATION_TIMEOUT_MS,
 } from './catenary-operations.ts'
 import type { LoadOperationCallback, LoadTarget, LoadTargetSpec } from './target.ts'
 
@@ -20,11 +20,14 @@ export async function openCatenaryLoadTarget(
 ): Promise<LoadTarget> {
   const { reads: policy, consistency, prefix = '', via } = spec
   const options = {
-    connectTimeoutMs: OPERATION_TIMEOUT_MS,
+    connectTimeoutMs: LOAD_OPERATION_TIMEOUT_MS,
     limits: LOAD_CLIENT_IN_FLIGHT_LIMITS,
     ...spec.connect,
   }
-  const engine = await startClientEngine(options, via === undefined ? undefined : transportThroughRelay(via))
+  const engine = await startClientEngine(
+    options,
+    via === undefined ? undefined : createRelayedTransportFactory(via),
+  )
   const client: CatenaryLoadClient = {
     newId: () => engine.newId(),
     chains: () => engine.chains,

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
 import type { WorkloadSpec } from './load-spec.ts'
-import type { LoadTarget, SingleRequestOperation } from './target.ts'
+import type { LoadTarget, SingleRequestLoadOperation } from './target.ts'
 
 const OUTSTANDING = 256
 /** Limits the bytes in flight while a store is filled, so that large records do not overflow its queues. */
@@ -38,7 +38,7 @@ export function insertInitialRecords(
   })
 }
 
-async function insert(target: LoadTarget, operation: SingleRequestOperation): Promise<void> {
+async function insert(target: LoadTarget, operation: SingleRequestLoadOperation): Promise<void> {
   let error: string | null = null
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     if (tries > 0) await sleep(PAUSE_MS)

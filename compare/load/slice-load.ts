@@ -5,7 +5,7 @@
 import { Rng } from '../../sim/kernel/rng.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
-import { RequestArrivalSchedule } from './arrivals.ts'
+import { OpenLoopArrivalSchedule } from './arrivals.ts'
 import type { LoadSpec, OpenOrClosedLoop } from './load-spec.ts'
 import { RequestStatisticsCollector, type TimeSliceLoadStatistics } from './tally.ts'
 import type {
@@ -13,7 +13,7 @@ import type {
   LoadOperationCallback,
   LoadOperationType,
   LoadTarget,
-  SingleRequestOperation,
+  SingleRequestLoadOperation,
 } from './target.ts'
 
 /** A closed loop replaces a failed request after this time, so that it does not flood a dead store. */
@@ -50,7 +50,7 @@ export interface LoadRunnerOptions {
 interface Lane {
   readonly target: LoadTarget
   readonly isWrite: boolean
-  readonly arrivals: RequestArrivalSchedule
+  readonly arrivals: OpenLoopArrivalSchedule
   /** The slots of the window that are free. */
   readonly free: Slot[]
 }
@@ -65,7 +65,7 @@ interface Slot {
   isWrite: boolean
   startedMs: number
   /** During the read of a read-modify-write, the write that will follow it. */
-  update: SingleRequestOperation | null
+  update: SingleRequestLoadOperation | null
   isBusy: boolean
   /** Whether this is the first request of a slot in a closed loop. */
   isFirst: boolean
@@ -184,7 +184,7 @@ export class TimeSliceLoadRunner {
       const window = Math.ceil(Math.min(loop.outstandingMax / clients, fitting))
       const perSecond = (loop.perSecond * share) / clients
       for (const [i, target] of this.#targets.entries()) {
-        const arrivals = new RequestArrivalSchedule({ startMs, perSecond, rng: rng.fork(`${isWrite} ${i}`) })
+        const arrivals = new OpenLoopArrivalSchedule({ startMs, perSecond, rng: rng.fork(`${isWrite} ${i}`) })
         const lane: Lane = { target, isWrite, arrivals, free: [] }
         for (let slot = 0; slot < window; slot++) lane.free.push(this.#newSlot(target, lane))
         this.#lanes.push(lane)

@@ -8,7 +8,7 @@ export type TimeSliceLoadStatistics = Pick<
 >
 
 /** A request that writes anything counts as a write. */
-export interface RequestForStatistics {
+export interface RequestTimingSample {
   readonly isWrite: boolean
   /** When it began. In an open loop, when it was due. */
   readonly startedMs: number
@@ -64,19 +64,19 @@ export class RequestStatisticsCollector {
     return this.#beginMs + this.#measureMs
   }
 
-  succeeded(request: RequestForStatistics, nowMs: number): void {
+  succeeded(request: RequestTimingSample, nowMs: number): void {
     this.#succeeded += this.#shareInSlice(request.startedMs, nowMs)
     this.#add(request, nowMs - request.startedMs, false)
   }
 
-  failed(request: RequestForStatistics, nowMs: number): void {
+  failed(request: RequestTimingSample, nowMs: number): void {
     this.#add(request, this.#isOpen ? nowMs - request.startedMs : null, true)
   }
 
   /**
    * Counts a request with the time that it has waited so far. To leave it out would improve the latencies.
    */
-  unanswered(request: RequestForStatistics, nowMs: number): void {
+  unanswered(request: RequestTimingSample, nowMs: number): void {
     this.#add(request, nowMs - request.startedMs, false)
   }
 
@@ -101,7 +101,7 @@ export class RequestStatisticsCollector {
     return insideMs > 0 ? insideMs / (endedMs - startedMs) : 0
   }
 
-  #add({ isWrite, startedMs }: RequestForStatistics, latencyMs: number | null, isError: boolean): void {
+  #add({ isWrite, startedMs }: RequestTimingSample, latencyMs: number | null, isError: boolean): void {
     const atMs = startedMs - this.#beginMs
     if (atMs < 0 || atMs >= this.#measureMs) return
     this.#total.add(isWrite, latencyMs, isError)

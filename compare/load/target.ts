@@ -18,7 +18,7 @@ export type LoadOperation =
 
 export type LoadOperationType = LoadOperation['type']
 /** The operations that a store must support. A read-modify-write is sent as a read and then an update. */
-export type SingleRequestOperation = Exclude<LoadOperation, { type: 'read-modify-write' }>
+export type SingleRequestLoadOperation = Exclude<LoadOperation, { type: 'read-modify-write' }>
 
 /** Called with the error message, or with null on success. */
 export type LoadOperationCallback = (error: string | null) => void
@@ -28,7 +28,7 @@ export interface LoadTarget {
    * Starts an operation. The operations of one event-loop iteration are sent together at its end, in as few
    * writes as the protocol allows. `done` is called exactly once, and never synchronously.
    */
-  submit(operation: SingleRequestOperation, done: LoadOperationCallback): void
+  submit(operation: SingleRequestLoadOperation, done: LoadOperationCallback): void
   close(): Promise<void>
 }
 

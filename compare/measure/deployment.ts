@@ -3,13 +3,13 @@ import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
 import { type CpuQuotaGroups, openCpuQuotaGroups } from '../cpu-quota.ts'
 import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { MeasurementConditions } from '../description/experiment.ts'
-import type { ReplicaFault } from '../description/faults.ts'
+import type { ReplicaKillOrSlowdown } from '../description/faults.ts'
 import { clientNameAtIndex, type NetworkConditions, replicaNameAtIndex } from '../description/network.ts'
-import { replicaIndexesForClient } from '../description/route.ts'
+import { replicaIndexesServingClient } from '../description/route.ts'
 import type { WorkloadSpec } from '../load/load-spec.ts'
 import { describeReplicaOrderChange } from '../load/member-change.ts'
 import type { LoadTargetSpec } from '../load/target.ts'
-import { readThreadCpuUs } from '../process-cpu.ts'
+import { readLiveThreadsTotalCpuUs } from '../process-cpu.ts'
 import type { RunningSystemUnderTest } from '../systems/system.ts'
 
 const PLAIN: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
@@ -86,7 +86,7 @@ export class BenchmarkDeployment {
   clients(contender: ComparedProtocolOrStore, point: MeasurementConditions): LoadTargetSpec[] {
     const members = this.#members
     return Array.from({ length: point.clients }, (_, client) => {
-      const { positions, seeksFastest } = replicaIndexesForClient(point, client)
+      const { positions, seeksFastest } = replicaIndexesServingClient(point, client)
       return this.system.target({
         name: clientNameAtIndex(client),
         members,
@@ -100,7 +100,7 @@ export class BenchmarkDeployment {
   /** Returns the CPU time of each replica so far, `n1` first, or null if it is unknown. */
   cpuUs(): number[] | null {
     for (const { name, pid } of this.system.servers) {
-      const us = readThreadCpuUs(pid)
+      const us = readLiveThreadsTotalCpuUs(pid)
       if (us !== null) this.#cpuUs.set(name, us)
     }
     const known = this.#members.flatMap((server) => this.#cpuUs.get(server) ?? [])
@@ -121,7 +121,7 @@ export class BenchmarkDeployment {
   }
 
   /** @throws if the replica's process has exited. */
-  inflict(fault: ReplicaFault): void {
+  inflict(fault: ReplicaKillOrSlowdown): void {
     const server = this.system.servers.find(({ name }) => name === this.#members[fault.replica])
     const { name = '', pid = 0 } = server ?? {}
     if (pid <= 0) throw new Error(`${replicaNameAtIndex(fault.replica)} has no process`)

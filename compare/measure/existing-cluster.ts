@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../client/client.ts'
 import { connect } from '../../client/connect.ts'
-import { isChainWanted } from '../../protocol/cluster.ts'
+import { isChainMeantToExist } from '../../protocol/cluster.ts'
 import { COMPARED_PROTOCOLS_AND_STORES } from '../description/contenders.ts'
 import {
   DURABILITY_LEVELS,
@@ -18,7 +18,7 @@ import type { SerializableConnectOptions } from '../load/target.ts'
 import type { ResultsRecorder } from '../results.ts'
 import {
   CATENARY_CLIENT_DESCRIPTION,
-  CATENARY_DURABILITY_MODES,
+  CATENARY_DURABILITY_BY_LEVEL,
   catenaryLoadTargetSpec,
   servingMembersInOrder,
 } from '../systems/catenary.ts'
@@ -42,7 +42,7 @@ const STATUS_MS = 3000
  *
  * @throws {ExperimentError} the cluster cannot be reached, or a setting cannot apply to it.
  */
-export async function adaptDescriptionToCluster(
+export async function adaptExperimentToExistingCluster(
   cluster: ExistingClusterOptions,
   description: ExperimentDescription,
 ): Promise<ExperimentDescription> {
@@ -118,14 +118,16 @@ async function factsOf(client: Client) {
     throw new ExperimentError(`servers: no server tells the settings of its cluster: ${why}`)
   }
   const { cluster, configurations, version = 'unknown' } = status
-  const chains = configurations.filter(({ chain, removed }) => !removed && isChainWanted(cluster, chain))
+  const chains = configurations.filter(
+    ({ chain, removed }) => !removed && isChainMeantToExist(cluster, chain),
+  )
   return {
     version,
     replication: cluster.replication,
     replicas: Math.min(...chains.map(({ members }) => members.filter(({ serving }) => serving).length)),
     chains: chains.length,
     durability:
-      DURABILITY_LEVELS.find((name) => CATENARY_DURABILITY_MODES[name].store === cluster.durability) ??
+      DURABILITY_LEVELS.find((name) => CATENARY_DURABILITY_BY_LEVEL[name].store === cluster.durability) ??
       'durable',
   }
 }
@@ -156,7 +158,7 @@ function running(
   way: Parameters<typeof catenaryLoadTargetSpec>[0],
 ): RunningSystemUnderTest {
   const { version, replicas, replication, durability } = facts
-  const { says, store } = CATENARY_DURABILITY_MODES[durability]
+  const { says, store } = CATENARY_DURABILITY_BY_LEVEL[durability]
   const flags = [
     `--replication ${replication}`,
     `--durability ${store}`,

@@ -3,7 +3,7 @@ import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { MeasurementConditions } from '../description/experiment.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
-import { readThreadCpuUs } from '../process-cpu.ts'
+import { readLiveThreadsTotalCpuUs } from '../process-cpu.ts'
 import type { TimeSliceResult } from '../results.ts'
 import type { BenchmarkDeployment } from './deployment.ts'
 
@@ -105,7 +105,7 @@ function sample(relay: number | undefined): Sample {
     atMs: performance.now(),
     idleMs: times.reduce((sum, { idle }) => sum + idle, 0),
     totalMs: times.flatMap(Object.values).reduce((sum: number, ms: number) => sum + ms, 0),
-    relayUs: relay === undefined ? null : readThreadCpuUs(relay),
+    relayUs: relay === undefined ? null : readLiveThreadsTotalCpuUs(relay),
   }
 }
 

@@ -23,7 +23,7 @@ export interface MeasureExperimentOptions {
   readonly signal: AbortSignal
   /**
    * A cluster that runs already, or null to start the systems. Its experiment comes from
-   * `adaptDescriptionToCluster`.
+   * `adaptExperimentToExistingCluster`.
    */
   readonly cluster: ExistingClusterOptions | null
 }

@@ -4,7 +4,7 @@ import type { Experiment, MeasurementConditions } from '../description/experimen
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 
 /** One line of the results. Each side has a load generator of its own. */
-export interface SystemToMeasure {
+export interface PlannedSystemMeasurements {
   readonly contender: ComparedProtocolOrStore
   readonly isControl: boolean
   readonly points: readonly MeasurementConditions[]
@@ -16,7 +16,7 @@ export interface MeasurementStage {
   /** The points in the order of their measurement. Only the last one can have faults. */
   readonly points: readonly MeasurementConditions[]
   /** The sides that use each running system. */
-  readonly clusters: readonly (readonly SystemToMeasure[])[]
+  readonly clusters: readonly (readonly PlannedSystemMeasurements[])[]
 }
 
 /**
@@ -65,7 +65,7 @@ function clustersOf(
   contenders: readonly ComparedProtocolOrStore[],
   points: readonly MeasurementConditions[],
   canDo: (contender: ComparedProtocolOrStore, point: MeasurementConditions) => boolean,
-): SystemToMeasure[][] {
+): PlannedSystemMeasurements[][] {
   const sides = contenders.map((contender) => ({
     contender,
     isControl: false,

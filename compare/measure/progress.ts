@@ -7,7 +7,7 @@ import { loadSpecForConditions } from '../load/load-of-point.ts'
 import type { ResultsRecorder } from '../results.ts'
 import { type MeasurementStage, measurementRoundCount } from './plan.ts'
 
-export interface EstimatedProgressStep {
+export interface StepDurationEstimate {
   readonly kind: (typeof KINDS)[number]
   readonly guessedMs: number
 }
@@ -18,37 +18,40 @@ const REPORT_EVERY_MS = 1000
 const TRUST_MS = 1000
 
 /** The start of a stage includes the writing of its first records. */
-export const estimateSystemStartupStep = ({ clusters, points }: MeasurementStage): EstimatedProgressStep => ({
+export const estimateStageStartupDuration = ({
+  clusters,
+  points,
+}: MeasurementStage): StepDurationEstimate => ({
   kind: 'start',
   guessedMs: 1000 + clusters.length * 450 * (2 + (points[0]?.replicas ?? 0)),
 })
 
-export const estimateWarmUpStep = (ms: number): EstimatedProgressStep => ({
+export const estimateWarmUpDuration = (ms: number): StepDurationEstimate => ({
   kind: 'warm-up',
   guessedMs: 1.1 * ms,
 })
 
-export function estimateTimeSliceStep(point: MeasurementConditions): EstimatedProgressStep {
+export function estimateTimeSliceDuration(point: MeasurementConditions): StepDurationEstimate {
   const { leadInMs, measureMs } = loadSpecForConditions(point, 0)
   return { kind: 'slice', guessedMs: 2 * leadInMs + measureMs + 60 }
 }
 
-function stepsOf(experiment: Experiment, stage: MeasurementStage): EstimatedProgressStep[] {
+function stepsOf(experiment: Experiment, stage: MeasurementStage): StepDurationEstimate[] {
   const ofSides = stage.clusters.flat().flatMap(({ points }) => [
-    estimateWarmUpStep(experiment.warmUpMs),
+    estimateWarmUpDuration(experiment.warmUpMs),
     ...points.map((point) => {
-      const step = estimateTimeSliceStep(point)
+      const step = estimateTimeSliceDuration(point)
       return { ...step, guessedMs: step.guessedMs * measurementRoundCount(experiment, point) }
     }),
   ])
-  return [estimateSystemStartupStep(stage), ...ofSides]
+  return [estimateStageStartupDuration(stage), ...ofSides]
 }
 
 export class ProgressEstimator {
   readonly #recorder: ResultsRecorder
   readonly #beganMs = performance.now()
   /** The steps of each stage that has not ended. */
-  readonly #stages: EstimatedProgressStep[][]
+  readonly #stages: StepDurationEstimate[][]
   readonly #past = KINDS.map((kind) => ({ kind, guessedMs: TRUST_MS, tookMs: TRUST_MS, inStageMs: 0 }))
 
   constructor(experiment: Experiment, stages: readonly MeasurementStage[], recorder: ResultsRecorder) {
@@ -57,7 +60,7 @@ export class ProgressEstimator {
   }
 
   async during<Result>(
-    step: EstimatedProgressStep,
+    step: StepDurationEstimate,
     doing: string,
     work: () => Promise<Result>,
   ): Promise<Result> {
@@ -83,7 +86,7 @@ export class ProgressEstimator {
     for (const past of this.#past) past.inStageMs = 0
   }
 
-  #report(doing: string, current: EstimatedProgressStep, currentMs: number): void {
+  #report(doing: string, current: StepDurationEstimate, currentMs: number): void {
     let leftMs = 0
     for (const { kind, guessedMs, tookMs, inStageMs } of this.#past) {
       const steps = this.#stages.flat().filter((step) => step.kind === kind)

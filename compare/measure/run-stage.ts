@@ -15,13 +15,13 @@ import { measureTimeSlice, type SystemWithLoadGenerator } from './measure-time-s
 import {
   type MeasurementStage,
   measurementRoundCount,
-  type SystemToMeasure,
+  type PlannedSystemMeasurements,
   systemOrderForRound,
 } from './plan.ts'
 import {
-  estimateSystemStartupStep,
-  estimateTimeSliceStep,
-  estimateWarmUpStep,
+  estimateStageStartupDuration,
+  estimateTimeSliceDuration,
+  estimateWarmUpDuration,
   type ProgressEstimator,
 } from './progress.ts'
 import { buildWarmUpLoads } from './warm-up.ts'
@@ -36,7 +36,7 @@ export interface MeasurementContext {
   startGenerator(): LoadGenerator
 }
 
-type LiveSide = SystemToMeasure & SystemWithLoadGenerator
+type LiveSide = PlannedSystemMeasurements & SystemWithLoadGenerator
 
 /**
  * A start mostly computes and sometimes waits. More starts at once would make servers miss their timeouts.
@@ -85,7 +85,7 @@ class StageRun {
     signal.addEventListener('abort', interrupt)
     process.on('exit', leaveNothing)
     try {
-      await this.#progress.during(estimateSystemStartupStep(this.#stage), this.#doing('starting'), () =>
+      await this.#progress.during(estimateStageStartupDuration(this.#stage), this.#doing('starting'), () =>
         this.#startAll(),
       )
       this.#run.signal.throwIfAborted()
@@ -128,7 +128,7 @@ class StageRun {
       })
   }
 
-  async #start(index: number, sides: readonly SystemToMeasure[]): Promise<void> {
+  async #start(index: number, sides: readonly PlannedSystemMeasurements[]): Promise<void> {
     const { recorder, signal, systemOf, startGenerator } = this.#run
     const [{ contender, points = [] } = {}] = sides
     const [point] = points
@@ -180,7 +180,7 @@ class StageRun {
       const [point] = side.points
       if (point === undefined) continue
       await this.#attempt(side, () =>
-        this.#progress.during(estimateWarmUpStep(load.measureMs), this.#doing('warming up'), () =>
+        this.#progress.during(estimateWarmUpDuration(load.measureMs), this.#doing('warming up'), () =>
           side.generator.run(side.deployment.clients(side.contender, point), load),
         ),
       )
@@ -205,7 +205,7 @@ class StageRun {
         const doing = this.#doing(`point ${index + 1} of ${experiment.points.length}, ${contender.name}`)
         await this.#attempt(side, async () => {
           const { firstError, ...measured } = await this.#progress.during(
-            estimateTimeSliceStep(point),
+            estimateTimeSliceDuration(point),
             doing,
             () => measureTimeSlice(side, point, load),
           )
@@ -236,7 +236,7 @@ class StageRun {
     }
   }
 
-  #report(sides: readonly SystemToMeasure[], how: string, error: unknown): void {
+  #report(sides: readonly PlannedSystemMeasurements[], how: string, error: unknown): void {
     if (this.#run.signal.aborted) return
     const { start, points } = this.#stage
     const when = `in start ${start + 1} with ${SWEEP_PARAMETERS.replicas.phrase(points[0]?.replicas ?? 0)}`

@@ -17,7 +17,7 @@ import { type MedianAndRange, medianAndRange, medianOrZero } from '../statistics
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
 /** The control holds if its median throughput is within this share of the first contender's. */
-export const CONTROL_RUN_TOLERANCE = 0.1
+export const CONTROL_RUN_THROUGHPUT_TOLERANCE = 0.1
 /** A smaller difference never names a winner, even if the control shows none. */
 const NOISE_MIN = 1.03
 /** A system is overloaded if it answers less than this share of the offered requests. */

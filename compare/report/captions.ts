@@ -1,9 +1,9 @@
 /** The sentences that say what was measured, how, and how far the numbers can be trusted. */
-import { formatLatency } from '../../runtime/number-text.ts'
+import { formatLatencyUs } from '../../runtime/number-text.ts'
 import type { ComparedProtocolOrStore } from '../description/contenders.ts'
-import { describeSimulatedCosts } from '../description/costs.ts'
+import { describeSimulatedHardwareCosts } from '../description/costs.ts'
 import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
-import { describeReplicaFault } from '../description/faults.ts'
+import { describeReplicaKillOrSlowdown } from '../description/faults.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 import {
   parseSweepParameterValues,
@@ -12,7 +12,7 @@ import {
 } from '../description/parameters.ts'
 import { type MedianAndRange, medianAndRange } from '../statistics.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
-import { CONTROL_RUN_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
+import { CONTROL_RUN_THROUGHPUT_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
 
 /** Returns the name of a contender. It warns of reads that are not linearizable, which are cheaper. */
 export const comparedSystemLabel = ({ title, isLinearizable }: ComparedProtocolOrStore): string =>
@@ -53,19 +53,19 @@ export function describeSharedConditions({ settings, varies, points }: Experimen
     ...(settings.link ?? []).map((text) => `link ${text}`),
     given('cpu'),
     { durable: 'synced writes', relaxed: 'periodic syncs', memory: 'no syncs' }[point.durability],
-    ...point.faults.map((fault) => `${describeReplicaFault(fault)} at ${fault.atMs / 1000} s`),
+    ...point.faults.map((fault) => `${describeReplicaKillOrSlowdown(fault)} at ${fault.atMs / 1000} s`),
   ].filter((text) => text !== '')
 }
 
 /** Says whether the numbers were measured or simulated, and on what. */
-export function describeMeasuredOrSimulated({ results, experiment }: ResultsAnalysis): string {
+export function describeResultsProvenance({ results, experiment }: ResultsAnalysis): string {
   const { machine, servers, began, commit } = results
   const starts = new Set(results.slices.map(({ start }) => start)).size
   if (experiment.costs !== null)
-    return `SIMULATED with the real protocol code and ${describeSimulatedCosts(experiment.costs)}. Median and range of ${starts} ${starts === 1 ? 'seed' : 'seeds'}.`
+    return `SIMULATED with the real protocol code and ${describeSimulatedHardwareCosts(experiment.costs)}. Median and range of ${starts} ${starts === 1 ? 'seed' : 'seeds'}.`
   const where =
     servers === null
-      ? `on real processes that share one machine with their clients (${machine?.cores} × ${machine?.cpu}, Node.js ${machine?.node}, a sync takes ${formatLatency(machine?.fdatasyncUs ?? 0)})`
+      ? `on real processes that share one machine with their clients (${machine?.cores} × ${machine?.cpu}, Node.js ${machine?.node}, a sync takes ${formatLatencyUs(machine?.fdatasyncUs ?? 0)})`
       : `against the cluster at ${servers.join(', ')}`
   const links = experiment.points.every(({ network }) => hasNoDelaysOrLimits(network))
     ? ''
@@ -78,8 +78,8 @@ export function describeMeasuredOrSimulated({ results, experiment }: ResultsAnal
 export function describeControlRunAgreement(analysis: ResultsAnalysis): string {
   const ratio = analysis.controlThroughput
   if (ratio === null) return 'The control was not measured, so no winner is named.'
-  const holds = Math.abs(ratio.median - 1) <= CONTROL_RUN_TOLERANCE
-  const tolerance = `${100 * CONTROL_RUN_TOLERANCE} %`
+  const holds = Math.abs(ratio.median - 1) <= CONTROL_RUN_THROUGHPUT_TOLERANCE
+  const tolerance = `${100 * CONTROL_RUN_THROUGHPUT_TOLERANCE} %`
   const verdict = holds
     ? `The control holds (within ${tolerance})`
     : `THE CONTROL DOES NOT HOLD (not within ${tolerance})`

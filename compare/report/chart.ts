@@ -6,7 +6,7 @@ import type { ResultsAnalysis } from './analysis.ts'
 import {
   comparedSystemLabel,
   describeControlRunAgreement,
-  describeMeasuredOrSimulated,
+  describeResultsProvenance,
   describeSharedConditions,
 } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
@@ -78,11 +78,9 @@ function chartOf(analysis: ResultsAnalysis, contenders: readonly ComparedProtoco
       ),
     })
   }
-  const caption = [
-    describeMeasuredOrSimulated(analysis),
-    describeControlRunAgreement(analysis),
-    ...keys,
-  ].join(' ')
+  const caption = [describeResultsProvenance(analysis), describeControlRunAgreement(analysis), ...keys].join(
+    ' ',
+  )
   sheet.write(caption)
   if (description.note !== undefined) sheet.write(description.note)
   return svgDocument(

@@ -1,6 +1,6 @@
 import { METRIC_NAMES } from '../description/metrics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
-import { predictMetric } from './formulas.ts'
+import { predictMetricByFormula } from './formulas.ts'
 
 const HEAD = 'origin,case,parameter,x,protocol,figure,unit,median,min,max,formula,noise,is_best,is_overloaded'
 
@@ -26,7 +26,7 @@ export function formatResultsCsv(analysis: ResultsAnalysis): string {
               figure.median,
               figure.min,
               figure.max,
-              predictMetric({ analysis, one, point, contender }, metric),
+              predictMetricByFormula({ analysis, one, point, contender }, metric),
             ],
             ...[noise, verdict?.leaders.includes(contender) ?? null, analysis.isOverloaded(point, contender)],
           ]

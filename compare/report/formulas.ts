@@ -5,10 +5,10 @@
  */
 import type { ComparedCatenaryProtocol, ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
-import type { ReplicaFault } from '../description/faults.ts'
+import type { ReplicaKillOrSlowdown } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { clientNameAtIndex, findLinkConditions, replicaNameAtIndex } from '../description/network.ts'
-import { replicaIndexesForClient } from '../description/route.ts'
+import { replicaIndexesServingClient } from '../description/route.ts'
 import { medianOrZero } from '../statistics.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import type { ResultsAnalysis } from './analysis.ts'
@@ -44,7 +44,7 @@ interface Question {
 }
 
 /** Returns the predicted figure, in requests a second or microseconds, or null if no formula applies. */
-export function predictMetric(question: Question, metric: MetricName): number | null {
+export function predictMetricByFormula(question: Question, metric: MetricName): number | null {
   const { one, point } = question
   const protocol = known(question.contender)
   if (protocol === null || point.faults.length > 0 || point.chains > 1 || metric === 'cpu') return null
@@ -57,13 +57,13 @@ export function predictMetric(question: Question, metric: MetricName): number | 
 }
 
 /** Whether the formulas of a case need constants from the measurement. They then predict only its shape. */
-export const formulasNeedFittedConstants = ({ varies, points }: ExperimentCase): boolean =>
+export const predictionNeedsMeasuredConstants = ({ varies, points }: ExperimentCase): boolean =>
   varies === 'rate' || points.some(({ cpuPercent }) => cpuPercent !== null)
 
 /** Whether writes must wait for a replica that fails. Null if the protocol has no formulas. */
 export function writesWaitForFaultyReplica(
   contender: ComparedProtocolOrStore,
-  { replica }: ReplicaFault,
+  { replica }: ReplicaKillOrSlowdown,
 ): boolean | null {
   const shape = known(contender)?.shape
   if (shape === undefined) return null
@@ -101,7 +101,7 @@ function requestMs(
       roundTripMs(point, clientNameAtIndex(client), replicaNameAtIndex(replica))
     const asked =
       at === 'any'
-        ? replicaIndexesForClient(point, client).positions
+        ? replicaIndexesServingClient(point, client).positions
         : [at === 'head' ? 0 : point.replicas - 1]
     return asked.map((replica) => tripMs(replica) + insideMs(replica))
   })
@@ -159,7 +159,9 @@ function throughputOf(question: Question, protocol: Known): number | null {
 /** Returns the share of all clients' reads that the busiest replica answers. */
 function answeredShare({ readsAt }: Known, point: MeasurementConditions): number {
   if (readsAt !== 'any') return 1
-  const routes = Array.from({ length: point.clients }, (_, client) => replicaIndexesForClient(point, client))
+  const routes = Array.from({ length: point.clients }, (_, client) =>
+    replicaIndexesServingClient(point, client),
+  )
   const shareOf = (replica: number) =>
     routes.reduce((sum, { positions: all, seeksFastest }) => {
       const asked = seeksFastest ? all.slice(0, 1) : all

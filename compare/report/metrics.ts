@@ -1,5 +1,5 @@
 /** How each figure is read from a slice, and how it is printed. */
-import { formatLatency, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
+import { formatLatencyUs, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
 import type { MetricName } from '../description/metrics.ts'
 import type { LatencySummary, TimelineIntervalStatistics, TimeSliceResult } from '../results.ts'
 
@@ -15,7 +15,7 @@ interface Metric {
 
 const latency = (title: string, kind: 'all' | 'reads' | 'writes', field: keyof LatencySummary): Metric => {
   const of = (part: TimeSliceResult | TimelineIntervalStatistics) => part[kind]?.[field] ?? null
-  return { title, isHigherBetter: false, of, during: of, text: formatLatency }
+  return { title, isHigherBetter: false, of, during: of, text: formatLatencyUs }
 }
 
 export const METRIC_DEFINITIONS: Readonly<Record<MetricName, Metric>> = {

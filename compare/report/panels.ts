@@ -4,13 +4,13 @@
  */
 import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
-import { describeReplicaFault } from '../description/faults.ts'
+import { describeReplicaKillOrSlowdown } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import { type MedianAndRange, medianAndRange } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 import { comparedSystemLabel } from './captions.ts'
-import { formulasNeedFittedConstants, predictMetric } from './formulas.ts'
+import { predictionNeedsMeasuredConstants, predictMetricByFormula } from './formulas.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 import { type AxisScale, parameterAxisScale, valueAxisScale } from './scale.ts'
 import {
@@ -98,14 +98,14 @@ function expectationsOf(
     return published.flatMap(([x = 0, y = 0]) => (one.points.some((point) => point.x === x) ? [[x, y]] : []))
   }
   return one.points.flatMap((point): SvgPoint[] => {
-    const predicted = predictMetric({ analysis, one, point, contender }, metric)
+    const predicted = predictMetricByFormula({ analysis, one, point, contender }, metric)
     return predicted === null ? [] : [[point.x ?? 0, predicted]]
   })
 }
 
 function expectationKeyOf({ analysis, one }: ChartPanel): string {
   if (analysis.experiment.description.published !== undefined) return KEYS.published
-  return formulasNeedFittedConstants(one) ? KEYS.fitted : KEYS.formula
+  return predictionNeedsMeasuredConstants(one) ? KEYS.fitted : KEYS.formula
 }
 
 function sweep(
@@ -212,7 +212,9 @@ function timeline(
         WARNING_COLOUR,
         { 'stroke-dasharray': '4 3' },
       ),
-      svgText([at + 4, PLOT.top + 8 + 13 * i], describeReplicaFault(fault), { fill: WARNING_COLOUR }),
+      svgText([at + 4, PLOT.top + 8 + 13 * i], describeReplicaKillOrSlowdown(fault), {
+        fill: WARNING_COLOUR,
+      }),
     ]
   })
   const title = 'time at which a request was due'
@@ -271,7 +273,7 @@ function bars(
 ): RenderedChartPanel {
   const rows = lines.flatMap(({ contender, look }) => {
     const figure = analysis.figure(point, contender, metric)
-    const predicted = predictMetric({ analysis, one, point, contender }, metric)
+    const predicted = predictMetricByFormula({ analysis, one, point, contender }, metric)
     return figure === null ? [] : [{ contender, look, figure, predicted }]
   })
   const left =

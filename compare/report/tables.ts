@@ -1,5 +1,5 @@
 /** The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. */
-import { formatFactor, formatLatency, formatRatePerSecond } from '../../runtime/number-text.ts'
+import { formatFactor, formatLatencyUs, formatRatePerSecond } from '../../runtime/number-text.ts'
 import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
@@ -8,7 +8,7 @@ import type { TimeSliceResult } from '../results.ts'
 import { formatMedianAndRange, medianOrZero } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 import { comparedSystemLabel, describeSharedConditions, formatRatio } from './captions.ts'
-import { predictMetric, writesWaitForFaultyReplica } from './formulas.ts'
+import { predictMetricByFormula, writesWaitForFaultyReplica } from './formulas.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
 export interface ReportTable {
@@ -58,7 +58,7 @@ function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: Measur
     ...one.show.flatMap((metric) => {
       const { text } = METRIC_DEFINITIONS[metric]
       const figure = analysis.figure(point, contender, metric)
-      const predicted = predictMetric({ analysis, one, point, contender }, metric)
+      const predicted = predictMetricByFormula({ analysis, one, point, contender }, metric)
       return [
         figure === null ? 'not measured' : formatMedianAndRange(figure, text),
         predicted === null ? '' : text(predicted),
@@ -114,7 +114,9 @@ function remarksOn(
     analysis.isOverloaded(point, contender)
       ? `overloaded at ${formatRatePerSecond(typical((s) => s.perSecond))}`
       : '',
-    fault === undefined ? '' : `longest wait ${formatLatency(typical((slice) => slice.all?.maxUs ?? null))}`,
+    fault === undefined
+      ? ''
+      : `longest wait ${formatLatencyUs(typical((slice) => slice.all?.maxUs ?? null))}`,
     waits === null ? '' : `in theory, writes ${waits ? 'wait' : 'go on'}`,
     errors > 0 ? `${errors} failed in ${slices.length} ${slices.length === 1 ? 'slice' : 'slices'}` : '',
     fault === undefined && changed > 0 ? `roles changed in ${changed} of ${slices.length} slices` : '',

@@ -2,14 +2,14 @@
  * Charges the costs of an experiment to a simulated cluster, and sends its messages over the narrow links.
  */
 import type { MessageBatch } from '../../protocol/codec/batch.ts'
-import { encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
-import { encodeClientPayloads, encodeServerPayloads } from '../../protocol/codec/client-codec.ts'
+import { encodePeerPayloads } from '../../protocol/codec/chain-codec.ts'
+import { encodeClientPayloads, encodeServerToClientPayloads } from '../../protocol/codec/client-codec.ts'
 import { FRAME_HEADER_BYTES } from '../../protocol/frame.ts'
 import type { TransmissionCostModel } from '../../sim/kernel/network-model.ts'
 import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../../sim/server/sim-data-server.ts'
-import type { SimulatedCosts } from '../description/costs.ts'
+import type { SimulatedHardwareCosts } from '../description/costs.ts'
 import type { MeasurementConditions } from '../description/experiment.ts'
 import { findLinkConditions } from '../description/network.ts'
 import { type BandwidthLimitedLink, BandwidthLimitedLinks } from './bandwidth-limited-links.ts'
@@ -49,10 +49,10 @@ interface Path {
   readAtUs: number
 }
 
-export class SimulatedMachines implements TransmissionCostModel {
+export class SimulatedHardwareCostModel implements TransmissionCostModel {
   watcher: SimulatedMachineListener | null = null
   readonly #scheduler: VirtualTimeScheduler
-  readonly #costs: SimulatedCosts
+  readonly #costs: SimulatedHardwareCosts
   readonly #cpuShare: number
   /** The paths between all hosts, by the names of their processes. */
   readonly #paths = new Map<string, ReadonlyMap<string, Path>>()
@@ -60,7 +60,7 @@ export class SimulatedMachines implements TransmissionCostModel {
   constructor(
     scheduler: VirtualTimeScheduler,
     hosts: readonly SimulatedHost[],
-    { point, costs }: { point: MeasurementConditions; costs: SimulatedCosts },
+    { point, costs }: { point: MeasurementConditions; costs: SimulatedHardwareCosts },
   ) {
     this.#scheduler = scheduler
     this.#costs = costs
@@ -146,9 +146,9 @@ export class SimulatedMachines implements TransmissionCostModel {
 function bytesOf(batch: MessageBatch): number {
   const payloads =
     batch.type === 'server'
-      ? encodeServerPayloads(batch.messages)
+      ? encodeServerToClientPayloads(batch.messages)
       : batch.type === 'client'
         ? encodeClientPayloads(batch.messages, batch.cluster)
-        : encodeChainPayloads(batch.items, batch.cluster)
+        : encodePeerPayloads(batch.items, batch.cluster)
   return payloads.reduce((bytes, { length }) => bytes + FRAME_HEADER_BYTES + length, 0)
 }

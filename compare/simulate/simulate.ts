@@ -2,7 +2,7 @@
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
-import { DEFAULT_SIMULATED_COSTS, describeSimulatedCosts } from '../description/costs.ts'
+import { DEFAULT_SIMULATED_HARDWARE_COSTS, describeSimulatedHardwareCosts } from '../description/costs.ts'
 import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
 import type { ResultsRecorder, SystemDescription } from '../results.ts'
 import { SimulatedBenchmarkRun } from './simulated-run.ts'
@@ -100,7 +100,7 @@ class Simulation {
     const { seed, costs } = this.#experiment
     const rng = new Rng(seed).fork(`${isControl ? 'control' : contender.name} ${start} ${slice}`)
     return new SimulatedBenchmarkRun(
-      { contender, point, costs: costs ?? DEFAULT_SIMULATED_COSTS, rng },
+      { contender, point, costs: costs ?? DEFAULT_SIMULATED_HARDWARE_COSTS, rng },
       async (share) => {
         const { recorder, signal } = this.#options
         signal.throwIfAborted()
@@ -141,7 +141,7 @@ class Simulation {
       flags: [
         `--replication ${replication}`,
         '--group-commit-ms 0',
-        describeSimulatedCosts(costs ?? DEFAULT_SIMULATED_COSTS),
+        describeSimulatedHardwareCosts(costs ?? DEFAULT_SIMULATED_HARDWARE_COSTS),
       ],
       client: `the native client, with ${consistency} reads at ${readsAt === 'any' ? 'any replica' : `the ${readsAt}`}`,
     }

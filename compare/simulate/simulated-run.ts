@@ -7,14 +7,14 @@ import { loadSpecForConditions } from '../load/load-of-point.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
 import { describeReplicaOrderChange } from '../load/member-change.ts'
 import { type LoadClock, TimeSliceLoadRunner } from '../load/slice-load.ts'
-import type { LoadTarget, SingleRequestOperation } from '../load/target.ts'
+import type { LoadTarget, SingleRequestLoadOperation } from '../load/target.ts'
 import type { TimeSliceResult } from '../results.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { closedLoopMeasurementMs, minimumMeasurementMs, openLoopMeasurementMs } from './slice-length.ts'
 import { SimulatedTestbed, type TestbedClient, type TestbedOptions } from './testbed.ts'
 
-export type SimulatedMeasurement = Omit<
+export type SimulatedTimeSliceResult = Omit<
   TimeSliceResult,
   'contender' | 'isControl' | 'point' | 'start' | 'round'
 >
@@ -68,7 +68,7 @@ export class SimulatedBenchmarkRun {
   async measure(
     point: MeasurementConditions,
     { isWhole }: { readonly isWhole: boolean },
-  ): Promise<SimulatedMeasurement> {
+  ): Promise<SimulatedTimeSliceResult> {
     const latencyMs = await this.#prime(point)
     const load = {
       ...loadSpecForConditions(point, this.#rng.below(2 ** 31)),
@@ -118,7 +118,7 @@ export class SimulatedBenchmarkRun {
   /** Sends the operations through each target at once. @returns the time until the last answer. */
   async #sendWave(
     targets: readonly LoadTarget[],
-    operations: readonly SingleRequestOperation[],
+    operations: readonly SingleRequestLoadOperation[],
   ): Promise<number> {
     const testbed = this.#testbed
     const beganMs = testbed.nowMs
@@ -134,7 +134,7 @@ export class SimulatedBenchmarkRun {
     return wave.endedMs - beganMs
   }
 
-  async #take(load: LoadSpec): Promise<SimulatedMeasurement> {
+  async #take(load: LoadSpec): Promise<SimulatedTimeSliceResult> {
     const testbed = this.#testbed
     for (const replica of testbed.replicas) replica.cpuUs = 0
     let beganMs = testbed.nowMs + load.leadInMs

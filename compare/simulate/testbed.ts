@@ -12,17 +12,17 @@ import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
 import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
-import type { SimulatedCosts } from '../description/costs.ts'
+import type { SimulatedHardwareCosts } from '../description/costs.ts'
 import type { MeasurementConditions } from '../description/experiment.ts'
 import { clientNameAtIndex, replicaNameAtIndex } from '../description/network.ts'
-import { replicaIndexesForClient } from '../description/route.ts'
+import { replicaIndexesServingClient } from '../description/route.ts'
 import { LOAD_CLIENT_IN_FLIGHT_LIMITS } from '../load/catenary-operations.ts'
-import { type SimulatedHost, type SimulatedMachineListener, SimulatedMachines } from './machines.ts'
+import { SimulatedHardwareCostModel, type SimulatedHost, type SimulatedMachineListener } from './machines.ts'
 
 export interface TestbedOptions {
   readonly contender: ComparedCatenaryProtocol
   readonly point: MeasurementConditions
-  readonly costs: SimulatedCosts
+  readonly costs: SimulatedHardwareCosts
   readonly rng: Rng
 }
 
@@ -66,7 +66,7 @@ export class SimulatedTestbed {
   replicas: readonly TestbedReplica[] = []
   clients: readonly TestbedClient[] = []
   readonly #options: TestbedOptions
-  #machines: SimulatedMachines | null = null
+  #machines: SimulatedHardwareCostModel | null = null
 
   constructor(options: TestbedOptions) {
     const { contender, point, costs, rng } = options
@@ -136,7 +136,7 @@ export class SimulatedTestbed {
       processes.map((process): SimulatedHost => ({ name, process, isReplica: false, cpuUs: 0, slowness: 1 })),
     )
     const hosts = [...this.replicas, ...clients]
-    const machines = new SimulatedMachines(scheduler, hosts, this.#options)
+    const machines = new SimulatedHardwareCostModel(scheduler, hosts, this.#options)
     machines.watcher = watcher
     this.#machines = machines
     network.transit = machines
@@ -172,7 +172,7 @@ export class SimulatedTestbed {
   /** A client that keeps to some replicas has one process for each of them, as on real machines. */
   #startClient(index: number): TestbedClient {
     const { contender, point } = this.#options
-    const { positions, seeksFastest } = replicaIndexesForClient(point, index)
+    const { positions, seeksFastest } = replicaIndexesServingClient(point, index)
     const name = clientNameAtIndex(index)
     const near = this.replicas.filter((_, position) => positions.includes(position))
     const isBound = contender.readsAt === 'any' && !seeksFastest && near.length < this.replicas.length

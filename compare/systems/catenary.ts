@@ -9,10 +9,10 @@ import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 import { NetworkEmulator } from '../links/network-emulator.ts'
 import type { LoadTargetSpec } from '../load/target.ts'
-import { buildOutputPath, checkFileIsBuilt } from './built-files.ts'
-import { checkNatsInstalled, startNatsBroker } from './nats-broker.ts'
+import { buildOutputPath, missingBuildOutputMessage } from './built-files.ts'
+import { missingOrOutdatedNatsMessage, startNatsBroker } from './nats-broker.ts'
 import type {
-  ClientPlacement,
+  LoadClientRouting,
   RunningSystemUnderTest,
   SystemUnderTest,
   SystemUnderTestOptions,
@@ -28,7 +28,7 @@ const LOOK_EVERY_MS = 200
  */
 const STORE_DELAY_MS = 600_000
 
-export const CATENARY_DURABILITY_MODES: Readonly<
+export const CATENARY_DURABILITY_BY_LEVEL: Readonly<
   Record<SystemUnderTestOptions['durability'], { store: Durability; says: string }>
 > = {
   durable: { store: 'sync', says: 'sync: every replica that a write waits for has synced it' },
@@ -51,7 +51,8 @@ export function createCatenarySystemUnderTest(flavour: Flavour): SystemUnderTest
         return 'the Redis driver follows no redirects, so it cannot use several chains or survive a fault'
       return null
     },
-    missing: async () => checkFileIsBuilt(ENTRY) ?? (deployed === 'nats' ? checkNatsInstalled() : null),
+    missing: async () =>
+      missingBuildOutputMessage(ENTRY) ?? (deployed === 'nats' ? missingOrOutdatedNatsMessage() : null),
     start: (options) => start(flavour, options),
   }
 }
@@ -61,7 +62,7 @@ async function start(
   options: SystemUnderTestOptions,
 ): Promise<RunningSystemUnderTest> {
   const { directory, replicas, chains = 1, relayedClients } = options
-  const durability = CATENARY_DURABILITY_MODES[options.durability]
+  const durability = CATENARY_DURABILITY_BY_LEVEL[options.durability]
   const isBare = deployed === undefined
   const broker = deployed === 'nats' ? await startNatsBroker(directory) : null
   const links = relayedClients === undefined ? null : new NetworkEmulator()
@@ -182,7 +183,7 @@ type NativeSpec = Extract<LoadTargetSpec, { kind: 'catenary' }>
 /** A client keeps to one server by naming its zone, because each server has a zone of its own name. */
 export function catenaryLoadTargetSpec(
   way: Pick<NativeSpec, 'connect' | 'via' | 'prefix'>,
-  { members, near, seeksFastest, reading }: ClientPlacement,
+  { members, near, seeksFastest, reading }: LoadClientRouting,
 ): LoadTargetSpec {
   const { readsAt = 'any', consistency = 'strong' } = reading ?? {}
   const spec = { kind: 'catenary', ...way, consistency } as const
@@ -197,7 +198,7 @@ export function catenaryLoadTargetSpec(
   return clients.length === 1 && clients[0] !== undefined ? clients[0] : { kind: 'clients', clients }
 }
 
-function redisTarget(cluster: LocalCluster, { members, near }: ClientPlacement) {
+function redisTarget(cluster: LocalCluster, { members, near }: LoadClientRouting) {
   const [head = '', ...others] = members
   const addressOf = (server: string) => `127.0.0.1:${cluster.redisPort(server)}`
   const replicas = others.filter((server) => near.includes(server)).map(addressOf)

@@ -10,10 +10,10 @@ import {
   type ThirdPartyStoreDefinition,
 } from './foreign-store.ts'
 import {
-  cachedProgramOutput,
-  checkMinimumVersion,
-  type ProgramVersion,
-  readInstalledProgramVersion,
+  cachedExecutableOutput,
+  type ExecutableVersion,
+  missingOrOutdatedExecutableMessage,
+  readInstalledExecutableVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
 import type { SystemUnderTest, SystemUnderTestOptions } from './system.ts'
@@ -24,14 +24,14 @@ const READS = {
 } as const
 
 /** The first version with the JSON API under /v3, which we use to find the leader. */
-const OLDEST: ProgramVersion = [3, 4, 0]
+const OLDEST: ExecutableVersion = [3, 4, 0]
 /** etcd keeps every revision, so a long comparison would exceed the default storage quota of 2 GiB. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
-const version = () => readInstalledProgramVersion('etcd', ['--version'])
+const version = () => readInstalledExecutableVersion('etcd', ['--version'])
 
 /** Recent versions can run without fsync. etcd cannot sync periodically: it syncs always or never. */
-const canSkipFsync = () => cachedProgramOutput('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
+const canSkipFsync = () => cachedExecutableOutput('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
 
 const clientUrl = ({ ports }: ThirdPartyServerSpec) => `http://127.0.0.1:${ports[0]}`
 const peerUrl = ({ ports }: ThirdPartyServerSpec) => `http://127.0.0.1:${ports[1]}`
@@ -50,7 +50,7 @@ const SERVERS = {
     if (durability === 'relaxed') return 'it cannot sync periodically; use the durability durable or memory'
     return durability === 'memory' && !canSkipFsync() ? 'this version always syncs' : null
   },
-  missing: async () => checkMinimumVersion('etcd', version(), OLDEST),
+  missing: async () => missingOrOutdatedExecutableMessage('etcd', version(), OLDEST),
   portsEach: 2,
   readyMs: 30_000,
   command: (member, all, options) => [

@@ -14,7 +14,7 @@ import { readFileOrEmpty } from '../process-cpu.ts'
 /** Debian installs servers in sbin folders, which are not in every user's PATH. */
 export const searchPathWithSbin = (): string =>
   [process.env['PATH'], '/usr/sbin', '/usr/local/sbin'].join(delimiter)
-export const SERVER_INSTALL_HINT = 'scripts/install-test-servers.sh --peers installs it'
+export const THIRD_PARTY_SERVER_INSTALL_HINT = 'scripts/install-test-servers.sh --peers installs it'
 
 const TERM_MS = 400
 const POLL_MS = 25
@@ -121,7 +121,7 @@ export class ThirdPartyServerProcess {
   assertRunning(): void {
     const { program, ports } = this.command
     if (this.#spawnError?.code === 'ENOENT')
-      throw new Error(`${this.name}: ${program} is not installed: ${SERVER_INSTALL_HINT}`)
+      throw new Error(`${this.name}: ${program} is not installed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`)
     if (this.#spawnError !== null) throw new Error(`${this.name}: ${this.#spawnError.message}`)
     if (this.running) return
     const said = this.lastWords()

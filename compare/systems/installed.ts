@@ -1,14 +1,14 @@
 /** Finds out whether a program is installed, and which version. */
 import { spawnSync } from 'node:child_process'
-import { SERVER_INSTALL_HINT, searchPathWithSbin } from './foreign-server-process.ts'
+import { searchPathWithSbin, THIRD_PARTY_SERVER_INSTALL_HINT } from './foreign-server-process.ts'
 
-export type ProgramVersion = readonly [major: number, minor: number, patch: number]
+export type ExecutableVersion = readonly [major: number, minor: number, patch: number]
 
 /** Formats a version. Null becomes `0.0.0`. */
-export const formatProgramVersion = (version: ProgramVersion | null): string =>
+export const formatExecutableVersion = (version: ExecutableVersion | null): string =>
   (version ?? [0, 0, 0]).join('.')
 
-export function isVersionAtLeast(version: ProgramVersion, wanted: ProgramVersion): boolean {
+export function isVersionAtLeast(version: ExecutableVersion, wanted: ExecutableVersion): boolean {
   for (let i = 0; i < 3; i++) {
     const difference = (version[i] ?? 0) - (wanted[i] ?? 0)
     if (difference !== 0) return difference > 0
@@ -19,7 +19,7 @@ export function isVersionAtLeast(version: ProgramVersion, wanted: ProgramVersion
 const outputs = new Map<string, string>()
 
 /** Returns the output of a program, or null if it is missing or fails. The result is cached. */
-export function cachedProgramOutput(program: string, args: readonly string[]): string | null {
+export function cachedExecutableOutput(program: string, args: readonly string[]): string | null {
   const PATH = searchPathWithSbin()
   const commandLine = [PATH, program, ...args].join(' ')
   const known = outputs.get(commandLine)
@@ -32,22 +32,25 @@ export function cachedProgramOutput(program: string, args: readonly string[]): s
 }
 
 /** Returns the first version number, such as `1.2.3`, in a program's output, or null if there is none. */
-export function readInstalledProgramVersion(program: string, args: readonly string[]): ProgramVersion | null {
-  return parseProgramVersion(cachedProgramOutput(program, args) ?? '')
+export function readInstalledExecutableVersion(
+  program: string,
+  args: readonly string[],
+): ExecutableVersion | null {
+  return parseExecutableVersion(cachedExecutableOutput(program, args) ?? '')
 }
 
-export function parseProgramVersion(text: string): ProgramVersion | null {
+export function parseExecutableVersion(text: string): ExecutableVersion | null {
   const match = /(\d+)\.(\d+)\.(\d+)/.exec(text)
   return match === null ? null : [Number(match[1]), Number(match[2]), Number(match[3])]
 }
 
 /** Implements `SystemUnderTest.missing` for a program with a minimum version. */
-export function checkMinimumVersion(
+export function missingOrOutdatedExecutableMessage(
   program: string,
-  version: ProgramVersion | null,
-  wanted: ProgramVersion,
+  version: ExecutableVersion | null,
+  wanted: ExecutableVersion,
 ): string | null {
-  if (version === null) return `${program} is not installed: ${SERVER_INSTALL_HINT}`
+  if (version === null) return `${program} is not installed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`
   if (isVersionAtLeast(version, wanted)) return null
-  return `${program} ${formatProgramVersion(version)} is too old, ${formatProgramVersion(wanted)} is needed: ${SERVER_INSTALL_HINT}`
+  return `${program} ${formatExecutableVersion(version)} is too old, ${formatExecutableVersion(wanted)} is needed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`
 }

@@ -8,11 +8,11 @@ import { retryUntilResult } from '../retry.ts'
 import { fetchJson } from './foreign-server-process.ts'
 import { createThirdPartySystemUnderTest, type ThirdPartyServerSpec } from './foreign-store.ts'
 import {
-  checkMinimumVersion,
-  formatProgramVersion,
+  type ExecutableVersion,
+  formatExecutableVersion,
   isVersionAtLeast,
-  type ProgramVersion,
-  readInstalledProgramVersion,
+  missingOrOutdatedExecutableMessage,
+  readInstalledExecutableVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
 import type { SystemUnderTestOptions } from './system.ts'
@@ -20,11 +20,11 @@ import type { SystemUnderTestOptions } from './system.ts'
 const BUCKET = 'bench'
 const READY_MS = 30_000
 /** The first version with direct gets. */
-const OLDEST: ProgramVersion = [2, 9, 0]
+const OLDEST: ExecutableVersion = [2, 9, 0]
 /** The first version in which `sync_interval` can be set, including to `always`. */
-const SYNC_ALWAYS: ProgramVersion = [2, 10, 0]
+const SYNC_ALWAYS: ExecutableVersion = [2, 10, 0]
 /** The oldest version in which we have seen that only one of several updates of a revision wins. */
-const ONE_UPDATE_WINS: ProgramVersion = [2, 10, 27]
+const ONE_UPDATE_WINS: ExecutableVersion = [2, 10, 27]
 const REPLICAS_MAX = 5
 
 const DURABILITY = {
@@ -33,8 +33,8 @@ const DURABILITY = {
   memory: 'never synced (memory storage)',
 } as const
 
-const version = () => readInstalledProgramVersion('nats-server', ['--version'])
-const has = (wanted: ProgramVersion) => isVersionAtLeast(version() ?? [0, 0, 0], wanted)
+const version = () => readInstalledExecutableVersion('nats-server', ['--version'])
+const has = (wanted: ExecutableVersion) => isVersionAtLeast(version() ?? [0, 0, 0], wanted)
 
 interface StreamStatus {
   readonly account_details?: readonly {
@@ -51,9 +51,9 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
   refusal({ durability, replicas }) {
     if (replicas > REPLICAS_MAX) return `a stream has at most ${REPLICAS_MAX} replicas`
     if (durability !== 'durable' || has(SYNC_ALWAYS)) return null
-    return `nats-server ${formatProgramVersion(version())} cannot sync every write; install ${formatProgramVersion(SYNC_ALWAYS)} or later, or use the durability relaxed`
+    return `nats-server ${formatExecutableVersion(version())} cannot sync every write; install ${formatExecutableVersion(SYNC_ALWAYS)} or later, or use the durability relaxed`
   },
-  missing: async () => checkMinimumVersion('nats-server', version(), OLDEST),
+  missing: async () => missingOrOutdatedExecutableMessage('nats-server', version(), OLDEST),
   portsEach: 3,
   readyMs: READY_MS,
   async command({ name, directory, ports: [clientPort, clusterPort, httpPort] }, all, { durability }) {

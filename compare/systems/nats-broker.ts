@@ -1,6 +1,6 @@
 import { sendTcpRequest } from './foreign-server-process.ts'
 import { startThirdPartyServers, type ThirdPartyServerSpec } from './foreign-store.ts'
-import { checkMinimumVersion, readInstalledProgramVersion } from './installed.ts'
+import { missingOrOutdatedExecutableMessage, readInstalledExecutableVersion } from './installed.ts'
 import type { ThirdPartyServerGroup } from './process-group.ts'
 
 export interface NatsBroker {
@@ -8,8 +8,12 @@ export interface NatsBroker {
   readonly group: ThirdPartyServerGroup
 }
 
-export const checkNatsInstalled = (): string | null =>
-  checkMinimumVersion('nats-server', readInstalledProgramVersion('nats-server', ['--version']), [2, 9, 0])
+export const missingOrOutdatedNatsMessage = (): string | null =>
+  missingOrOutdatedExecutableMessage(
+    'nats-server',
+    readInstalledExecutableVersion('nats-server', ['--version']),
+    [2, 9, 0],
+  )
 
 /** Starts a NATS server that stores nothing and only forwards messages. */
 export async function startNatsBroker(directory: string): Promise<NatsBroker> {

@@ -3,18 +3,18 @@
 import { sendTcpRequest } from './foreign-server-process.ts'
 import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './foreign-store.ts'
 import {
-  cachedProgramOutput,
-  checkMinimumVersion,
+  cachedExecutableOutput,
+  type ExecutableVersion,
   isVersionAtLeast,
-  type ProgramVersion,
-  parseProgramVersion,
+  missingOrOutdatedExecutableMessage,
+  parseExecutableVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
 import type { SystemUnderTestOptions } from './system.ts'
 
-const OLDEST: ProgramVersion = [5, 0, 0]
+const OLDEST: ExecutableVersion = [5, 0, 0]
 /** The first version with WAITAOF. */
-const WAITAOF: ProgramVersion = [7, 2, 0]
+const WAITAOF: ExecutableVersion = [7, 2, 0]
 const WAITAOF_ADVICE =
   'a Redis with WAITAOF (7.2 or later) is not installed: put redis-server 8 or valkey-server 9 on the PATH; conda-forge has both'
 
@@ -33,8 +33,8 @@ const DURABILITY = {
 /** Returns the first installed server that has WAITAOF, or else any that is installed. */
 function installed() {
   const servers = ['redis-server', 'valkey-server'].flatMap((program) => {
-    const output = cachedProgramOutput(program, ['--version']) ?? ''
-    const version = parseProgramVersion(output)
+    const output = cachedExecutableOutput(program, ['--version']) ?? ''
+    const version = parseExecutableVersion(output)
     const product = output.startsWith('Valkey') ? 'Valkey' : 'Redis'
     return version === null
       ? []
@@ -83,7 +83,7 @@ export const singleRedisSystemUnderTest = createThirdPartySystemUnderTest({
     faults.some(({ type, replica }) => type === 'kill' || replica > 0)
       ? 'it has only one server, so its only possible fault is a slow n1'
       : null,
-  missing: async () => checkMinimumVersion('redis-server', installed().version, OLDEST),
+  missing: async () => missingOrOutdatedExecutableMessage('redis-server', installed().version, OLDEST),
   describe: (options) => ({
     ...release(),
     reads: 'linearizable, because there is only one copy',

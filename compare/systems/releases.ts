@@ -1,6 +1,6 @@
 /** The years in which versions of other projects' stores were released. Servers do not report them. */
 import type { SystemDescription } from '../results.ts'
-import { formatProgramVersion, type ProgramVersion } from './installed.ts'
+import { type ExecutableVersion, formatExecutableVersion } from './installed.ts'
 
 const YEARS: Readonly<Record<string, number>> = {
   'etcd 3.4.23': 2022,
@@ -24,9 +24,9 @@ const YEARS: Readonly<Record<string, number>> = {
  */
 export function releaseVersionAndYear(
   product: string,
-  version: ProgramVersion | null,
+  version: ExecutableVersion | null,
 ): Pick<SystemDescription, 'version' | 'year'> {
-  const name = `${product} ${formatProgramVersion(version)}`
+  const name = `${product} ${formatExecutableVersion(version)}`
   const year = YEARS[name]
   return { version: name, ...(year !== undefined && { year }) }
 }

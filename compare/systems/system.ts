@@ -44,7 +44,7 @@ export interface RunningSystemUnderTest {
    */
   members(): Promise<readonly string[]>
   /** Describes how one client reaches the system. */
-  target(client: ClientPlacement): LoadTargetSpec
+  target(client: LoadClientRouting): LoadTargetSpec
   /** The relay that carries the system's connections, if it has one. */
   readonly links?: {
     readonly pid: number
@@ -57,7 +57,7 @@ export interface RunningSystemUnderTest {
 }
 
 /** One client of an experiment. */
-export interface ClientPlacement {
+export interface LoadClientRouting {
   /** Its name in the experiment's network, such as `client1`. */
   readonly name: string
   /** The result of `members`. */

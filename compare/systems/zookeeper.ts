@@ -3,9 +3,13 @@ import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { delimiter } from 'node:path'
 import { retryUntilResult } from '../retry.ts'
-import { SERVER_INSTALL_HINT, sendTcpRequest } from './foreign-server-process.ts'
+import { sendTcpRequest, THIRD_PARTY_SERVER_INSTALL_HINT } from './foreign-server-process.ts'
 import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './foreign-store.ts'
-import { cachedProgramOutput, checkMinimumVersion, parseProgramVersion } from './installed.ts'
+import {
+  cachedExecutableOutput,
+  missingOrOutdatedExecutableMessage,
+  parseExecutableVersion,
+} from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
 import type { SystemUnderTest, SystemUnderTestOptions } from './system.ts'
 
@@ -36,17 +40,19 @@ const MEASURED: JavaOptions = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
 
 function missing(): string | null {
   const absent = ownClassPath() === undefined ? [JAR, LOGGER_JAR].find((jar) => !existsSync(jar)) : undefined
-  if (absent !== undefined) return `zookeeper is not installed (no ${absent}): ${SERVER_INSTALL_HINT}`
-  if (cachedProgramOutput('java', ['-version']) === null)
-    return `java is not installed: ${SERVER_INSTALL_HINT}`
+  if (absent !== undefined)
+    return `zookeeper is not installed (no ${absent}): ${THIRD_PARTY_SERVER_INSTALL_HINT}`
+  if (cachedExecutableOutput('java', ['-version']) === null)
+    return `java is not installed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`
   if (ownClassPath() !== undefined && version() === null) return 'ZOOKEEPER_CLASSPATH has no ZooKeeper'
-  return checkMinimumVersion('zookeeper', version(), [3, 5, 0])
+  return missingOrOutdatedExecutableMessage('zookeeper', version(), [3, 5, 0])
 }
 
 /** Asks the jar for its version. */
 const version = () =>
-  parseProgramVersion(
-    cachedProgramOutput('java', ['-cp', classPath(), 'org.apache.zookeeper.version.VersionInfoMain']) ?? '',
+  parseExecutableVersion(
+    cachedExecutableOutput('java', ['-cp', classPath(), 'org.apache.zookeeper.version.VersionInfoMain']) ??
+      '',
   )
 
 const settings = ({ tickMs }: JavaOptions): string[] => [

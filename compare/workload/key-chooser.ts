@@ -3,7 +3,7 @@ import { fnvHash64, type Hash64, hashModulo } from './fnv-hash.ts'
 import { type UniformRng, ZIPFIAN_CONSTANT, ZipfianGenerator } from './zipfian.ts'
 
 /** Draws the number of an existing record. `recordCount` is the current number of records. */
-export type RandomKeyPicker = (rng: UniformRng, recordCount: number) => number
+export type RecordIndexPicker = (rng: UniformRng, recordCount: number) => number
 
 const below = (rng: UniformRng, count: number) => Math.floor(rng.fraction() * count)
 
@@ -16,10 +16,10 @@ const below = (rng: UniformRng, count: number) => Math.floor(rng.fraction() * co
  * includes them from the start, and is repeated if its record does not exist yet. So inserts do not change
  * which keys are popular (as in YCSB).
  */
-export function createKeyPicker(
+export function createRecordIndexPicker(
   chooser: KeyDistributionSpec,
   options: { recordCount: number; insertsExpected: number },
-): RandomKeyPicker {
+): RecordIndexPicker {
   const { recordCount, insertsExpected } = options
   if (recordCount < 1) throw new RangeError('a workload needs at least one record')
   switch (chooser.type) {
@@ -27,7 +27,7 @@ export function createKeyPicker(
       return below
     case 'zipfian': {
       // Add 1 to match YCSB, whose upper bound is inclusive.
-      const draw = scrambledZipfian(recordCount + insertsExpected + 1, chooser.constant)
+      const draw = createScrambledZipfianPicker(recordCount + insertsExpected + 1, chooser.constant)
       return (rng, count) => {
         let key = draw(rng)
         while (key >= count) key = draw(rng)
@@ -61,7 +61,7 @@ export const SCRAMBLED_ZIPFIAN_ITEM_COUNT = 10_000_000_000
 export const SCRAMBLED_ZIPFIAN_ZETA = 26.46902820178302
 
 /** YCSB's scrambled zipfian: popular items are spread over all records by a hash. */
-export function scrambledZipfian(
+export function createScrambledZipfianPicker(
   recordCount: number,
   constant = ZIPFIAN_CONSTANT,
 ): (rng: UniformRng) => number {

@@ -1,7 +1,7 @@
 import type { WorkloadSpec } from '../load/load-spec.ts'
-import type { LoadOperation, LoadOperationType, SingleRequestOperation } from '../load/target.ts'
+import type { LoadOperation, LoadOperationType, SingleRequestLoadOperation } from '../load/target.ts'
 import { ycsbKeyName } from './fnv-hash.ts'
-import { createKeyPicker, type RandomKeyPicker } from './key-chooser.ts'
+import { createRecordIndexPicker, type RecordIndexPicker } from './key-chooser.ts'
 import type { UniformRng } from './zipfian.ts'
 
 /**
@@ -30,7 +30,7 @@ type KeptType = 'read' | 'update' | 'read-modify-write'
 export class WorkloadOperationGenerator {
   readonly #workload: WorkloadSpec
   readonly #rng: UniformRng
-  readonly #draw: RandomKeyPicker
+  readonly #draw: RecordIndexPicker
   readonly #values: readonly Uint8Array[]
   readonly #types: readonly LoadOperationType[]
   readonly #readTypes: readonly LoadOperationType[]
@@ -61,7 +61,7 @@ export class WorkloadOperationGenerator {
     // Estimate the number of inserts as YCSB does: twice the insert share, times the number of operations. We
     // use `recordCount` as the number of operations, because the two are equal in YCSB's workload files.
     const insertsExpected = Math.ceil(2 * (shares.insert ?? 0) * recordCount)
-    this.#draw = createKeyPicker(workload.keys, { recordCount, insertsExpected })
+    this.#draw = createRecordIndexPicker(workload.keys, { recordCount, insertsExpected })
     this.#values = Array.from({ length: VALUES }, () => randomValue(workload.valueBytes, rng))
     const room = () => new Array<LoadOperation | null>(Math.min(recordCount, KEPT_MAX)).fill(null)
     const kept = (type: KeptType) => ((shares[type] ?? 0) > 0 ? room() : [])
@@ -105,7 +105,7 @@ export class WorkloadOperationGenerator {
   }
 
   /** The insert that brings a record into the store. */
-  insertOf(record: number): SingleRequestOperation {
+  insertOf(record: number): SingleRequestLoadOperation {
     return { type: 'insert', key: ycsbKeyName(record), value: this.#value(record) }
   }
 

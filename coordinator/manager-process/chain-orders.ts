@@ -1,7 +1,7 @@
 /** Writes an operator's orders to add or remove chains and to move slots. The manager carries them out. */
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { type ClusterOptions, isChainWanted } from '../../protocol/cluster.ts'
+import { type ClusterOptions, isChainMeantToExist } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { SlotMoveOrder } from '../../protocol/orders.ts'
 import {
@@ -41,7 +41,7 @@ export async function submitChainCountOrder(client: CoordinatorClient, count: nu
       const version = znodes.get(chain)?.dataVersion
       // This chain was marked for removal, and is now wanted again. The manager may be removing it right now,
       // so let the transaction fail if the chain's znode has changed.
-      if (version !== undefined && !isChainWanted(options, chain))
+      if (version !== undefined && !isChainMeantToExist(options, chain))
         steps.push({ type: 'check', path: chainConfigPath(chain), version })
     }
     steps.push(

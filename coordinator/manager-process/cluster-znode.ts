@@ -37,7 +37,7 @@ export async function createClusterZnode(
   client: CoordinatorClient,
   options: ClusterOptions,
 ): Promise<boolean> {
-  await ensureParentZnodes(client)
+  await ensureClusterParentZnodes(client)
   try {
     await client.create(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify(options))
     return true
@@ -51,7 +51,7 @@ export async function createClusterZnode(
  * Creates the parents of the znodes that servers and managers write. If they exist, it takes one round trip
  * and writes nothing, because every manager does this before it can be elected.
  */
-export async function ensureParentZnodes(client: CoordinatorClient): Promise<void> {
+export async function ensureClusterParentZnodes(client: CoordinatorClient): Promise<void> {
   const { servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders } =
     CLUSTER_ZNODE_PATHS
   const folders = [servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders]

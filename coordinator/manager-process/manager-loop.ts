@@ -27,8 +27,8 @@ import { canManagerSleep } from '../manager/idle.ts'
 import type { PlannerLimits } from '../manager/limits.ts'
 import { planClusterChanges } from '../manager/planner.ts'
 import {
+  type ChainConfigProposal,
   type ClusterChangePlan,
-  type ConfigProposal,
   type LeaseFenceWrite,
   type ManagerClusterView,
   newPlannerState,
@@ -37,7 +37,7 @@ import {
 } from '../manager/view.ts'
 import {
   createClusterZnode,
-  ensureParentZnodes,
+  ensureClusterParentZnodes,
   readClusterOptions,
   type VersionedClusterOptions,
 } from './cluster-znode.ts'
@@ -365,7 +365,7 @@ export class ManagerLoop implements Manager {
     // another cluster.
     const isAnother = known !== null && known !== options.clusterId && known !== options.replaced
     if (isAnother && term.cluster === null) return await this.#leaveOtherCluster(known, options.clusterId)
-    await ensureParentZnodes(this.#client)
+    await ensureClusterParentZnodes(this.#client)
     this.#clusterId = options.clusterId
     term.cluster = { options, version: found.version }
     term.isClusterStale = hasChanged
@@ -463,7 +463,7 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  async #write(proposal: ConfigProposal, cluster: VersionedClusterOptions): Promise<void> {
+  async #write(proposal: ChainConfigProposal, cluster: VersionedClusterOptions): Promise<void> {
     const { chain, config, step, reason } = proposal
     try {
       await this.#client.multi(buildConfigWriteTransaction(proposal, cluster))

@@ -4,9 +4,9 @@ import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
 import { nodeControlPlaneEnvironment } from '../../runtime/node-control-environment.ts'
-import { createAccessControl, watchUsers } from '../../runtime/security/access-control.ts'
+import { createAccessControl, openUserWatchSession } from '../../runtime/security/access-control.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
-import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
+import { ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
 import type { ManagerOptions } from './manager-loop.ts'
 import { startManager } from './start-manager.ts'
 import { whyManagerNotReady } from './status.ts'
@@ -24,16 +24,16 @@ export async function startManagerProcess(
      */
     readonly formerSecret?: ClusterSecret | null
     /** TLS files for the http listener. Default: null, no encryption. */
-    readonly tls?: TlsFiles | null
+    readonly tls?: TlsFilePaths | null
   },
 ): Promise<{ stop(): Promise<void> }> {
   const { http: listen, secret = null, formerSecret = null, tls: files = null, ...managerOptions } = options
-  const tls = NodeTls.of(files, options.logger)
+  const tls = ProcessTlsCertificates.of(files, options.logger)
   const guard = createAccessControl({ secret, former: formerSecret, tls, logger: options.logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const manager = startManager({ ...managerOptions, access })
   const ports = nodeControlPlaneEnvironment(options.logger, access)
-  const session = watchUsers(guard, [options.coordinator].flat(), ports)
+  const session = openUserWatchSession(guard, [options.coordinator].flat(), ports)
   const stop = async () => {
     await manager.stop()
     await session?.close()

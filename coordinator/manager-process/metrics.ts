@@ -3,8 +3,8 @@
  */
 
 import {
-  counter,
-  gauge,
+  defineCounter,
+  defineGauge,
   type MetricFamily,
   PrometheusMetricsPage,
 } from '../../runtime/metrics/metric-page.ts'
@@ -17,14 +17,16 @@ interface ManagerView {
 
 /** Defines a gauge of the manager. It has no value if this process runs no manager. */
 const gaugeOf = (name: string, help: string, value: (manager: ManagerStatus) => number) =>
-  gauge(name, help, ({ status: { manager } }: ManagerView) => (manager === null ? null : value(manager)))
+  defineGauge(name, help, ({ status: { manager } }: ManagerView) =>
+    manager === null ? null : value(manager),
+  )
 
 export const MANAGER_METRICS: readonly MetricFamily<ManagerView>[] = [
   gaugeOf('catenary_manager_leads', '1 for the leading manager', ({ leads }) => (leads ? 1 : 0)),
   gaugeOf('catenary_manager_connected', '1 while it has a session with the coordinators', ({ session }) =>
     session === 'connected' ? 1 : 0,
   ),
-  counter(
+  defineCounter(
     'catenary_manager_changes_total',
     'Configurations that it has written',
     ({ status: { manager } }) => manager?.changes ?? null,

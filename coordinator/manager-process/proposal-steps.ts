@@ -7,7 +7,7 @@ import {
   leaseFencePath,
   replicaReportsParentPath,
 } from '../../runtime/cluster-znodes.ts'
-import type { ConfigProposal, LeaseFenceWrite } from '../manager/view.ts'
+import type { ChainConfigProposal, LeaseFenceWrite } from '../manager/view.ts'
 import type { VersionedClusterOptions } from './cluster-znode.ts'
 
 /**
@@ -15,7 +15,7 @@ import type { VersionedClusterOptions } from './cluster-znode.ts'
  * the configuration has changed since the manager read it.
  */
 export function buildConfigWriteTransaction(
-  proposal: ConfigProposal,
+  proposal: ChainConfigProposal,
   { options, version }: VersionedClusterOptions,
 ): MultiStep[] {
   const { chain, config, expectedVersion, pair, fenced = [], step, reason } = proposal

@@ -36,10 +36,10 @@ import {
   leaseMsFromJson,
   leasePath,
   parseOperatorOrders,
-  registrationFromJson,
   replicaReportFromJson,
   replicaReportsParentPath,
   serverProbationsFromJson,
+  serverRegistrationFromJson,
   serverRegistrationPath,
   slotMoveOrderFromJson,
   slotMoveOrderPath,
@@ -150,7 +150,7 @@ export class ClusterZnodeCache {
     const servers = new Map<ServerId, ServerRegistration>()
     for (const [i, id] of ids.entries()) {
       const znode = znodes[i]
-      const registration = znode ? this.#saidBy(znode, registrationFromJson) : null
+      const registration = znode ? this.#saidBy(znode, serverRegistrationFromJson) : null
       // Ignore a registration whose server id differs from the name of its znode. Otherwise the server with
       // that id would be counted twice.
       if (registration?.server !== id) continue

@@ -9,7 +9,11 @@ import {
   replicaReportsParentPath,
 } from '../../runtime/cluster-znodes.ts'
 import { type ChainZnode, readChainZnode } from './chain-znode.ts'
-import { ensureParentZnodes, readClusterOptions, type VersionedClusterOptions } from './cluster-znode.ts'
+import {
+  ensureClusterParentZnodes,
+  readClusterOptions,
+  type VersionedClusterOptions,
+} from './cluster-znode.ts'
 
 /**
  * Maximum number of chains that are written in one transaction, because a transaction must fit into one
@@ -33,7 +37,7 @@ interface OldTree {
 }
 
 export async function readZnodesBeforeRecovery(client: CoordinatorClient): Promise<OldTree> {
-  await ensureParentZnodes(client)
+  await ensureClusterParentZnodes(client)
   await client.sync(CLUSTER_ZNODE_PATHS.cluster)
   const found = await readClusterOptions(client, () => {})
   const names = await client.getChildren(CLUSTER_ZNODE_PATHS.chains)

@@ -9,10 +9,10 @@ import { invariant } from '../../protocol/invariants.ts'
 import { countSlots, mergeRanges } from '../../protocol/slots.ts'
 import { hasHungDisk } from './health-reports.ts'
 import {
-  type ConfigProposal,
+  type ChainConfigProposal,
   currentReplicaReport,
   isMemberAlive,
-  isOfOtherCluster,
+  isServerOfOtherCluster,
   type ManagerClusterView,
   serversDroppedBy,
 } from './view.ts'
@@ -22,7 +22,7 @@ import {
  * it uses only the old configuration, the new one, and the manager's view of the cluster. A proposal that
  * fails is a bug, and must never be written.
  */
-export function checkConfigProposalSafety(view: ManagerClusterView, proposal: ConfigProposal): void {
+export function checkConfigProposalSafety(view: ManagerClusterView, proposal: ChainConfigProposal): void {
   const chain = view.chains.get(proposal.chain)
   const before = chain?.config ?? null
   const after = proposal.config
@@ -40,7 +40,7 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Co
   invariant('EpochFence', seeds || after.epoch === (before?.epoch ?? 0) + 1, () => story(proposal))
   for (const { server } of [...after.members, ...(after.joining ? [after.joining] : [])]) {
     const registration = view.servers.get(server)
-    const isOurs = registration === undefined || !isOfOtherCluster(view, registration)
+    const isOurs = registration === undefined || !isServerOfOtherCluster(view, registration)
     invariant('OneCluster', isOurs, () => `${server} holds data of another cluster: ${story(proposal)}`)
   }
   if (!before || seeds) {
@@ -65,7 +65,7 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Co
 }
 
 /** Checks that a proposal drops a member only while that server's fence is raised. */
-export function checkDroppedMembersAreFenced(view: ManagerClusterView, proposal: ConfigProposal): void {
+export function checkDroppedMembersAreFenced(view: ManagerClusterView, proposal: ChainConfigProposal): void {
   for (const server of serversDroppedBy(view, proposal)) {
     const fence = view.fences.get(server)
     const checked = proposal.fenced?.find((one) => one.server === server)
@@ -80,7 +80,7 @@ export function checkDroppedMembersAreFenced(view: ManagerClusterView, proposal:
  * - The two chains together own the same slots as before.
  * - The members of both chains stay the same.
  */
-function checkSlots(view: ManagerClusterView, proposal: ConfigProposal, before: ChainConfig): void {
+function checkSlots(view: ManagerClusterView, proposal: ChainConfigProposal, before: ChainConfig): void {
   const { config, pair } = proposal
   const partner = pair === undefined ? null : (view.chains.get(pair.chain)?.config ?? null)
   // Count the moving hash slots as owned by the two chains of the move. After a recovery, one chain's
@@ -107,7 +107,7 @@ function checkSlots(view: ManagerClusterView, proposal: ConfigProposal, before: 
  * Checks two rules. The order of members changes only by a rotation, in which the head becomes the tail. And
  * each dropped member is dead, was marked as leaving, or has a hung disk and gives way to one that returns.
  */
-function checkDropped(view: ManagerClusterView, proposal: ConfigProposal, before: ChainConfig): void {
+function checkDropped(view: ManagerClusterView, proposal: ChainConfigProposal, before: ChainConfig): void {
   const after = proposal.config
   const reports = view.chains.get(proposal.chain)?.reports ?? []
   const remaining = before.members.filter((member) => sameIncarnation(after, member) !== null)
@@ -148,7 +148,11 @@ function isReturn(view: ManagerClusterView, before: ChainConfig, member: Member)
  * Checks that a chain is created only on empty servers or by an operator's reset, and never while a serving
  * member is alive.
  */
-function checkSeed(view: ManagerClusterView, proposal: ConfigProposal, before: ChainConfig | null): void {
+function checkSeed(
+  view: ManagerClusterView,
+  proposal: ChainConfigProposal,
+  before: ChainConfig | null,
+): void {
   const alone = before === null || !servingMembers(before).some((member) => isMemberAlive(view, member))
   invariant('ServingNeverEmpty', alone, () => `a seed beside a living member: ${story(proposal)}`)
   if (proposal.step === 'reset') return
@@ -159,5 +163,5 @@ function checkSeed(view: ManagerClusterView, proposal: ConfigProposal, before: C
 const sameIncarnation = (config: ChainConfig, { server, incarnation }: Member): Member | null =>
   config.members.find((member) => member.server === server && member.incarnation === incarnation) ?? null
 
-const story = ({ chain, config, step, reason }: ConfigProposal) =>
+const story = ({ chain, config, step, reason }: ChainConfigProposal) =>
   `${chain}@${config.epoch} ${step}: ${reason}`

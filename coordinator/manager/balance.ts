@@ -9,9 +9,9 @@
  */
 
 import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain-config.ts'
-import { desiredChainLength, isChainWanted } from '../../protocol/cluster.ts'
+import { desiredChainLength, isChainMeantToExist } from '../../protocol/cluster.ts'
 import { asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { eligibleSpareServers, placementCost, ServerLoads } from './placement.ts'
+import { eligibleSpareServers, placementCost, ServerRoleCounts } from './placement.ts'
 import { updateRejoinProbations } from './probation.ts'
 import { failureDomain, isInSiteOrder } from './sites.ts'
 import {
@@ -55,11 +55,11 @@ export const isLoadBalancingEnabled = ({ options, orders }: ManagerClusterView):
 export function nextBalancingMove(
   view: ManagerClusterView,
   state: PlannerState,
-  load: ServerLoads,
+  load: ServerRoleCounts,
 ): BalancingMove | null {
   let best: Candidate | null = null
   for (const { config } of view.chains.values()) {
-    if (config === null || !isChainWanted(view.options, config.chain)) continue
+    if (config === null || !isChainMeantToExist(view.options, config.chain)) continue
     load.remove(config)
     const present = placementCost(view, load, config.chain, toServerIds(config.members))
     const better = (servers: readonly ServerId[]) =>
@@ -84,7 +84,7 @@ type Better = (servers: readonly ServerId[]) => number[]
 function replacements(
   view: ManagerClusterView,
   state: PlannerState,
-  load: ServerLoads,
+  load: ServerRoleCounts,
   config: ChainConfig,
   better: Better,
 ): Candidate[] {
@@ -170,7 +170,7 @@ export function predictBalancingMoves(view: ManagerClusterView): BalancingMove[]
   updateRejoinProbations(view, state)
   for (;;) {
     const now = { ...view, chains }
-    const move = nextBalancingMove(now, state, ServerLoads.of(now))
+    const move = nextBalancingMove(now, state, ServerRoleCounts.of(now))
     const chain = move === null ? undefined : chains.get(move.chain)
     if (move === null || !chain?.config) return moves
     chains.set(move.chain, { ...chain, config: afterMove(chain.config, move) })

@@ -2,9 +2,9 @@
 import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength, type ReplicaReport } from '../../protocol/cluster.ts'
 import { hasHungDisk } from './health-reports.ts'
-import type { ServerLoads, SpareServerCriteria } from './placement.ts'
+import type { ServerRoleCounts, SpareServerCriteria } from './placement.ts'
 import {
-  type ConfigChangeKind,
+  type ChainConfigChangeKind,
   currentReplicaReport,
   isMemberAlive,
   isServerDraining,
@@ -16,7 +16,7 @@ import {
 export interface ChainPlanningContext {
   readonly view: ManagerClusterView
   readonly state: PlannerState
-  readonly load: ServerLoads
+  readonly load: ServerRoleCounts
   readonly config: ChainConfig
   readonly reports: readonly ReplicaReport[]
   readonly liveServing: readonly Member[]
@@ -28,12 +28,12 @@ export interface ChainPlanningContext {
   readonly endMove: (reason: string) => void
 }
 
-export interface ConfigChange {
+export interface ChainConfigChange {
   /** The new members. Absent if the members do not change. */
   readonly members?: readonly Member[]
   readonly joining?: ServerIncarnation | null
   readonly protocolVersion?: number
-  readonly step: ConfigChangeKind
+  readonly step: ChainConfigChangeKind
   readonly reason: string
 }
 
@@ -68,20 +68,24 @@ export const proposeMemberLeave = (
   { config }: ChainPlanningContext,
   member: Member,
   why: string,
-): ConfigChange => ({
+): ChainConfigChange => ({
   step: 'leave',
   members: withMemberChanged(config, member, { leaving: true }),
   reason: `${member.server} ${why}: asked to leave ${config.chain}`,
 })
 /** Asks a working member to leave the chain. It gets time to finish its writes. */
-export function proposeGracefulLeave(chain: ChainPlanningContext, member: Member, why: string): ConfigChange {
+export function proposeGracefulLeave(
+  chain: ChainPlanningContext,
+  member: Member,
+  why: string,
+): ChainConfigChange {
   chain.state.releases.set(chain.config.chain, member.server)
   return proposeMemberLeave(chain, member, why)
 }
 export const proposeServerJoin = (
   { server, incarnation }: ServerIncarnation,
   reason: string,
-): ConfigChange => ({
+): ChainConfigChange => ({
   step: 'join',
   joining: { server, incarnation },
   reason,

@@ -1,7 +1,7 @@
 import type { Member } from '../../protocol/chain-config.ts'
 import {
+  type ChainConfigChange,
   type ChainPlanningContext,
-  type ConfigChange,
   hasLeavingMember,
   otherServingMembers,
   proposeGracefulLeave,
@@ -21,14 +21,14 @@ import {
 } from './drop-rules.ts'
 import {
   cancelFaultyJoin,
+  cancelLeaveOfLastHealthyMember,
   evictMemberBlockingCommits,
   evictSlowMember,
-  keepOnlyHealthyMember,
   replaceHungMembers,
 } from './health-rules.ts'
 import { restoreDeadChain } from './last-member.ts'
 import { chooseSpareServer, whyNoSpareServer } from './placement.ts'
-import { raiseProtocolVersion } from './protocol-version.ts'
+import { proposeProtocolVersionUpgrade } from './protocol-version.ts'
 import {
   finishHeadToTailRotation,
   isReplacementJoin,
@@ -38,7 +38,7 @@ import {
 import { joinFromUnderfilledSite, regroupMembersBySite } from './site-rules.ts'
 import { isMemberAlive, isServerDraining } from './view.ts'
 
-type Rule = (chain: ChainPlanningContext) => ConfigChange | null
+type Rule = (chain: ChainPlanningContext) => ChainConfigChange | null
 
 /**
  * The rules that decide a chain's next configuration. The first rule that returns a change wins. First come
@@ -50,7 +50,7 @@ const RULES: readonly Rule[] = [
   cancelLeavesIfAllMembersLeave,
   markDeadMembersAsLeaving,
   evictFailedNewMember,
-  keepOnlyHealthyMember,
+  cancelLeaveOfLastHealthyMember,
   replaceHungMembers,
   dropLeavingMembers,
   evictMemberBlockingCommits,
@@ -65,11 +65,11 @@ const RULES: readonly Rule[] = [
   planRequestedHeadChange,
   joinFromUnderfilledSite,
   regroupMembersBySite,
-  raiseProtocolVersion,
+  proposeProtocolVersionUpgrade,
 ]
 
 /** Returns the next change for one chain, or null if there is nothing to do now. */
-export function nextConfigChange(chain: ChainPlanningContext): ConfigChange | null {
+export function nextChainConfigChange(chain: ChainPlanningContext): ChainConfigChange | null {
   // Mutant: last-one-dropped
   if (chain.liveServing.length === 0) return markServing(chain) ?? restoreDeadChain(chain)
   for (const rule of RULES) {
@@ -84,7 +84,7 @@ export function nextConfigChange(chain: ChainPlanningContext): ConfigChange | nu
  * be for the current epoch, because a handoff in an older epoch does not count (invariant
  * HandoffBeforeServing).
  */
-function markServing(chain: ChainPlanningContext): ConfigChange | null {
+function markServing(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, view } = chain
   const ready = config.members.find(
     (member) =>
@@ -101,11 +101,11 @@ function markServing(chain: ChainPlanningContext): ConfigChange | null {
   }
 }
 
-function tendJoiner(chain: ChainPlanningContext): ConfigChange | null {
+function tendJoiner(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, view } = chain
   const { joining } = config
   if (!joining) return null
-  const cancel = (why: string): ConfigChange => ({
+  const cancel = (why: string): ChainConfigChange => ({
     step: 'cancel-join',
     joining: null,
     reason: `${joining.server} ${why}: it no longer joins ${config.chain}`,
@@ -132,7 +132,7 @@ function tendJoiner(chain: ChainPlanningContext): ConfigChange | null {
  * at once, because it may be healthy. For example, a former head reports `failed` if it was moved to the tail
  * while it still had uncommitted entries.
  */
-function demoteFailed(chain: ChainPlanningContext): ConfigChange | null {
+function demoteFailed(chain: ChainPlanningContext): ChainConfigChange | null {
   const failed = chain.liveServing.find(
     (member) => !member.leaving && reportedReplicaState(chain, member) === 'failed',
   )
@@ -146,7 +146,7 @@ function demoteFailed(chain: ChainPlanningContext): ConfigChange | null {
 }
 
 /** Starts a join if the chain has too few members. Servers join at the tail, one at a time. */
-function addJoiner(chain: ChainPlanningContext): ConfigChange | null {
+function addJoiner(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, load } = chain
   if (config.joining || config.members.some(({ serving }) => !serving)) return null
   // Wait until a leaving member has been dropped. It may rejoin in a moment and still has its data, whereas
@@ -173,7 +173,7 @@ function addJoiner(chain: ChainPlanningContext): ConfigChange | null {
  * until a replacement is serving, however long that takes, so that a drain never reduces the number of
  * serving members.
  */
-function drainMember(chain: ChainPlanningContext): ConfigChange | null {
+function drainMember(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, view } = chain
   if (hasLeavingMember(chain)) return null
   const isForced = ({ server }: Member) => view.drains.get(server) === 'at-once'

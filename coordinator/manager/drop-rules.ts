@@ -7,8 +7,8 @@ import type { Member } from '../../protocol/chain-config.ts'
 import { BASE_LEASE_MS } from '../../protocol/leases.ts'
 import {
   areAllServingDisksHung,
+  type ChainConfigChange,
   type ChainPlanningContext,
-  type ConfigChange,
   membersWithout,
   proposeGracefulLeave,
   reportedReplicaState,
@@ -24,7 +24,7 @@ import { formatServerIds, isMemberAlive, isServerDraining, longestSessionTimeout
 export function cancelLeavesIfAllMembersLeave({
   config,
   liveServing,
-}: ChainPlanningContext): ConfigChange | null {
+}: ChainPlanningContext): ChainConfigChange | null {
   if (!liveServing.every(({ leaving }) => leaving)) return null
   return {
     step: 'stay',
@@ -34,7 +34,7 @@ export function cancelLeavesIfAllMembersLeave({
 }
 
 /** Marks the members whose sessions have ended, or whose servers have begun a new incarnation. */
-export function markDeadMembersAsLeaving(chain: ChainPlanningContext): ConfigChange | null {
+export function markDeadMembersAsLeaving(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, view } = chain
   const gone = config.members.filter((member) => !member.leaving && !isMemberAlive(view, member))
   if (gone.length === 0) return null
@@ -50,7 +50,7 @@ const whyGone = ({ view }: ChainPlanningContext, gone: readonly Member[]): strin
     ? 'restarted, or lost its session'
     : 'has lost its session'
 
-export function evictFailedNewMember(chain: ChainPlanningContext): ConfigChange | null {
+export function evictFailedNewMember(chain: ChainPlanningContext): ChainConfigChange | null {
   const failed = chain.config.members.find(
     (member) => !member.serving && !member.leaving && reportedReplicaState(chain, member) === 'failed',
   )
@@ -61,7 +61,7 @@ export function evictFailedNewMember(chain: ChainPlanningContext): ConfigChange 
  * Drops the leaving members whose leases are over, once the other members have given a sign of life. While
  * the disks of all others hang, a leaving member is kept, because it may yet carry the chain.
  */
-export function dropLeavingMembers(chain: ChainPlanningContext): ConfigChange | null {
+export function dropLeavingMembers(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, state, view } = chain
   const dropped = config.members.filter(
     (member) =>

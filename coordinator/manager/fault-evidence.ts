@@ -106,7 +106,7 @@ export function findJoiningServerFault(chain: ChainPlanningContext): FaultEviden
  * Returns why a member cannot carry the chain that `leaver` is about to leave, or null if it may be able to.
  * If the two accuse each other, both were alive a moment ago, and the earlier decision stands.
  */
-export function findRemainingMemberFault(
+export function findFaultPreventingTakeover(
   chain: ChainPlanningContext,
   leaver: Member,
   who: Member,

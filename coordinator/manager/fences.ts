@@ -10,8 +10,8 @@
 import type { ServerId } from '../../protocol/ids.ts'
 import { checkDroppedMembersAreFenced } from './assertions.ts'
 import {
+  type ChainConfigProposal,
   type ClusterChangePlan,
-  type ConfigProposal,
   type LeaseFenceWrite,
   type ManagerClusterView,
   type PlannerState,
@@ -63,10 +63,10 @@ export function deferDropsUntilLeasesExpire(
   {
     proposals,
     leaving,
-  }: { readonly proposals: readonly ConfigProposal[]; readonly leaving: Iterable<ServerId> },
+  }: { readonly proposals: readonly ChainConfigProposal[]; readonly leaving: Iterable<ServerId> },
 ): Pick<ClusterChangePlan, 'proposals' | 'fences' | 'wakeAtMs'> {
   const wanted = new Set(leaving)
-  const ready: ConfigProposal[] = []
+  const ready: ChainConfigProposal[] = []
   for (const proposal of proposals) {
     const dropped = serversDroppedBy(view, proposal)
     for (const server of dropped) wanted.add(server)

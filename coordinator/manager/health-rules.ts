@@ -1,8 +1,8 @@
 /** Rules that take a dead, unreachable, hung or slow server out of a chain (docs/architecture/health.md). */
 import { headOf, type Member, type ServerIncarnation } from '../../protocol/chain-config.ts'
 import {
+  type ChainConfigChange,
   type ChainPlanningContext,
-  type ConfigChange,
   hasLeavingMember,
   otherServingMembers,
   proposeGracefulLeave,
@@ -14,8 +14,8 @@ import {
 } from './chain-context.ts'
 import {
   type FaultEvidence,
+  findFaultPreventingTakeover,
   findJoiningServerFault,
-  findRemainingMemberFault,
   findReplaceableHungMember,
   findWorstMemberFault,
 } from './fault-evidence.ts'
@@ -28,7 +28,7 @@ import { describeSlowServer } from './slow-members.ts'
  * Asks the member to leave that keeps the chain from committing. This rule does not wait for another member
  * that is leaving, nor for the grace after an election, because every write waits for it.
  */
-export function evictMemberBlockingCommits(chain: ChainPlanningContext): ConfigChange | null {
+export function evictMemberBlockingCommits(chain: ChainPlanningContext): ChainConfigChange | null {
   const charge = findWorstMemberFault(chain)
   if (isHeard(chain, charge)) return proposeMemberLeave(chain, charge.who, convict(chain, charge))
   const { view, config } = chain
@@ -45,11 +45,11 @@ export function evictMemberBlockingCommits(chain: ChainPlanningContext): ConfigC
  * happen in one configuration, so that the old evidence cannot mark the same member again.
  */
 // Mutant: last-carrier-leaves
-export function keepOnlyHealthyMember(chain: ChainPlanningContext): ConfigChange | null {
+export function cancelLeaveOfLastHealthyMember(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, liveServing } = chain
   const others = servingMembersNotLeaving(chain)
   for (const leaver of liveServing.filter((member) => member.leaving && couldCarry(chain, member))) {
-    const charges = others.flatMap((other) => findRemainingMemberFault(chain, leaver, other) ?? [])
+    const charges = others.flatMap((other) => findFaultPreventingTakeover(chain, leaver, other) ?? [])
     if (charges.length < others.length || !areHeard(chain, charges)) continue
     return {
       step: 'stay',
@@ -74,7 +74,7 @@ const couldCarry = (chain: ChainPlanningContext, member: Member): boolean =>
  * cut may have cost the restarted member writes that the others still have.
  */
 // Mutant: restarted-member-waits
-export function replaceHungMembers(chain: ChainPlanningContext): ConfigChange | null {
+export function replaceHungMembers(chain: ChainPlanningContext): ChainConfigChange | null {
   const { liveServing, view } = chain
   if (view.options.durability !== 'sync' || !liveServing.every((member) => hasHungDisk(view, member)))
     return null
@@ -87,7 +87,7 @@ export function replaceHungMembers(chain: ChainPlanningContext): ConfigChange | 
 }
 
 /** Cancels the join of a server that cannot finish it, so that another spare can join. */
-export function cancelFaultyJoin(chain: ChainPlanningContext): ConfigChange | null {
+export function cancelFaultyJoin(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config } = chain
   const charge = findJoiningServerFault(chain) ?? slowJoinerCharge(chain)
   if (!isHeard(chain, charge)) return null
@@ -111,7 +111,7 @@ function slowJoinerCharge(chain: ChainPlanningContext): FaultEvidence<ServerInca
  * the member no longer counts as staying (see `stayingMembers`), so a spare joins and serves first. A head
  * gets time to finish its writes, because a Redis client cannot repeat a write whose outcome is unknown.
  */
-export function evictSlowMember(chain: ChainPlanningContext): ConfigChange | null {
+export function evictSlowMember(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, view } = chain
   const [charge] = registeredMembersNotLeaving(view, config).flatMap(
     (member) => slowCharge(chain, member) ?? [],

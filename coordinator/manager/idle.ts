@@ -1,6 +1,6 @@
 import {
   type ClusterChangePlan,
-  isInElectionGracePeriod,
+  isInManagerElectionGracePeriod,
   type ManagerClusterView,
   mayZnodesBeStale,
   type PlannerState,
@@ -30,6 +30,6 @@ export function canManagerSleep(
   )
   if (isBusy || isBalanced || move !== null) return false
   if (fences.length > 0 || [...view.fences.values()].some(({ isRaised }) => isRaised)) return false
-  if (isInElectionGracePeriod(view, { limits }) || mayZnodesBeStale(view, { limits })) return false
+  if (isInManagerElectionGracePeriod(view, { limits }) || mayZnodesBeStale(view, { limits })) return false
   return hearings.size + drags.size + backoffs.size + rotationBackoffs.size === 0
 }

@@ -7,7 +7,7 @@ import {
   toServerIds,
 } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { ChainPlanningContext, ConfigChange } from './chain-context.ts'
+import type { ChainConfigChange, ChainPlanningContext } from './chain-context.ts'
 import { hasHungDisk } from './health-reports.ts'
 import { compareTuples, formatServerIds, isMemberAlive } from './view.ts'
 
@@ -21,7 +21,7 @@ import { compareTuples, formatServerIds, isMemberAlive } from './view.ts'
  * before it saw the newest configurations. But it must not be *newer*. That would show that the coordinators
  * have lost changes, and that their list of serving members is outdated.
  */
-export function restoreDeadChain(chain: ChainPlanningContext): ConfigChange | null {
+export function restoreDeadChain(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config } = chain
   const serving = servingMembers(config)
   const back = restarted(chain)
@@ -66,7 +66,7 @@ export function restoreChainFromMember(
   { config, view }: ChainPlanningContext,
   { server, incarnation }: ServerIncarnation,
   how: string,
-): ConfigChange {
+): ChainConfigChange {
   const others = toServerIds(servingMembers(config)).filter((other) => other !== server)
   const behind = config.members.filter((member) => !member.serving && isMemberAlive(view, member))
   return {

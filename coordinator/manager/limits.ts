@@ -92,7 +92,7 @@ export interface PlannerLimits {
   readonly protocolVersionMax: number
 }
 
-export const PLANNER_LIMITS: PlannerLimits = {
+export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
   graceMs: null,
   signOfLifeMs: null,
   leaveMs: 2_000,

@@ -6,7 +6,7 @@
  * that cannot end disturbs its chains less and less often.
  */
 import { headOf, type SlotMove } from '../../protocol/chain-config.ts'
-import { formatSlotRanges, rangesContainAllSlots } from '../../protocol/slots.ts'
+import { formatSlotRanges, rangesContainRanges } from '../../protocol/slots.ts'
 import {
   currentReplicaReport,
   type ManagerClusterView,
@@ -16,7 +16,7 @@ import {
 } from './view.ts'
 
 /** The deadline and the pause stop doubling after this many attempts. */
-export const BACKOFF_DOUBLINGS_MAX = 4
+export const SLOT_MOVE_BACKOFF_DOUBLINGS_MAX = 4
 /**
  * The time between two plans counts as at most this long. During a longer gap the manager was cut off from
  * the coordinators, or did not run, so it could not have seen any progress.
@@ -61,7 +61,7 @@ function copiedOf(view: ManagerClusterView, { number, to }: SlotMove) {
 function endWatch(view: ManagerClusterView, state: PlannerState, { move }: SlotMoveProgress): void {
   const isTakenBack =
     isSlotMoveOverdue(state) &&
-    rangesContainAllSlots(view.chains.get(move.from)?.config?.slots ?? [], move.slots)
+    rangesContainRanges(view.chains.get(move.from)?.config?.slots ?? [], move.slots)
   const pauseMs = doubled(state, move, state.limits.moveBackoffMs)
   const attempts = failedAttempts(state, move) + 1
   state.moveBackoff = isTakenBack ? { move, attempts, pauseMs, untilMs: view.nowMs + pauseMs } : null
@@ -73,7 +73,7 @@ const failedAttempts = ({ moveBackoff }: PlannerState, { from, to }: SlotMove): 
   moveBackoff?.move.from === from && moveBackoff.move.to === to ? moveBackoff.attempts : 0
 
 const doubled = (state: PlannerState, move: SlotMove, ms: number): number =>
-  ms * 2 ** Math.min(failedAttempts(state, move), BACKOFF_DOUBLINGS_MAX)
+  ms * 2 ** Math.min(failedAttempts(state, move), SLOT_MOVE_BACKOFF_DOUBLINGS_MAX)
 
 const deadlineMsOf = (state: PlannerState, move: SlotMove): number =>
   doubled(state, move, move.handover ? state.limits.handoverDeadlineMs : state.limits.copyDeadlineMs)

@@ -8,11 +8,11 @@ import {
 import { desiredChainLength, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { type SlotRange, splitSlotsEvenly, subtractRanges } from '../../protocol/slots.ts'
-import { FIRST_PROTOCOL_VERSION } from '../../protocol/versions.ts'
+import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from '../../protocol/versions.ts'
 import { registeredMembersNotLeaving } from './health-reports.ts'
 import { whyUnfitToJoin } from './probation.ts'
 import { countMembersMissingInSites, failureDomain, groupAdjacentBy, rankSiteForTail } from './sites.ts'
-import { wouldReplaceSlowMember, wouldSlowChain } from './slow-members.ts'
+import { wouldJoinerSlowChain, wouldSpareReplaceSlowMember } from './slow-members.ts'
 import {
   compareTuples,
   formatServerIds,
@@ -25,7 +25,7 @@ import {
  * Counts the load of each server. Heads handle writes, tails handle version queries, and all members handle
  * reads, so each role is balanced separately (docs/architecture/shards.md).
  */
-export class ServerLoads {
+export class ServerRoleCounts {
   readonly #heads = new Map<ServerId, number>()
   readonly #tails = new Map<ServerId, number>()
   readonly #members = new Map<ServerId, number>()
@@ -33,8 +33,8 @@ export class ServerLoads {
   readonly #stored = new Map<ServerId, number>()
   #weights: ReadonlyMap<ChainId, number> = new Map()
 
-  static of(view: ManagerClusterView): ServerLoads {
-    const load = new ServerLoads()
+  static of(view: ManagerClusterView): ServerRoleCounts {
+    const load = new ServerRoleCounts()
     load.#weights = weightsOf(view)
     for (const { config } of view.chains.values()) if (config) load.add(config)
     return load
@@ -98,7 +98,9 @@ const wantedServers = (view: ManagerClusterView): ServerRegistration[] =>
 
 /** Registered servers that may be given a new chain. */
 export const serversEligibleForNewChain = (view: ManagerClusterView): ServerRegistration[] =>
-  wantedServers(view).filter((server) => !server.full && protocolVersionOf(server) >= FIRST_PROTOCOL_VERSION)
+  wantedServers(view).filter(
+    (server) => !server.full && protocolVersionOf(server) >= FIRST_UPGRADABLE_PROTOCOL_VERSION,
+  )
 
 const zoneCount = (servers: readonly ServerRegistration[]) => new Set(servers.map(failureDomain)).size
 
@@ -149,7 +151,7 @@ export function zoneSpreadWarning(view: ManagerClusterView, config: ChainConfig)
  */
 export function buildInitialChainConfig(
   view: ManagerClusterView,
-  load: ServerLoads,
+  load: ServerRoleCounts,
   index: number,
 ): ChainConfig {
   const servers = serversEligibleForNewChain(view)
@@ -191,7 +193,7 @@ export function buildInitialChainConfig(
  * Orders the members of a new chain so that those of one site are neighbours. So are those of one zone,
  * unless the chain's tail would then be on a server that is the tail of more chains.
  */
-function withNeighbours(chosen: readonly ServerRegistration[], load: ServerLoads): ServerRegistration[] {
+function withNeighbours(chosen: readonly ServerRegistration[], load: ServerRoleCounts): ServerRegistration[] {
   const bySite = groupAdjacentBy(chosen, ({ site }) => site)
   const byZone = groupAdjacentBy(bySite, failureDomain)
   const tailsOf = ([tail]: readonly ServerRegistration[]) => (tail ? load.tails(tail.server) : 0)
@@ -210,7 +212,7 @@ function withNeighbours(chosen: readonly ServerRegistration[], load: ServerLoads
  */
 export function placementCost(
   view: ManagerClusterView,
-  others: ServerLoads,
+  others: ServerRoleCounts,
   chain: ChainId,
   members: readonly ServerId[],
 ): number[] {
@@ -262,7 +264,7 @@ export function initialHashSlots(view: ManagerClusterView, index: number): reado
 export interface SpareServerCriteria {
   readonly view: ManagerClusterView
   readonly state: PlannerState
-  readonly load: ServerLoads
+  readonly load: ServerRoleCounts
   readonly config: ChainConfig
   /**
    * Members that will remain in the chain. A new member should come from a failure zone that none of them is
@@ -322,7 +324,7 @@ function joinsInVain({ view, state, config }: SpareServerCriteria, spare: Server
   const servers = toServerIds(members)
   const fitsPlacement =
     countMembersMissingInSites(view, [...servers, spare.server]) < countMembersMissingInSites(view, servers)
-  return !fitsPlacement && !wouldReplaceSlowMember(view, state.limits, members, spare)
+  return !fitsPlacement && !wouldSpareReplaceSlowMember(view, state.limits, members, spare)
 }
 
 /** Explains to operators why `chooseSpareServer` found no server. */
@@ -352,7 +354,7 @@ export function chooseSpareServer(search: SpareServerCriteria): ServerRegistrati
   const homes = registrationsOf(view, members)
   const rejoins = state.rejoins.get(config.chain)
   const rank = (candidate: ServerRegistration) => [
-    Number(wouldSlowChain(view, state.limits, staying, candidate)),
+    Number(wouldJoinerSlowChain(view, state.limits, staying, candidate)),
     countMembersMissingInSites(view, [...members, candidate.server]),
     candidate.server === rejoins ? 0 : 1,
     rankSiteForTail(view, members, candidate.site),

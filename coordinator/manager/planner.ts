@@ -18,11 +18,11 @@ import {
 } from './balance.ts'
 import {
   areAllServingDisksHung,
+  type ChainConfigChange,
   type ChainPlanningContext,
-  type ConfigChange,
   proposeServerJoin,
 } from './chain-context.ts'
-import { nextConfigChange } from './chain-rules.ts'
+import { nextChainConfigChange } from './chain-rules.ts'
 import { deferDropsUntilLeasesExpire, recordLeaseFenceTimes } from './fences.ts'
 import {
   currentSlotMoveStatus,
@@ -33,7 +33,7 @@ import {
 import {
   buildInitialChainConfig,
   chainIdsForCount,
-  ServerLoads,
+  ServerRoleCounts,
   serversEligibleForNewChain,
   wouldMoreServersHelpPlacement,
   zoneSpreadWarning,
@@ -46,14 +46,14 @@ import { sitePlacementWarning } from './site-rules.ts'
 import { underfilledSites } from './sites.ts'
 import { planSlotMoves } from './slot-moves.ts'
 import {
+  type ChainConfigProposal,
   type ChainView,
   type ClusterChangePlan,
-  type ConfigProposal,
   compareTuples,
   formatServerIds,
-  isInElectionGracePeriod,
+  isInManagerElectionGracePeriod,
   isMemberAlive,
-  isOfOtherCluster,
+  isServerOfOtherCluster,
   isStoredEpochStale,
   type ManagerClusterView,
   mayZnodesBeStale,
@@ -95,7 +95,7 @@ export function planClusterChanges(
   const view = withoutOtherClusters(tree, draft)
   updatePlannerTimers(view, state)
   recordLeaseFenceTimes(view, state)
-  const load = ServerLoads.of(view)
+  const load = ServerRoleCounts.of(view)
   const wanted = chainIdsForCount(view.options.chainCount)
   const others = [...view.chains.keys()].filter((chain) => !wanted.includes(chain))
   const missing = wanted.filter((chain) => (view.chains.get(chain)?.dataVersion ?? -1) === -1)
@@ -131,7 +131,12 @@ export function planClusterChanges(
 }
 
 /** Moves one member to balance the servers' load, if all chains are healthy. */
-function planBalance(view: ManagerClusterView, state: PlannerState, load: ServerLoads, draft: Draft): void {
+function planBalance(
+  view: ManagerClusterView,
+  state: PlannerState,
+  load: ServerRoleCounts,
+  draft: Draft,
+): void {
   if (
     hasFixedMembers(view.options.replication) ||
     ![...view.chains.values()].every((chain) => chain.config?.removed || isChainSteady(view, chain))
@@ -170,7 +175,7 @@ function planMoves(view: ManagerClusterView, state: PlannerState, draft: Draft):
   if (draft.move === null && proposal === null && waiting === null) state.moveBackoff = null
   const chains = [proposal?.chain, proposal?.pair?.chain]
   if (proposal === null || draft.proposals.some(({ chain }) => chains.includes(chain))) return
-  if (proposal.step === 'begin-move' && isInElectionGracePeriod(view, state)) return
+  if (proposal.step === 'begin-move' && isInManagerElectionGracePeriod(view, state)) return
   // If one of the two chains is changing its head, let that finish before moving hash slots.
   if (proposal.config.yielding || proposal.pair?.config.yielding) return
   if (proposal.step === 'end-move') state.moveEndedMs = view.nowMs
@@ -186,7 +191,7 @@ function planMoves(view: ManagerClusterView, state: PlannerState, draft: Draft):
 function planRemovals(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
   for (const [chain, chainView] of view.chains) {
     const next = planChainRemoval(view, state, chainView)
-    if (isInElectionGracePeriod(view, state)) continue
+    if (isInManagerElectionGracePeriod(view, state)) continue
     if (next === null || draft.proposals.some((one) => one.chain === chain || one.pair?.chain === chain))
       continue
     if (typeof next === 'string') draft.waiting.push({ chain, reason: next })
@@ -200,7 +205,7 @@ function planRemovals(view: ManagerClusterView, state: PlannerState, draft: Draf
 /** Removes the servers of another cluster from the view. */
 function withoutOtherClusters(view: ManagerClusterView, draft: Draft): ManagerClusterView {
   const servers = [...view.servers.values()]
-  const foreign = servers.filter((server) => isOfOtherCluster(view, server))
+  const foreign = servers.filter((server) => isServerOfOtherCluster(view, server))
   if (foreign.length === 0) return view
   for (const { server, clusterId } of foreign) {
     const reason = `${server} holds data of cluster "${clusterId}", not of "${view.options.clusterId}": no chain uses it`
@@ -211,7 +216,7 @@ function withoutOtherClusters(view: ManagerClusterView, draft: Draft): ManagerCl
 }
 
 interface Draft {
-  readonly proposals: ConfigProposal[]
+  readonly proposals: ChainConfigProposal[]
   /** The servers that are marked as leaving, and so are to be fenced. */
   readonly leaving: ServerId[]
   readonly waiting: ChainStatusNote[]
@@ -252,7 +257,7 @@ function missingServers(view: ManagerClusterView): string | null {
 
 function planCreation(
   view: ManagerClusterView,
-  load: ServerLoads,
+  load: ServerRoleCounts,
   chain: ChainId,
   index: number,
   ready: boolean,
@@ -279,7 +284,7 @@ function planCreation(
   }
   const config = buildInitialChainConfig(view, load, index)
   const reason = `${chain} is created: ${formatServerIds(config.members, ' -> ')}, head first`
-  const proposal: ConfigProposal = { chain, config, expectedVersion: -1, step: 'create', reason }
+  const proposal: ChainConfigProposal = { chain, config, expectedVersion: -1, step: 'create', reason }
   checkConfigProposalSafety(view, proposal)
   draft.proposals.push(proposal)
 }
@@ -297,7 +302,7 @@ function planReset(
     return
   }
   const { config, reason } = outcome
-  const proposal: ConfigProposal = {
+  const proposal: ChainConfigProposal = {
     chain,
     config,
     expectedVersion: chainView.dataVersion,
@@ -311,7 +316,7 @@ function planReset(
 function planChange(
   view: ManagerClusterView,
   state: PlannerState,
-  load: ServerLoads,
+  load: ServerRoleCounts,
   chainView: ChainView & { readonly config: ChainConfig },
   draft: Draft,
 ): void {
@@ -334,11 +339,11 @@ function planChange(
     config,
     reports: chainView.reports,
     liveServing: config.members.filter((member) => member.serving && isMemberAlive(view, member)),
-    inGrace: isInElectionGracePeriod(view, state),
+    inGrace: isInManagerElectionGracePeriod(view, state),
     wait: (reason) => draft.waiting.push({ chain: config.chain, reason }),
     endMove: (reason) => draft.endedMoves.push({ chain: config.chain, reason }),
   }
-  const change = nextConfigChange(chainCase)
+  const change = nextChainConfigChange(chainCase)
   if (chainCase.liveServing.length > 0 && !areAllServingDisksHung(chainCase))
     for (const { server, leaving } of change?.members ?? config.members)
       if (leaving) draft.leaving.push(server)
@@ -352,11 +357,11 @@ function propose(
   view: ManagerClusterView,
   draft: Draft,
   { config, dataVersion }: { readonly config: ChainConfig; readonly dataVersion: number },
-  change: ConfigChange,
+  change: ChainConfigChange,
 ): void {
   const { step, reason } = change
   const next = applied(config, change)
-  const proposal: ConfigProposal = {
+  const proposal: ChainConfigProposal = {
     chain: config.chain,
     config: next,
     expectedVersion: dataVersion,
@@ -367,7 +372,7 @@ function propose(
   draft.proposals.push(proposal)
 }
 
-const applied = ({ yielding: _, ...config }: ChainConfig, change: ConfigChange): ChainConfig => ({
+const applied = ({ yielding: _, ...config }: ChainConfig, change: ChainConfigChange): ChainConfig => ({
   ...config,
   ...(change.step === 'yield' && { yielding: true }),
   ...(change.protocolVersion !== undefined && { protocolVersion: change.protocolVersion }),

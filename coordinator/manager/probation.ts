@@ -10,7 +10,7 @@ import type { ChainStatusNote } from '../../protocol/orders.ts'
 import type { DemotionCause, ServerDemotionRecord } from '../../protocol/probation.ts'
 import { hasHungDisk, isChainStalled, isLinkCut, registeredMembersNotLeaving } from './health-reports.ts'
 import type { PlannerLimits } from './limits.ts'
-import { isSlowMemberEvictionEnabled, wouldSlowChain } from './slow-members.ts'
+import { isSlowMemberEvictionEnabled, wouldJoinerSlowChain } from './slow-members.ts'
 import {
   isServerDraining,
   type ManagerClusterView,
@@ -113,7 +113,7 @@ function flawOf(
   )
   if (hasHungDisk(view, server)) return 'hung'
   if (members.some((member) => isLinkCut(view, member, server))) return 'unreachable'
-  return wouldSlowChain(view, limits, members, server) ? 'slow' : null
+  return wouldJoinerSlowChain(view, limits, members, server) ? 'slow' : null
 }
 
 /**

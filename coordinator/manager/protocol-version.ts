@@ -5,7 +5,7 @@
 
 import { protocolVersionOf } from '../../protocol/chain-config.ts'
 import { isChainSteady } from './balance.ts'
-import { type ChainPlanningContext, type ConfigChange, targetMemberCount } from './chain-context.ts'
+import { type ChainConfigChange, type ChainPlanningContext, targetMemberCount } from './chain-context.ts'
 
 /**
  * Raises a chain's protocol version when a rolling upgrade is over. After that, servers with an older release
@@ -14,7 +14,7 @@ import { type ChainPlanningContext, type ConfigChange, targetMemberCount } from 
  * The version is raised only if the chain has all its members. It is not enough that all registered servers
  * are upgraded: a server that is restarting is not registered, and may come back with its old release.
  */
-export function raiseProtocolVersion(chain: ChainPlanningContext): ConfigChange | null {
+export function proposeProtocolVersionUpgrade(chain: ChainPlanningContext): ChainConfigChange | null {
   const { view, state, config } = chain
   const ofServers = [...view.servers.values()].map(protocolVersionOf)
   const protocolVersion = Math.min(state.limits.protocolVersionMax, ...ofServers)

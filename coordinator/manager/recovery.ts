@@ -85,7 +85,7 @@ export function recoverChainConfigs(
  * even in the servers' own options: if the coordinators were restored from an old backup, the servers have
  * adopted the old options from it.
  */
-export function withRaisedChainCount(
+export function withChainCountCoveringKnownChains(
   options: ClusterOptions,
   heard: readonly ServerChainsReport[],
 ): ClusterOptions {

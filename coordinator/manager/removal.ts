@@ -1,9 +1,9 @@
 /** Removes chains that an operator no longer wants, once they have no slots (docs/architecture/shards.md). */
-import { isChainWanted } from '../../protocol/cluster.ts'
+import { isChainMeantToExist } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import {
+  type ChainConfigProposal,
   type ChainView,
-  type ConfigProposal,
   currentReplicaReport,
   type ManagerClusterView,
   type PlannerState,
@@ -17,10 +17,15 @@ export function planChainRemoval(
   view: ManagerClusterView,
   { emptySinceMs, limits }: PlannerState,
   { config, dataVersion }: ChainView,
-): ConfigProposal | string | null {
+): ChainConfigProposal | string | null {
   if (config === null) return null
   const { chain, epoch, slots, moved } = config
-  if (config.removed || isChainWanted(view.options, chain) || slots.length > 0 || isMoving(view, chain)) {
+  if (
+    config.removed ||
+    isChainMeantToExist(view.options, chain) ||
+    slots.length > 0 ||
+    isMoving(view, chain)
+  ) {
     emptySinceMs.delete(chain)
     return null
   }

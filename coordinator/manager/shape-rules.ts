@@ -12,8 +12,8 @@ import {
 import type { ServerId } from '../../protocol/ids.ts'
 import { isLoadBalancingEnabled } from './balance.ts'
 import {
+  type ChainConfigChange,
   type ChainPlanningContext,
-  type ConfigChange,
   hasLeavingMember,
   proposeGracefulLeave,
   reportedReplicaState,
@@ -23,7 +23,7 @@ import {
 import { leastNeededMember } from './placement.ts'
 import {
   beginHeadToTailRotation,
-  hasAllMembers,
+  isChainSteadyAndFull,
   joinImprovesSitePlacement,
   rejoinMemberOutOfSiteOrder,
 } from './site-rules.ts'
@@ -40,7 +40,7 @@ const isCalm = (chain: ChainPlanningContext): boolean =>
  * Asks a member to leave if the chain has more members than it should. Members leave one at a time, and only
  * while all are serving, so that enough of them keep serving.
  */
-export function removeSurplusMember(chain: ChainPlanningContext): ConfigChange | null {
+export function removeSurplusMember(chain: ChainPlanningContext): ChainConfigChange | null {
   // If a member drags, it may be the one that has to go, and not the spare that has just come to replace it.
   if (!isCalm(chain) || chain.state.drags.has(chain.config.chain)) return null
   const staying = stayingMembers(chain)
@@ -72,7 +72,7 @@ export function isReplacementJoin(chain: ChainPlanningContext, joiner: ServerInc
  * pieces. They leave and join again, one at a time.
  */
 // Mutant: rotation-without-yielding
-export function planRequestedHeadChange(chain: ChainPlanningContext): ConfigChange | null {
+export function planRequestedHeadChange(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, view } = chain
   const next = view.orders.heads.get(config.chain)
   if (next === undefined || !isCalm(chain) || config.yielding || config.moving) return null
@@ -80,7 +80,7 @@ export function planRequestedHeadChange(chain: ChainPlanningContext): ConfigChan
   const reason = `${next} is to be the head of ${config.chain}`
   if (refusal !== null) chain.endMove(refusal)
   else if (countMembersOutOfSiteOrder(view, toServerIds(config.members), next) > 0) {
-    if (hasAllMembers(chain))
+    if (isChainSteadyAndFull(chain))
       return rejoinMemberOutOfSiteOrder(chain, next) ?? beginHeadToTailRotation(chain, reason)
     chain.endMove(`${reason}, but a member would have to join again for that, and the chain cannot spare one`)
   } else if (headOf(config)?.server === next) chain.endMove(`${next} is the head of ${config.chain}`)
@@ -93,7 +93,7 @@ export function planRequestedHeadChange(chain: ChainPlanningContext): ConfigChan
  * must first have seen the configuration that asked the head to stop. Otherwise a member could miss one
  * rotation, and then see two at once. Any other change of the configuration cancels the rotation.
  */
-export function finishHeadToTailRotation(chain: ChainPlanningContext): ConfigChange | null {
+export function finishHeadToTailRotation(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, state, view } = chain
   const [head, next] = config.members
   if (!config.yielding || head === undefined) return null

@@ -10,8 +10,8 @@ import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain
 import type { ServerId } from '../../protocol/ids.ts'
 import { describeHeadChangeBackoff, isChainSteady } from './balance.ts'
 import {
+  type ChainConfigChange,
   type ChainPlanningContext,
-  type ConfigChange,
   proposeGracefulLeave,
   proposeServerJoin,
   stayingMembers,
@@ -37,7 +37,7 @@ const isIdle = (chain: ChainPlanningContext): boolean =>
  * Lets a server join a full chain if its site lacks members, for example after that site was lost. When it
  * serves, `removeSurplusMember` removes the member that has held the copy meanwhile.
  */
-export function joinFromUnderfilledSite(chain: ChainPlanningContext): ConfigChange | null {
+export function joinFromUnderfilledSite(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, load, view } = chain
   const members = toServerIds(config.members)
   const unplaced = countMembersMissingInSites(view, members)
@@ -70,11 +70,11 @@ const hasMemberToSpare = (view: ManagerClusterView, members: readonly ServerId[]
   })
 
 /** Restores the order of the sites, which a join at the tail or a change of the placement has disturbed. */
-export function regroupMembersBySite(chain: ChainPlanningContext): ConfigChange | null {
+export function regroupMembersBySite(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, view } = chain
   const members = toServerIds(config.members)
   if (isInSiteOrder(view, members) || !isIdle(chain)) return null
-  if (countMembersOutOfSiteOrder(view, members) > 0 && !hasAllMembers(chain)) return null
+  if (countMembersOutOfSiteOrder(view, members) > 0 && !isChainSteadyAndFull(chain)) return null
   return (
     rejoinMemberOutOfSiteOrder(chain) ??
     beginHeadToTailRotation(chain, `${config.chain} rotates to put its sites in order`)
@@ -82,7 +82,7 @@ export function regroupMembersBySite(chain: ChainPlanningContext): ConfigChange 
 }
 
 /** Whether the chain has all its members, so that it may do without one of them for a moment. */
-export const hasAllMembers = (chain: ChainPlanningContext): boolean =>
+export const isChainSteadyAndFull = (chain: ChainPlanningContext): boolean =>
   isChainSteady(chain.view, chain) && chain.config.members.length === targetMemberCount(chain)
 
 /**
@@ -94,7 +94,7 @@ export const hasAllMembers = (chain: ChainPlanningContext): boolean =>
 export function rejoinMemberOutOfSiteOrder(
   chain: ChainPlanningContext,
   head?: ServerId,
-): ConfigChange | null {
+): ChainConfigChange | null {
   const { config, state, view } = chain
   const members = toServerIds(config.members)
   const strays = countMembersOutOfSiteOrder(view, members, head)
@@ -117,7 +117,7 @@ export function rejoinMemberOutOfSiteOrder(
 export function beginHeadToTailRotation(
   { config, state, wait }: ChainPlanningContext,
   reason: string,
-): ConfigChange | null {
+): ChainConfigChange | null {
   if (!state.rotationBackoffs.has(config.chain)) return { step: 'yield', reason }
   wait(describeHeadChangeBackoff(config.chain, state))
   return null

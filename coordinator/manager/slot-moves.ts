@@ -6,7 +6,7 @@
  */
 
 import { type ChainConfig, headOf, lastSlotMoveNumber, type SlotMove } from '../../protocol/chain-config.ts'
-import { isChainWanted } from '../../protocol/cluster.ts'
+import { isChainMeantToExist } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { REPLICATION_PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
@@ -14,20 +14,20 @@ import {
   countSlots,
   intersectRanges,
   mergeRanges,
-  rangesContainAllSlots,
+  rangesContainRanges,
   subtractRanges,
 } from '../../protocol/slots.ts'
 import { describeSlotMove } from './move-progress.ts'
 import {
-  type ConfigChangeKind,
-  type ConfigProposal,
+  type ChainConfigChangeKind,
+  type ChainConfigProposal,
   currentReplicaReport,
   isMemberAlive,
   type ManagerClusterView,
 } from './view.ts'
 
 interface SlotPlan {
-  readonly proposal: ConfigProposal | null
+  readonly proposal: ChainConfigProposal | null
   readonly waiting: ChainStatusNote | null
   /**
    * Operators' orders to move hash slots that are no longer needed: each has been carried out, or its target
@@ -87,7 +87,7 @@ function beginNext(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>
 }
 
 const takesSlots = ({ options }: ManagerClusterView, { chain, removed }: ChainConfig): boolean =>
-  !removed && isChainWanted(options, chain)
+  !removed && isChainMeantToExist(options, chain)
 
 /**
  * Returns an order that takes the remaining hash slots away from chains that are to be removed. The slots go
@@ -138,7 +138,7 @@ function goOn(
   const isOrdered =
     takesSlots(view, to.config) &&
     [...(view.slotOrders ?? []), ...leftBehind(view, chains)].some(
-      (order) => order.to === move.to && rangesContainAllSlots(order.slots, move.slots),
+      (order) => order.to === move.to && rangesContainRanges(order.slots, move.slots),
     )
   // Mutant: stalled-move-stays
   const ifUnfinished = isOverdue ? 'cancel' : null
@@ -175,7 +175,7 @@ function handover(
   from: Known,
   to: ChainConfig,
   move: SlotMove,
-): ConfigProposal | null {
+): ChainConfigProposal | null {
   const { config, expectedVersion } = from
   const { chain, epoch, moving, members } = config
   const head = headOf(config)
@@ -254,9 +254,9 @@ function both(
   to: Known,
   nextFrom: ChainConfig,
   nextTo: ChainConfig,
-  step: ConfigChangeKind,
+  step: ChainConfigChangeKind,
   reason: string,
-): ConfigProposal {
+): ChainConfigProposal {
   const write = ({ config: { chain, epoch }, expectedVersion }: Known, config: ChainConfig) => ({
     chain,
     config: { ...config, epoch: asEpoch(epoch + 1) },

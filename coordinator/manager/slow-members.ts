@@ -7,7 +7,12 @@ import type { ChainConfig, ServerIncarnation } from '../../protocol/chain-config
 import type { ServerId } from '../../protocol/ids.ts'
 import { registeredMembersNotLeaving, reportedHealth, reportedLinkHealth } from './health-reports.ts'
 import type { PlannerLimits } from './limits.ts'
-import type { ManagerClusterView, PlannerState, SlownessRecord, WriteDelayComparison } from './view.ts'
+import type {
+  ManagerClusterView,
+  PlannerState,
+  ServerSlownessRecord,
+  WriteDelayWithAndWithoutServer,
+} from './view.ts'
 
 /** A round trip may be this many times the normal one before the rest counts as a delay. */
 const DISTANCE_TOLERANCE = 1.7
@@ -32,7 +37,7 @@ export const isSlowMemberEvictionEnabled = ({ options }: ManagerClusterView): bo
 export function trackSlowMembers(view: ManagerClusterView, state: PlannerState, config: ChainConfig): void {
   const { nowMs } = view
   const found = isSlowMemberEvictionEnabled(view) ? findDragging(view, state.limits, config) : null
-  const drags = new Map<ServerId, SlownessRecord>()
+  const drags = new Map<ServerId, ServerSlownessRecord>()
   for (const [server, last] of state.drags.get(config.chain) ?? []) {
     const share = Math.min(1, last.share + (nowMs - last.atMs) * last.sharePerMs)
     const isListed = [...registeredMembersNotLeaving(view, config), config.joining].some(
@@ -53,12 +58,12 @@ export function trackSlowMembers(view: ManagerClusterView, state: PlannerState, 
 }
 
 /** Returns how long a server may drag before it is demoted. The worse it drags, the shorter that is. */
-const patienceMs = (limits: PlannerLimits, { withMs, withoutMs }: WriteDelayComparison): number =>
+const patienceMs = (limits: PlannerLimits, { withMs, withoutMs }: WriteDelayWithAndWithoutServer): number =>
   Math.max(limits.dragPatienceMinMs, (limits.dragPatienceMaxMs * limits.dragMs) / (withMs - withoutMs))
 
 interface Dragging {
   readonly server: ServerId
-  readonly slowdown: WriteDelayComparison
+  readonly slowdown: WriteDelayWithAndWithoutServer
 }
 
 /** Returns the member or joiner that drags the chain now. */
@@ -89,7 +94,7 @@ function draggingAmong(
 }
 
 /** Whether one of the members would be demoted once the spare serves beside them. */
-export function wouldReplaceSlowMember(
+export function wouldSpareReplaceSlowMember(
   view: ManagerClusterView,
   limits: PlannerLimits,
   members: readonly ServerIncarnation[],
@@ -103,7 +108,7 @@ export function wouldReplaceSlowMember(
  * Whether a server would drag the chain if it joined. It is also compared with each single member, because
  * beside a slow member no spare would seem slow.
  */
-export function wouldSlowChain(
+export function wouldJoinerSlowChain(
   view: ManagerClusterView,
   limits: PlannerLimits,
   members: readonly ServerIncarnation[],
@@ -127,7 +132,7 @@ function slowdownOf(
   view: ManagerClusterView,
   delayMs: number,
   remaining: readonly ServerIncarnation[],
-): WriteDelayComparison {
+): WriteDelayWithAndWithoutServer {
   const distanceMs = sumOverLinks(remaining, (a, b) => distanceOf(view, a, b))
   return { withMs: distanceMs + delayMs, withoutMs: distanceMs + delayOf(view, remaining) }
 }
@@ -135,7 +140,7 @@ function slowdownOf(
 /** The factor keeps all members in a chain whose members are all slow. */
 const isDrag = (
   { dragMs, dragFactor }: PlannerLimits,
-  { withMs, withoutMs }: WriteDelayComparison,
+  { withMs, withoutMs }: WriteDelayWithAndWithoutServer,
 ): boolean => withMs - withoutMs >= dragMs && withMs >= dragFactor * withoutMs
 
 /**
@@ -214,7 +219,7 @@ export function describeSlowServer(
   view: ManagerClusterView,
   config: ChainConfig,
   server: ServerId,
-  slowdown: WriteDelayComparison,
+  slowdown: WriteDelayWithAndWithoutServer,
 ): string {
   const { syncMs = 0, lagMs = 0 } = reportedHealth(view, server) ?? {}
   const trips = config.members.flatMap(({ server: other }) => {

@@ -11,7 +11,7 @@ import type {
   SlotMoveOrder,
 } from '../../protocol/orders.ts'
 import type { ServerDemotionRecord } from '../../protocol/probation.ts'
-import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
+import { DEFAULT_PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
 
 export const NO_OPERATOR_ORDERS: OperatorOrders = { heads: new Map(), balance: false }
 
@@ -66,7 +66,7 @@ export interface ManagerClusterView {
   readonly slotOrders?: readonly SlotMoveOrder[]
 }
 
-export type ConfigChangeKind =
+export type ChainConfigChangeKind =
   | 'create'
   | 'join'
   | 'cancel-join'
@@ -96,7 +96,7 @@ interface ConfigWrite {
 }
 
 /** One configuration to be written by compare-and-set. */
-export interface ConfigProposal extends ConfigWrite {
+export interface ChainConfigProposal extends ConfigWrite {
   /**
    * The configuration of a second chain, to be written in the same transaction. A move of hash slots changes
    * two chains at once.
@@ -104,7 +104,7 @@ export interface ConfigProposal extends ConfigWrite {
   readonly pair?: ConfigWrite
   /** The fences of the dropped members. The transaction checks that they still have these versions. */
   readonly fenced?: readonly { readonly server: ServerId; readonly version: number }[]
-  readonly step: ConfigChangeKind
+  readonly step: ChainConfigChangeKind
   /** A sentence that explains the change to operators. */
   readonly reason: string
 }
@@ -124,7 +124,7 @@ export interface SlotMoveStatusNote extends ChainStatusNote {
 
 export interface ClusterChangePlan {
   /** Each chain has at most one proposal. */
-  readonly proposals: readonly ConfigProposal[]
+  readonly proposals: readonly ChainConfigProposal[]
   /** The fences to raise and to lift. They are written before the proposals. */
   readonly fences: readonly LeaseFenceWrite[]
   /** When the next lease ends that a drop waits for, or infinity if there is none. */
@@ -156,13 +156,13 @@ export interface ClusterChangePlan {
 }
 
 /** The delay of a write with and without one server, in milliseconds. */
-export interface WriteDelayComparison {
+export interface WriteDelayWithAndWithoutServer {
   readonly withMs: number
   readonly withoutMs: number
 }
 
 /** How long a server has made a chain slow. */
-export interface SlownessRecord {
+export interface ServerSlownessRecord {
   /** The part of the manager's patience that the server had used up at `atMs`, from 0 to 1. */
   readonly share: number
   readonly atMs: number
@@ -171,7 +171,7 @@ export interface SlownessRecord {
   /** Whether `share` has reached 1. This stays true until it has fallen to 0. */
   readonly isProven: boolean
   /** The present effect of the server, or null if it does not drag now. */
-  readonly slowdown: WriteDelayComparison | null
+  readonly slowdown: WriteDelayWithAndWithoutServer | null
 }
 
 /** A probation, with the times that only this manager knows. */
@@ -232,7 +232,7 @@ export interface PlannerState {
    */
   readonly hearings: Map<string, { readonly sinceMs: number; isOpen: boolean }>
   /** The servers that make each chain slow, or did so a moment ago. */
-  readonly drags: Map<ChainId, ReadonlyMap<ServerId, SlownessRecord>>
+  readonly drags: Map<ChainId, ReadonlyMap<ServerId, ServerSlownessRecord>>
   /** The last demotion of each server from each chain. The key is `chain/server`. */
   readonly probations: Map<string, RejoinProbationTimers>
   /** Whether the probations that earlier managers have stored were taken over. */
@@ -252,7 +252,7 @@ export interface PlannerState {
 }
 
 export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerState => ({
-  limits: { ...PLANNER_LIMITS, ...limits },
+  limits: { ...DEFAULT_PLANNER_LIMITS, ...limits },
   gathering: null,
   moveEndedMs: Number.NEGATIVE_INFINITY,
   moveWatch: null,
@@ -278,7 +278,7 @@ export const isServerDraining = (view: ManagerClusterView, server: ServerId) =>
  * Whether the server holds data of another cluster. Such a server must not be used, although it has
  * registered here.
  */
-export const isOfOtherCluster = (
+export const isServerOfOtherCluster = (
   { options }: ManagerClusterView,
   { clusterId }: ServerRegistration,
 ): boolean => clusterId !== undefined && clusterId !== options.clusterId
@@ -291,7 +291,7 @@ export const longestSessionTimeoutMs = ({ options, servers }: ManagerClusterView
   Math.max(options.sessionTimeoutMs, ...[...servers.values()].map((server) => server.sessionTimeoutMs ?? 0))
 
 /** Whether the manager was elected so recently that some servers may not have registered yet. */
-export const isInElectionGracePeriod = (
+export const isInManagerElectionGracePeriod = (
   view: ManagerClusterView,
   { limits }: Pick<PlannerState, 'limits'>,
 ): boolean => view.nowMs - view.electedAtMs < (limits.graceMs ?? longestSessionTimeoutMs(view))
@@ -325,7 +325,7 @@ export const isMemberAlive = (
 /** Returns the servers whose members a proposal drops, or replaces by another incarnation. */
 export const serversDroppedBy = (
   { chains }: ManagerClusterView,
-  { chain, config }: ConfigProposal,
+  { chain, config }: ChainConfigProposal,
 ): ServerId[] =>
   (chains.get(chain)?.config?.members ?? [])
     .filter(

@@ -34,7 +34,7 @@ const HOLES_MAX = 3
  *
  * @param weights - the load of each slot.
  */
-export function planWeightedSlotMoves(
+export function planLoadBalancingSlotMoves(
   owned: ReadonlyMap<ChainId, readonly SlotRange[]>,
   weights: readonly number[],
 ): WeighedMove[] {

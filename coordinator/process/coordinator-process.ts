@@ -6,20 +6,20 @@
 import type { Logger } from 'pino'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import { checkNodeName } from '../../protocol/transport.ts'
+import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
 import {
   type CoordinatorSecurityOptions,
   nodeControlPlaneEnvironment,
 } from '../../runtime/node-control-environment.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { createAccessControl, watchUsers } from '../../runtime/security/access-control.ts'
+import { createAccessControl, openUserWatchSession } from '../../runtime/security/access-control.ts'
 import {
   createLinkAuthentication,
   warnIfNatsBypassesLinkAuth,
 } from '../../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
-import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
+import { ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { checkTransportName } from '../../transport/open-client.ts'
@@ -28,7 +28,7 @@ import { startManager } from '../manager-process/start-manager.ts'
 import { fetchEnsembleMembers } from './ask-members.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
 import {
-  checkPortsAreFixed,
+  checkEnsemblePortsAreNonZero,
   type EnsembleMember,
   findOwnMember,
   type ZookeeperListenerSettings,
@@ -61,7 +61,7 @@ interface CoordinatorProcessOptions {
    */
   readonly formerSecret?: ClusterSecret | null
   /** TLS files for all listeners and links. Default: null, no encryption. */
-  readonly tls?: TlsFiles | null
+  readonly tls?: TlsFilePaths | null
   readonly logger: Logger
 }
 
@@ -80,14 +80,14 @@ export async function startCoordinatorProcess(
   options: CoordinatorProcessOptions,
 ): Promise<CoordinatorProcess> {
   const { id, logger, join = null, secret = null } = options
-  checkNodeName('node', id)
-  checkNodeName('cluster', options.clusterName)
+  checkClusterNodeOrSiteName('node', id)
+  checkClusterNodeOrSiteName('cluster', options.clusterName)
   checkTransportName(options.transport)
   findOwnMember(options) // validate the member list before creating a directory
-  checkPortsAreFixed({ ...options, joins: join !== null })
+  checkEnsemblePortsAreNonZero({ ...options, joins: join !== null })
   const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
-  const tls = NodeTls.of(options.tls ?? null, logger)
+  const tls = ProcessTlsCertificates.of(options.tls ?? null, logger)
   const guard = createAccessControl({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const members = await knownMembers(options, data, join, access)
@@ -129,7 +129,7 @@ export async function startCoordinatorProcess(
   }
   const limits = options.gatherMs === undefined ? {} : { gatherMs: options.gatherMs }
   if (options.manager !== null) manage({ options: options.manager, limits })
-  const session = watchUsers(guard, addresses, nodeControlPlaneEnvironment(logger, access))
+  const session = openUserWatchSession(guard, addresses, nodeControlPlaneEnvironment(logger, access))
   const http = await openHttpListener({
     host: options.httpHost,
     port: options.httpPort,
@@ -163,7 +163,7 @@ export async function startCoordinatorProcess(
 function httpAnswers(parts: {
   readonly member: Coordinator
   readonly manager: () => Manager | null
-  readonly tls: NodeTls | null
+  readonly tls: ProcessTlsCertificates | null
   readonly dataPath: string
 }) {
   const { member, manager, tls, dataPath } = parts

@@ -7,26 +7,26 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Address, Transport } from '../../protocol/transport.ts'
-import { closedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
+import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
 import { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
-import type { MemberId } from '../raft/ids.ts'
-import { asMemberId } from '../raft/ids.ts'
+import type { RaftMemberId } from '../raft/ids.ts'
+import { asRaftMemberId } from '../raft/ids.ts'
 import { newestMembership } from '../raft/membership.ts'
 import { ZookeeperSocketServer } from '../zookeeper/listener.ts'
 import { CoordinatorMember } from './member.ts'
 import { parseMemberAddresses } from './member-addresses.ts'
-import type { MemberEnvironment, PeerSender } from './member-environment.ts'
-import { type CoordinatorOptions, checkPortsAreFixed, findOwnMember } from './options.ts'
-import { PeerLinks } from './peer-links.ts'
+import type { CoordinatorMemberEnvironment, CoordinatorMessageSender } from './member-environment.ts'
+import { type CoordinatorOptions, checkEnsemblePortsAreNonZero, findOwnMember } from './options.ts'
+import { CoordinatorPeerLinks } from './peer-links.ts'
 import { decodeCoordinatorMessageBatch } from './peer-messages.ts'
 import { collectProcessDiagnostics } from './process-facts.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { NODEJS_ENSEMBLE_CRYPTO } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
-import type { MemberStatus } from './status.ts'
+import type { CoordinatorMemberStatus } from './status.ts'
 
 export interface Coordinator {
   readonly clientAddress: Address
@@ -34,7 +34,7 @@ export interface Coordinator {
   readonly peerAddress: Address | null
   /** Client addresses of all members, from the log. Empty until the ensemble has stored its members there. */
   readonly memberAddresses: readonly Address[]
-  status(): MemberStatus
+  status(): CoordinatorMemberStatus
   /**
    * Time from the arrival of a packet to its reply, by operation. Counted since the start, or since
    * ZooKeeper's `srst` command reset the statistics.
@@ -82,7 +82,7 @@ class MemberHost implements Coordinator {
   #member: CoordinatorMember | null = null
   #wal: Wal | null = null
   #transport: Transport | null = null
-  #links: PeerLinks | null = null
+  #links: CoordinatorPeerLinks | null = null
   #listener: ZookeeperSocketServer | null = null
   #clientAddress: Address | null = null
   #peerAddress: Address | null = null
@@ -118,7 +118,7 @@ class MemberHost implements Coordinator {
     return this.#member?.listener.traffic.byOperation ?? new Map()
   }
 
-  status(): MemberStatus {
+  status(): CoordinatorMemberStatus {
     if (this.#member === null) throw new Error('the coordinator has not started')
     return this.#member.status()
   }
@@ -129,7 +129,7 @@ class MemberHost implements Coordinator {
     const own = findOwnMember(this.#options)
     const member = this.#options.data.read(() => this.#recover())
     this.#member = member
-    checkPortsAreFixed(this.#options, newestMembership(member.raft.memberships).members.length)
+    checkEnsemblePortsAreNonZero(this.#options, newestMembership(member.raft.memberships).members.length)
     await this.#openPeers(member)
     const listener = new ZookeeperSocketServer(member.listener, logger, tls)
     this.#listener = listener
@@ -189,10 +189,10 @@ class MemberHost implements Coordinator {
       events: {
         onPayload: (from, payload, { member: isMember }) => {
           if (!isMember) throw new FrameError('it is no process of this cluster')
-          member.onPayload(asMemberId(from), decodeCoordinatorMessageBatch(payload))
+          member.onPayload(asRaftMemberId(from), decodeCoordinatorMessageBatch(payload))
         },
-        onDown: (peer, _reason, isRefused) => member.onLinkLost(asMemberId(peer), isRefused),
-        onProtocolError: closedConnectionLogger(
+        onDown: (peer, _reason, isRefused) => member.onLinkLost(asRaftMemberId(peer), isRefused),
+        onProtocolError: createClosedConnectionLogger(
           logger,
           'peer connection closed: not our protocol, or nobody of ours',
         ),
@@ -200,13 +200,13 @@ class MemberHost implements Coordinator {
     })
     this.#transport = transport
     this.#peerAddress = address
-    this.#links = new PeerLinks(transport, () => data.clusterId ?? '')
+    this.#links = new CoordinatorPeerLinks(transport, () => data.clusterId ?? '')
     for (const peer of members) {
       if (peer.id !== id) transport.setAddress(peer.id, { host: peer.host, port: peer.peerPort })
     }
   }
 
-  get #ports(): MemberEnvironment {
+  get #ports(): CoordinatorMemberEnvironment {
     const { data, logger } = this.#options
     return {
       timers: nodeTimers,
@@ -228,7 +228,7 @@ class MemberHost implements Coordinator {
   }
 
   /** The member's link to its peers. Messages are dropped until the transport is open. */
-  readonly #peers: PeerSender = {
+  readonly #peers: CoordinatorMessageSender = {
     learn: (members) => {
       for (const member of members) {
         const addresses = parseMemberAddresses(member)
@@ -237,7 +237,7 @@ class MemberHost implements Coordinator {
       }
     },
     send: (to, message) => this.#links?.send(to, message),
-    flush: (): readonly MemberId[] => this.#links?.flush() ?? [],
+    flush: (): readonly RaftMemberId[] => this.#links?.flush() ?? [],
   }
 
   /** Closes the peer and client ports after a fatal error. The process stays up to report the error. */

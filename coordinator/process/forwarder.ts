@@ -9,7 +9,7 @@
 
 import { FrameError } from '../../protocol/frame.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
-import type { MemberId, ProposalId, Term } from '../raft/ids.ts'
+import type { ProposalId, RaftMemberId, Term } from '../raft/ids.ts'
 import { asProposalId } from '../raft/ids.ts'
 import {
   decodeZnodeCommand,
@@ -21,9 +21,9 @@ import { type EnsembleIdentity, encodeEnsembleIdentityEntry } from './ensemble.t
 
 export interface CommandForwarderDependencies {
   /** Sends a command to the leader, if that is another member. */
-  sendCommand(leader: MemberId, command: Uint8Array): void
+  sendCommand(leader: RaftMemberId, command: Uint8Array): void
   /** Tells the coordinator that forwarded a command that we did not add it to the Raft log. */
-  sendRejected(member: MemberId, connection: number): void
+  sendRejected(member: RaftMemberId, connection: number): void
   /**
    * Reports that the leader has received a request of this session, so that the session's timeout restarts.
    */
@@ -38,18 +38,18 @@ export interface CommandForwarderDependencies {
 interface Candidate {
   readonly bytes: Uint8Array
   /** The member that forwarded the command, or `null` for this member. */
-  readonly from: MemberId | null
+  readonly from: RaftMemberId | null
   /** The connection that waits for the command, or 0 if none does. */
   readonly connection: number
 }
 
 interface Leadership {
-  readonly leader: MemberId
+  readonly leader: RaftMemberId
   readonly term: Term
 }
 
 export class CommandForwarder {
-  readonly #self: MemberId
+  readonly #self: RaftMemberId
   readonly #number: number
   readonly #services: CommandForwarderDependencies
   /** The last known leader. Pending commands were sent to it. */
@@ -75,7 +75,7 @@ export class CommandForwarder {
   /** Connections whose command to open a session may have been lost. */
   readonly #lostOpenings = new Set<number>()
 
-  constructor(options: { self: MemberId; number: number; services: CommandForwarderDependencies }) {
+  constructor(options: { self: RaftMemberId; number: number; services: CommandForwarderDependencies }) {
     this.#self = options.self
     this.#number = options.number
     this.#services = options.services
@@ -100,7 +100,7 @@ export class CommandForwarder {
     this.#send(command, this.#leadership.leader)
   }
 
-  #send(command: ZnodeCommand, leader: MemberId): void {
+  #send(command: ZnodeCommand, leader: RaftMemberId): void {
     const bytes = encodeZnodeCommand(command)
     const connection = command.owner?.connection ?? 0
     if (leader === this.#self) this.#add(command.session, { bytes, from: null, connection })
@@ -132,7 +132,7 @@ export class CommandForwarder {
    * Handles a command that a peer forwarded, because it believes that we are the leader.
    * @throws {FrameError} if the bytes are not a command.
    */
-  onForwarded(from: MemberId, bytes: Uint8Array): void {
+  onForwarded(from: RaftMemberId, bytes: Uint8Array): void {
     const { session, owner } = decodeForwarded(bytes)
     const connection = owner?.connection ?? 0
     if (this.#leads) this.#add(session, { bytes, from, connection })
@@ -236,7 +236,7 @@ export class CommandForwarder {
    * Handles a change of leader. `leader` is null while there is none. Commands sent to the previous leader
    * may still be committed and applied.
    */
-  onRole(leader: MemberId | null, term: Term): void {
+  onRole(leader: RaftMemberId | null, term: Term): void {
     this.#leads = leader === this.#self
     this.#leaderless = leader === null
     if (leader === null) return
@@ -253,7 +253,7 @@ export class CommandForwarder {
    * Called when messages to this peer may have been lost. If it is the leader, all commands that we forwarded
    * to it count as lost.
    */
-  onLinkLost(peer: MemberId): void {
+  onLinkLost(peer: RaftMemberId): void {
     if (this.#leadership?.leader === peer) this.#closePending()
   }
 

@@ -3,11 +3,11 @@
  * members, carries out a `reconfig`, and expires sessions and znodes. All of this goes through the log.
  */
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
-import { ZNODE_LIMITS } from '../znodes/limits.ts'
+import { TREE_AND_CONNECTION_LIMITS } from '../znodes/limits.ts'
 import { expiredZnodePaths } from '../znodes/reaper.ts'
 import type { CommandForwarder } from './forwarder.ts'
 import { type CoordinatorPorts, initialRaftMember, raftMemberWithPorts } from './member-addresses.ts'
-import type { MemberEnvironment } from './member-environment.ts'
+import type { CoordinatorMemberEnvironment } from './member-environment.ts'
 import type { CoordinatorMemberSettings } from './options.ts'
 import type { RaftHost } from './raft-host.ts'
 import { EnsembleReconfigurer } from './reconfigurer.ts'
@@ -19,7 +19,7 @@ const RECONFIG_PATIENCE_MS = 30_000
 
 interface LeaderParts {
   readonly settings: CoordinatorMemberSettings
-  readonly ports: MemberEnvironment
+  readonly ports: CoordinatorMemberEnvironment
   readonly machine: CoordinatorStateMachine
   readonly sessions: LeaderSessionExpirer
   readonly forwarder: CommandForwarder
@@ -59,7 +59,9 @@ export class LeaderBackgroundTasks {
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings
     if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedMs < containerCheckMs) return
     this.#reapedMs = nowMs
-    forwarder.reap(expiredZnodePaths(machine.tree, ports.wallMs(), ZNODE_LIMITS.reapedPerCheckMax))
+    forwarder.reap(
+      expiredZnodePaths(machine.tree, ports.wallMs(), TREE_AND_CONNECTION_LIMITS.reapedPerCheckMax),
+    )
   }
 
   /**

@@ -2,7 +2,7 @@
 
 import { bracketedHost, unbracketedHost } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { asMemberId } from '../raft/ids.ts'
+import { asRaftMemberId } from '../raft/ids.ts'
 import type { RaftMember } from '../raft/membership.ts'
 import {
   type EnsembleConfigLine,
@@ -27,7 +27,7 @@ export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<E
     clientHost: bracketedHost(host),
     clientPort: clientPort || 1,
   }
-  return { id: asMemberId(id), voter: true, address: rowText(ensembleRow) }
+  return { id: asRaftMemberId(id), voter: true, address: rowText(ensembleRow) }
 }
 
 /**
@@ -42,11 +42,11 @@ const rowText = (row: EnsembleConfigLine): string =>
  * Converts a line of `/zookeeper/config` to a Raft member. A new member's id gets the same prefix as the ids
  * in `like`: if they include `coordinator-1`, then number 4 becomes `coordinator-4`.
  */
-export function toRaftMember(row: EnsembleConfigLine, like: readonly RaftMember[]): RaftMember {
+export function configLineToRaftMember(row: EnsembleConfigLine, like: readonly RaftMember[]): RaftMember {
   const known = like.find(({ id }) => parseMemberNumber(id) === row.number)
   const name = (like[0]?.id ?? 'coordinator-1').replace(/\d+$/, '')
   return {
-    id: known?.id ?? asMemberId(`${name}${row.number}`),
+    id: known?.id ?? asRaftMemberId(`${name}${row.number}`),
     voter: row.role === 'participant',
     address: rowText(row),
   }

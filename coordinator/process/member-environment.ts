@@ -8,7 +8,7 @@ import type { Logger } from '../../runtime/logger.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
 import type { Rng } from '../raft/events.ts'
-import type { MemberId } from '../raft/ids.ts'
+import type { RaftMemberId } from '../raft/ids.ts'
 import type { RaftMember } from '../raft/membership.ts'
 import type { ProcessDiagnostics } from '../zookeeper/server-view.ts'
 import type { EnsembleCrypto } from './ensemble.ts'
@@ -17,7 +17,7 @@ import type { SnapshotStore } from './raft-host.ts'
 import type { RaftStorage, StoredRaftState } from './raft-storage.ts'
 
 /** What a member needs from its process. These methods must not call back into the member synchronously. */
-export interface MemberEnvironment {
+export interface CoordinatorMemberEnvironment {
   readonly timers: Timers
   /** Wall clock, for the times of znodes. */
   wallMs(): number
@@ -26,7 +26,7 @@ export interface MemberEnvironment {
   readonly rng: Rng
   readonly secrets: EnsembleCrypto
   readonly identity: Pick<DataDirectory, 'clusterId' | 'adoptCluster' | 'nextIncarnation'>
-  readonly peers: PeerSender
+  readonly peers: CoordinatorMessageSender
   readonly snapshots: SnapshotStore
   /**
    * Writes a snapshot, and calls `done` once it would survive a power cut. The caller must not modify the
@@ -42,20 +42,20 @@ export interface MemberEnvironment {
   onFailure(error: Error): void
 }
 
-export interface PeerSender {
+export interface CoordinatorMessageSender {
   /** Sets the addresses of the ensemble's members. Absent if the transport needs only their ids. */
   learn?(members: readonly RaftMember[]): void
   /** Sends a message. It may be lost. */
-  send(to: MemberId, message: CoordinatorMessage): void
+  send(to: RaftMemberId, message: CoordinatorMessage): void
   /**
    * Called at the end of each iteration of the event loop. Returns the peers for which a message was lost
    * since the last call.
    */
-  flush(): readonly MemberId[]
+  flush(): readonly RaftMemberId[]
 }
 
 /** The state recovered from disk at startup. */
-export interface RecoveredRaftState {
+export interface OpenedRaftStorageAndSnapshot {
   readonly storage: RaftStorage
   readonly stored: StoredRaftState
   /** The newest snapshot; null if there is none. */

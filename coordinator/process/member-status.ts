@@ -1,17 +1,17 @@
 /** Collects a coordinator's status, for `/status` and for ZooKeeper's admin commands such as `srvr`. */
 import { asLogIndex } from '../raft/ids.ts'
 import { type RaftNodeState, raftStatus } from '../raft/state.ts'
-import type { WatchTable } from '../znodes/watches.ts'
+import type { ConnectionWatchRegistry } from '../znodes/watches.ts'
 import type { ZookeeperServerStats } from '../zookeeper/server-view.ts'
 import type { ZookeeperListener } from '../zookeeper/service.ts'
 import type { CoordinatorStateMachine } from './state-machine.ts'
-import type { MemberStatus } from './status.ts'
+import type { CoordinatorMemberStatus } from './status.ts'
 
 /** The parts of a member that its status is read from. */
 export interface MemberStatusSource {
   readonly raft: RaftNodeState
   readonly machine: CoordinatorStateMachine
-  readonly watches: WatchTable
+  readonly watches: ConnectionWatchRegistry
   readonly listener: ZookeeperListener
   readonly elections: number
   readonly upMs: number
@@ -19,7 +19,7 @@ export interface MemberStatusSource {
   readonly failure: Error | null
 }
 
-export function buildMemberStatus(view: MemberStatusSource): MemberStatus {
+export function buildMemberStatus(view: MemberStatusSource): CoordinatorMemberStatus {
   const { raft, machine, watches, listener, failure } = view
   const { self, role, term, leader, commit, last, snapshot, peers } = raftStatus(raft)
   const { entries, bytes } = machine.sinceSnapshot
@@ -54,13 +54,13 @@ export function buildMemberStatus(view: MemberStatusSource): MemberStatus {
 
 const TERMS_MAX = 9
 
-function recentTerms({ log }: RaftNodeState): MemberStatus['recentTerms'] {
+function recentTerms({ log }: RaftNodeState): CoordinatorMemberStatus['recentTerms'] {
   const from = Math.max(log.base.lastIndex + 1, log.last - TERMS_MAX + 1)
   if (from > log.last) return []
   return log.slice(asLogIndex(from), log.last).map(({ index, term }) => ({ index, term }))
 }
 
-function latencyByOperation({ traffic }: ZookeeperListener): MemberStatus['latency'] {
+function latencyByOperation({ traffic }: ZookeeperListener): CoordinatorMemberStatus['latency'] {
   const rows = [...traffic.byOperation].map(([op, histogram]) => [
     op,
     {

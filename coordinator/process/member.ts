@@ -15,10 +15,10 @@ import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import {
-  asMemberId,
+  asRaftMemberId,
   asReadIndexRequestId,
   type DiskWriteId,
-  type MemberId,
+  type RaftMemberId,
   type ReadIndexRequestId,
 } from '../raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../raft/limits.ts'
@@ -28,7 +28,7 @@ import type { ZnodeCommand } from '../znodes/command.ts'
 import type { RequestQueueEvent, RequestQueueOutbox } from '../znodes/queue-events.ts'
 import { RequestQueue } from '../znodes/request-queue.ts'
 import { treeMemoryBytes, type ZnodeTree } from '../znodes/tree.ts'
-import { WatchTable } from '../znodes/watches.ts'
+import { ConnectionWatchRegistry } from '../znodes/watches.ts'
 import { EMPTY_PROCESS_DIAGNOSTICS } from '../zookeeper/server-view.ts'
 import { ZookeeperListener, type ZookeeperListenerDependencies } from '../zookeeper/service.ts'
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
@@ -38,7 +38,7 @@ import { handOverLeadership } from './hand-over.ts'
 import { LeaderBackgroundTasks } from './leader-duties.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
 import type { CoordinatorPorts } from './member-addresses.ts'
-import type { MemberEnvironment, RecoveredRaftState } from './member-environment.ts'
+import type { CoordinatorMemberEnvironment, OpenedRaftStorageAndSnapshot } from './member-environment.ts'
 import { buildMemberStatus, collectZookeeperServerStats, type MemberStatusSource } from './member-status.ts'
 import { type CoordinatorMemberSettings, parseMemberNumber } from './options.ts'
 import type { CoordinatorMessage, CoordinatorMessageBatch } from './peer-messages.ts'
@@ -46,7 +46,7 @@ import { RaftHost, type RaftHostCallbacks } from './raft-host.ts'
 import { LeaderSessionExpirer } from './session-keeper.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
 import { CoordinatorStateMachine } from './state-machine.ts'
-import type { MemberStatus } from './status.ts'
+import type { CoordinatorMemberStatus } from './status.ts'
 
 const TICK_MS = 50
 const TREE_BYTES_MAX = 512 * 1024 * 1024
@@ -62,10 +62,10 @@ export class CoordinatorMember {
   /** Accepts the connections of clients. */
   readonly listener: ZookeeperListener
   readonly #settings: CoordinatorMemberSettings
-  readonly #ports: MemberEnvironment
-  readonly #self: MemberId
+  readonly #ports: CoordinatorMemberEnvironment
+  readonly #self: RaftMemberId
   readonly #machine = new CoordinatorStateMachine()
-  readonly #watches = new WatchTable()
+  readonly #watches = new ConnectionWatchRegistry()
   readonly #sessions = new LeaderSessionExpirer(() => this.#machine.tree.sessions.values())
   readonly #numbers: ConnectionNumberAllocator
   readonly #forwarder: CommandForwarder
@@ -84,7 +84,7 @@ export class CoordinatorMember {
    * queues a message meanwhile need not schedule another `#endIteration`.
    */
   #endsTurn = false
-  #leader: MemberId | null = null
+  #leader: RaftMemberId | null = null
   /**
    * The time at which this coordinator lost its leader. It is `null` while there is a leader. It is also
    * reset to `null` when the coordinator gives up waiting and disconnects its clients.
@@ -105,11 +105,15 @@ export class CoordinatorMember {
    * @throws {JuteError} if the snapshot cannot be read. Also throws the error of `adoptCluster` if the data
    * belongs to another ensemble.
    */
-  constructor(settings: CoordinatorMemberSettings, ports: MemberEnvironment, recovered: RecoveredRaftState) {
+  constructor(
+    settings: CoordinatorMemberSettings,
+    ports: CoordinatorMemberEnvironment,
+    recovered: OpenedRaftStorageAndSnapshot,
+  ) {
     this.#settings = settings
     this.#ports = ports
     this.#startedMs = ports.timers.nowMs()
-    this.#self = asMemberId(settings.id)
+    this.#self = asRaftMemberId(settings.id)
     const number = parseMemberNumber(settings.id)
     if (recovered.snapshot !== null) this.#machine.restore(recovered.snapshot)
     if (this.#machine.ensemble !== null) ports.identity.adoptCluster(this.#machine.ensemble.id)
@@ -129,7 +133,7 @@ export class CoordinatorMember {
     })
     this.#raftHost = new RaftHost({
       self: this.#self,
-      voters: settings.joins ? [] : settings.members.map(({ id }) => asMemberId(id)),
+      voters: settings.joins ? [] : settings.members.map(({ id }) => asRaftMemberId(id)),
       membership: this.#machine.membership,
       limits: settings.raftLimits ?? {},
       ...recovered.stored,
@@ -189,7 +193,7 @@ export class CoordinatorMember {
   // Inputs.
 
   /** @throws {FrameError} if the payload is malformed, or its sender is not a member of this ensemble. */
-  onPayload(from: MemberId, { ensembleId, messages }: CoordinatorMessageBatch): void {
+  onPayload(from: RaftMemberId, { ensembleId, messages }: CoordinatorMessageBatch): void {
     if (this.#stopped) return
     const isMember = this.#knows(from)
     // Reject members of another ensemble: one of them could win an election here, with its foreign log.
@@ -206,11 +210,11 @@ export class CoordinatorMember {
     this.#touched()
   }
 
-  #knows(peer: MemberId): boolean {
+  #knows(peer: RaftMemberId): boolean {
     return newestMembership(this.raft.memberships).members.some(({ id }) => id === peer)
   }
 
-  #onPeerMessage(from: MemberId, message: CoordinatorMessage): void {
+  #onPeerMessage(from: RaftMemberId, message: CoordinatorMessage): void {
     switch (message.type) {
       case 'raft':
         this.#raftHost.step({ type: 'message', from, message: message.message })
@@ -235,7 +239,7 @@ export class CoordinatorMember {
    *
    * @param isRefused - whether nobody listens at the peer's address.
    */
-  onLinkLost(peer: MemberId, isRefused = false): void {
+  onLinkLost(peer: RaftMemberId, isRefused = false): void {
     if (this.#stopped) return
     this.#forwarder.onLinkLost(peer)
     if (peer !== this.#leader) return
@@ -505,7 +509,7 @@ export class CoordinatorMember {
     return this.#machine.tree
   }
 
-  get watches(): WatchTable {
+  get watches(): ConnectionWatchRegistry {
     return this.#watches
   }
 
@@ -535,7 +539,7 @@ export class CoordinatorMember {
     }
   }
 
-  status(): MemberStatus {
+  status(): CoordinatorMemberStatus {
     return buildMemberStatus(this.#view)
   }
 

@@ -5,10 +5,10 @@ import {
   CERTIFICATE_METRICS,
   type CertificateMetricsSource,
 } from '../../runtime/metrics/certificate-metrics.ts'
-import { diskMetrics } from '../../runtime/metrics/disk-metrics.ts'
+import { diskSpaceMetrics } from '../../runtime/metrics/disk-metrics.ts'
 import {
-  counter,
-  gauge,
+  defineCounter,
+  defineGauge,
   type MetricFamily,
   type MetricSample,
   PrometheusMetricsPage,
@@ -37,13 +37,13 @@ const the =
     status[name]
 
 const MEMBER: readonly MetricFamily<CoordinatorMetricsSource>[] = [
-  gauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
+  defineGauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
     whyCoordinatorNotReady(status) === null ? 1 : 0,
   ),
-  gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) =>
+  defineGauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) =>
     status.failure === null ? 1 : 0,
   ),
-  ...diskMetrics<CoordinatorMetricsSource>(({ status }) => status.disk),
+  ...diskSpaceMetrics<CoordinatorMetricsSource>(({ status }) => status.disk),
   {
     type: 'histogram',
     name: 'catenary_coordinator_request_seconds',
@@ -57,32 +57,32 @@ const MEMBER: readonly MetricFamily<CoordinatorMetricsSource>[] = [
     help: 'Duration of each fdatasync of the log',
     times: ({ syncTimes }) => [[{}, syncTimes.summary]],
   },
-  gauge('catenary_coordinator_outstanding', 'Requests without an answer', the('outstanding')),
-  gauge('catenary_coordinator_connections', 'Clients connected here', the('connections')),
-  gauge('catenary_coordinator_sessions', 'Sessions of the ensemble', the('sessions')),
-  gauge('catenary_coordinator_watches', 'Watches of clients connected here', the('watches')),
-  gauge('catenary_coordinator_znodes', 'Znodes of the tree', the('znodes')),
-  gauge('catenary_coordinator_ephemerals', 'Ephemeral znodes', the('ephemerals')),
-  gauge('catenary_coordinator_data_bytes', 'Size of all paths and data', the('dataBytes')),
+  defineGauge('catenary_coordinator_outstanding', 'Requests without an answer', the('outstanding')),
+  defineGauge('catenary_coordinator_connections', 'Clients connected here', the('connections')),
+  defineGauge('catenary_coordinator_sessions', 'Sessions of the ensemble', the('sessions')),
+  defineGauge('catenary_coordinator_watches', 'Watches of clients connected here', the('watches')),
+  defineGauge('catenary_coordinator_znodes', 'Znodes of the tree', the('znodes')),
+  defineGauge('catenary_coordinator_ephemerals', 'Ephemeral znodes', the('ephemerals')),
+  defineGauge('catenary_coordinator_data_bytes', 'Size of all paths and data', the('dataBytes')),
 ]
 
 const RAFT: readonly MetricFamily<CoordinatorMetricsSource>[] = [
-  gauge('catenary_raft_term', 'Raft’s term', the('term')),
-  gauge(
+  defineGauge('catenary_raft_term', 'Raft’s term', the('term')),
+  defineGauge(
     'catenary_raft_role',
     '1 for the role of this member: leader, follower, candidate, pre-candidate, learner',
     ({ status }): MetricSample[] => [[{ role: status.role }, 1]],
   ),
-  gauge('catenary_raft_has_leader', '1 if a leader is known', ({ status }) =>
+  defineGauge('catenary_raft_has_leader', '1 if a leader is known', ({ status }) =>
     status.leader === null ? 0 : 1,
   ),
-  counter('catenary_raft_elections_total', 'Leaders since the start', the('elections')),
-  counter('catenary_raft_commit_index', 'Newest entry known to be committed', the('commit')),
-  counter('catenary_raft_applied_index', 'Newest entry in the tree here', the('applied')),
-  counter('catenary_raft_last_index', 'Newest entry in the log here', the('lastIndex')),
-  counter('catenary_raft_snapshot_index', 'End of the last snapshot', the('snapshotIndex')),
-  gauge('catenary_raft_log_bytes', 'Commands that a restart has to apply', the('logBytes')),
-  gauge('catenary_raft_peer_lag_entries', 'At the leader: entries that a member lacks', ({ status }) =>
+  defineCounter('catenary_raft_elections_total', 'Leaders since the start', the('elections')),
+  defineCounter('catenary_raft_commit_index', 'Newest entry known to be committed', the('commit')),
+  defineCounter('catenary_raft_applied_index', 'Newest entry in the tree here', the('applied')),
+  defineCounter('catenary_raft_last_index', 'Newest entry in the log here', the('lastIndex')),
+  defineCounter('catenary_raft_snapshot_index', 'End of the last snapshot', the('snapshotIndex')),
+  defineGauge('catenary_raft_log_bytes', 'Commands that a restart has to apply', the('logBytes')),
+  defineGauge('catenary_raft_peer_lag_entries', 'At the leader: entries that a member lacks', ({ status }) =>
     status.peers.map(({ member, lag }): MetricSample => [{ member }, lag]),
   ),
 ]

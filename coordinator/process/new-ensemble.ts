@@ -9,11 +9,11 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
-import { asDiskWriteId, asLogIndex, asMemberId, asTerm } from '../raft/ids.ts'
+import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../raft/ids.ts'
 import { encodeMembership, type RaftMember } from '../raft/membership.ts'
 import { encodeZnodeCommand, type ZnodeCommandOp } from '../znodes/command.ts'
 import { parentPath } from '../znodes/paths.ts'
-import { nodeAt } from '../znodes/tree.ts'
+import { znodeAt } from '../znodes/tree.ts'
 import { parseMemberNumber } from './options.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { NODEJS_ENSEMBLE_CRYPTO } from './secrets.ts'
@@ -76,7 +76,7 @@ export async function createEnsembleFromDataDirectory(options: {
       if (own === undefined || state.machine.ensemble === null)
         throw new Error(`${dataPath} has never belonged to an ensemble: name the directory of another member`)
       await state.edit(revise)
-      const member: RaftMember = { ...own, id: asMemberId(id), voter: true }
+      const member: RaftMember = { ...own, id: asRaftMemberId(id), voter: true }
       state.append(encodeMembership([member]))
       const ensemble = NODEJS_ENSEMBLE_CRYPTO.newEnsemble()
       state.machine.refound(ensemble)
@@ -129,14 +129,14 @@ class StoppedState {
     session = run({ type: 'create-session', timeoutMs: 1000 }).result.opened
     await work({
       read: (path) => {
-        const { data = null } = nodeAt(machine.tree, path) ?? {}
+        const { data = null } = znodeAt(machine.tree, path) ?? {}
         return data === null ? null : new TextDecoder().decode(data)
       },
-      childrenOf: (path) => [...(nodeAt(machine.tree, path)?.children ?? [])],
+      childrenOf: (path) => [...(znodeAt(machine.tree, path)?.children ?? [])],
       write: (path, text) => {
         const data = new TextEncoder().encode(text)
-        const acl = nodeAt(machine.tree, parentPath(path))?.acl ?? []
-        const isThere = nodeAt(machine.tree, path) !== undefined
+        const acl = znodeAt(machine.tree, parentPath(path))?.acl ?? []
+        const isThere = znodeAt(machine.tree, path) !== undefined
         const { err } = run(
           isThere
             ? { type: 'setData', path, data, version: -1 }

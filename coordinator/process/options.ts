@@ -3,7 +3,7 @@ import type { TicketVerdict } from '../../protocol/ticket.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
 import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
-import type { NodeTls } from '../../runtime/security/tls.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { RaftLimits } from '../raft/limits.ts'
@@ -135,7 +135,7 @@ export interface CoordinatorOptions extends CoordinatorMemberSettings {
   /** `tcp`, or `nats://host:port`. Default: `tcp`. */
   readonly transport?: string
   /** TLS at the client port, and between members over tcp. Default: null, unencrypted. */
-  readonly tls?: NodeTls | null
+  readonly tls?: ProcessTlsCertificates | null
   /** How coordinators authenticate to each other. Default: no authentication. */
   readonly proof?: LinkAuthentication
   readonly logger: Logger
@@ -194,7 +194,7 @@ export function findOwnMember<Row extends Pick<EnsembleMember, 'id'>>({
  * @param storedCount - the number of members in this coordinator's log.
  * @throws {RangeError} that names the port.
  */
-export function checkPortsAreFixed(
+export function checkEnsemblePortsAreNonZero(
   options: Pick<CoordinatorOptions, 'members' | 'joins' | 'transport'>,
   storedCount = 0,
 ): void {

@@ -5,8 +5,8 @@
 
 import type { Transport } from '../../protocol/transport.ts'
 import { raftEntryBytes } from '../raft/entry.ts'
-import type { MemberId } from '../raft/ids.ts'
-import { asMemberId } from '../raft/ids.ts'
+import type { RaftMemberId } from '../raft/ids.ts'
+import { asRaftMemberId } from '../raft/ids.ts'
 import {
   type CoordinatorMessage,
   coordinatorMessageToArray,
@@ -24,19 +24,19 @@ interface Batch {
   bytes: number
 }
 
-export class PeerLinks {
+export class CoordinatorPeerLinks {
   readonly #transport: Transport
   readonly #ensembleId: () => string
-  readonly #batches = new Map<MemberId, Batch>()
+  readonly #batches = new Map<RaftMemberId, Batch>()
   /** Peers whose link was down when we sent to them, so that the transport dropped the payload. */
-  readonly #refused = new Set<MemberId>()
+  readonly #refused = new Set<RaftMemberId>()
 
   constructor(transport: Transport, ensembleId: () => string) {
     this.#transport = transport
     this.#ensembleId = ensembleId
   }
 
-  send(to: MemberId, message: CoordinatorMessage): void {
+  send(to: RaftMemberId, message: CoordinatorMessage): void {
     let batch = this.#batches.get(to)
     if (batch === undefined) {
       batch = { arrays: [], bytes: 0 }
@@ -51,7 +51,7 @@ export class PeerLinks {
    * Sends all queued messages.
    * @returns the peers for which a message was dropped since the last flush.
    */
-  flush(): MemberId[] {
+  flush(): RaftMemberId[] {
     for (const [to, batch] of this.#batches) if (batch.arrays.length > 0) this.#sendBatch(to, batch)
     this.#transport.flush()
     const refused = [...this.#refused]
@@ -59,9 +59,9 @@ export class PeerLinks {
     return refused
   }
 
-  #sendBatch(to: MemberId, batch: Batch): void {
+  #sendBatch(to: RaftMemberId, batch: Batch): void {
     if (!this.#transport.send(to, encodeCoordinatorMessageBatch(this.#ensembleId(), batch.arrays)))
-      this.#refused.add(asMemberId(to))
+      this.#refused.add(asRaftMemberId(to))
     batch.arrays = []
     batch.bytes = 0
   }

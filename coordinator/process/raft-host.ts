@@ -4,20 +4,27 @@ import { asError } from '../../runtime/as-error.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import type {
   HardState,
-  Proposal,
   ProposalRejectReason,
   RaftEvent,
   RaftOutbox,
+  RaftProposal,
   RaftRoleName,
   Rng,
   SnapshotChunkFromDisk,
 } from '../raft/events.ts'
-import type { DiskWriteId, LogIndex, MemberId, ProposalId, ReadIndexRequestId, Term } from '../raft/ids.ts'
+import type {
+  DiskWriteId,
+  LogIndex,
+  ProposalId,
+  RaftMemberId,
+  ReadIndexRequestId,
+  Term,
+} from '../raft/ids.ts'
 import { asProposalId } from '../raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../raft/limits.ts'
 import type { Membership, RaftMember } from '../raft/membership.ts'
 import type { RaftMessage } from '../raft/messages.ts'
-import { createRaft, type RaftNodeState } from '../raft/state.ts'
+import { createRaftNodeState, type RaftNodeState } from '../raft/state.ts'
 import { step } from '../raft/step.ts'
 import type { RaftStorage } from './raft-storage.ts'
 import { MessagesAwaitingDisk } from './waiting-messages.ts'
@@ -36,7 +43,7 @@ export interface SnapshotStore {
     readonly bytesMax: number
   }): SnapshotChunkFromDisk | null
   /** Whether a chunk for this follower is worth reading now. If not, Raft asks again later. Default: true. */
-  isWantedBy?(follower: MemberId): boolean
+  isWantedBy?(follower: RaftMemberId): boolean
   /** Stores a chunk of the leader's snapshot. Offset 0 begins a new snapshot. */
   stage(part: SnapshotChunkFromDisk): void
   /**
@@ -49,7 +56,7 @@ export interface SnapshotStore {
 /** Callbacks from `RaftHost` to the coordinator that owns it. They must not call `RaftHost` synchronously. */
 export interface RaftHostCallbacks {
   /** Queues a message to another coordinator. It is sent at the end of this event loop iteration. */
-  send(to: MemberId, message: RaftMessage): void
+  send(to: RaftMemberId, message: RaftMessage): void
   commit(entries: readonly LogEntry[]): void
   /** Replaces the state machine's content with a snapshot from the leader. */
   restore(snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void
@@ -63,7 +70,7 @@ export interface RaftHostCallbacks {
   readReady(id: ReadIndexRequestId): void
   /** No leader has confirmed the read. It may be retried at the next tick. */
   readRefused(id: ReadIndexRequestId): void
-  roleChanged(role: RaftRoleName, term: Term, leader: MemberId | null): void
+  roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void
   /**
    * Asks the owner to call `endIteration` at the end of this event loop iteration, because work is pending.
    */
@@ -73,8 +80,8 @@ export interface RaftHostCallbacks {
 }
 
 interface RaftHostOptions {
-  readonly self: MemberId
-  readonly voters: readonly MemberId[]
+  readonly self: RaftMemberId
+  readonly voters: readonly RaftMemberId[]
   /** The list of coordinators that was stored with the snapshot, or null if there is none. */
   readonly membership: Membership | null
   readonly limits: Partial<RaftLimits>
@@ -101,7 +108,7 @@ export class RaftHost implements RaftOutbox {
   readonly #messages: MessagesAwaitingDisk
   /** Snapshot chunks that followers need. They are read from disk at the end of this event loop iteration. */
   #snapshotReads: {
-    readonly to: MemberId
+    readonly to: RaftMemberId
     readonly part: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number }
   }[] = []
   /**
@@ -116,7 +123,7 @@ export class RaftHost implements RaftOutbox {
     this.#snapshots = options.snapshots
     this.#user = options.user
     this.#messages = new MessagesAwaitingDisk((to, message) => this.#user.send(to, message))
-    this.raft = createRaft({
+    this.raft = createRaftNodeState({
       self: options.self,
       voters: options.voters,
       membership: options.membership,
@@ -142,7 +149,7 @@ export class RaftHost implements RaftOutbox {
     if (!this.#stopped) step(this.raft, event, this)
   }
 
-  propose(commands: readonly Proposal[]): void {
+  propose(commands: readonly RaftProposal[]): void {
     if (commands.length > 0) this.step({ type: 'propose', commands })
   }
 
@@ -184,7 +191,7 @@ export class RaftHost implements RaftOutbox {
     this.#storage.persist(record)
   }
 
-  send(to: MemberId, message: RaftMessage, after: DiskWriteId): void {
+  send(to: RaftMemberId, message: RaftMessage, after: DiskWriteId): void {
     this.#messages.send(to, message, after)
   }
 
@@ -196,7 +203,7 @@ export class RaftHost implements RaftOutbox {
     this.#user.proposed(id, at)
   }
 
-  rejectProposal(id: ProposalId, _leader: MemberId | null, reason: ProposalRejectReason): void {
+  rejectProposal(id: ProposalId, _leader: RaftMemberId | null, reason: ProposalRejectReason): void {
     this.#user.rejected(id, reason)
   }
 
@@ -208,7 +215,7 @@ export class RaftHost implements RaftOutbox {
     this.#user.readRefused(id)
   }
 
-  readSnapshot(to: MemberId, part: Parameters<RaftOutbox['readSnapshot']>[1]): void {
+  readSnapshot(to: RaftMemberId, part: Parameters<RaftOutbox['readSnapshot']>[1]): void {
     this.#snapshotReads.push({ to, part })
     this.#user.touched()
   }
@@ -255,7 +262,7 @@ export class RaftHost implements RaftOutbox {
     this.step({ type: 'compacted', meta })
   }
 
-  roleChanged(role: RaftRoleName, term: Term, leader: MemberId | null): void {
+  roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void {
     this.#user.roleChanged(role, term, leader)
   }
 }

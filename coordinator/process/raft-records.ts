@@ -6,7 +6,7 @@
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import type { HardState } from '../raft/events.ts'
 import type { LogIndex } from '../raft/ids.ts'
-import { asLogIndex, asMemberId, asTerm } from '../raft/ids.ts'
+import { asLogIndex, asRaftMemberId, asTerm } from '../raft/ids.ts'
 
 export type RaftRecord =
   | { readonly type: 'hard-state'; readonly hardState: HardState }
@@ -60,7 +60,7 @@ export function decodeRaftRecord(type: number, payload: Uint8Array): RaftRecord 
       const vote = decoder.decode(rest)
       return {
         type: 'hard-state',
-        hardState: { term: asTerm(first), votedFor: vote === '' ? null : asMemberId(vote) },
+        hardState: { term: asTerm(first), votedFor: vote === '' ? null : asRaftMemberId(vote) },
       }
     }
     case RAFT_RECORD_TYPES.entry: {

@@ -7,7 +7,7 @@ import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import type { HardState, RaftDiskWrite } from '../raft/events.ts'
 import type { DiskWriteId, LogIndex } from '../raft/ids.ts'
-import { EMPTY_HARD_STATE, EMPTY_SNAPSHOT } from '../raft/state.ts'
+import { EMPTY_HARD_STATE, EMPTY_SNAPSHOT_META } from '../raft/state.ts'
 import {
   decodeRaftRecord,
   encodeRaftRecordPayload,
@@ -87,7 +87,7 @@ export class RaftStorage {
 
   #recover(records: Iterable<WalRecord>, snapshot: SnapshotMeta): StoredRaftState {
     const entries: LogEntry[] = []
-    let needed = EMPTY_SNAPSHOT
+    let needed = EMPTY_SNAPSHOT_META
     for (const { type, payload, position } of records) {
       const record = decodeRaftRecord(type, payload)
       if (record === null) throw this.#corrupt(position, `record ${position} has unknown type ${type}`)

@@ -3,12 +3,12 @@
  * (Raft thesis §4.2). New members join as learners, and each becomes a voter once it has caught up. Only then
  * are old voters removed.
  */
-import type { LogIndex, MemberId } from '../raft/ids.ts'
+import type { LogIndex, RaftMemberId } from '../raft/ids.ts'
 import type { Membership, RaftMember } from '../raft/membership.ts'
 import { newestMembership } from '../raft/membership.ts'
 import type { LeaderState, RaftNodeState } from '../raft/state.ts'
 import { parseEnsembleConfigLines } from '../znodes/ensemble-rows.ts'
-import { toRaftMember, withDistinctElectionPorts } from './member-addresses.ts'
+import { configLineToRaftMember, withDistinctElectionPorts } from './member-addresses.ts'
 
 type ReconfigStep =
   | { readonly type: 'change'; readonly members: readonly RaftMember[] }
@@ -34,10 +34,10 @@ export class EnsembleReconfigurer {
    * The voter that is to be removed next, and the leader's heartbeat round at the time of that decision.
    * Replies to later rounds prove that the remaining voters are alive.
    */
-  #retires: { readonly id: MemberId; readonly term: number; readonly round: number } | null = null
+  #retires: { readonly id: RaftMemberId; readonly term: number; readonly round: number } | null = null
   /** The last Raft configuration in which `#correction` found no port to correct. It is not checked again. */
   #proper: Membership | null = null
-  readonly #rounds = new Map<MemberId, { readonly goal: LogIndex; readonly sinceMs: number }>()
+  readonly #rounds = new Map<RaftMemberId, { readonly goal: LogIndex; readonly sinceMs: number }>()
 
   constructor(patienceMs: number) {
     this.#patienceMs = patienceMs
@@ -60,7 +60,9 @@ export class EnsembleReconfigurer {
     }
     if (this.#abandoned) return null
     if (!isSteady(raft, role)) return null
-    const goal = (parseEnsembleConfigLines(wanted) ?? []).map((row) => toRaftMember(row, current.members))
+    const goal = (parseEnsembleConfigLines(wanted) ?? []).map((row) =>
+      configLineToRaftMember(row, current.members),
+    )
     const step = this.#step(raft, role, { goal, now: current.members }, nowMs)
     this.#abandoned = step?.type === 'abandon'
     return step
@@ -119,7 +121,7 @@ export class EnsembleReconfigurer {
     return { type: 'change', members: wanted === undefined ? others : [...others, wanted] }
   }
 
-  #keepsPace(raft: RaftNodeState, leader: LeaderState, id: MemberId, nowMs: number): boolean {
+  #keepsPace(raft: RaftNodeState, leader: LeaderState, id: RaftMemberId, nowMs: number): boolean {
     const progress = leader.progress.get(id)
     if (progress === undefined || progress.mode.type === 'snapshot') return false
     const round = this.#rounds.get(id)
@@ -147,7 +149,7 @@ function withLearners(now: readonly RaftMember[], goal: readonly RaftMember[]): 
   return [...moved, ...added.map((row) => ({ ...row, voter: false }))]
 }
 
-const isVoterIn = (rows: readonly RaftMember[], id: MemberId): boolean =>
+const isVoterIn = (rows: readonly RaftMember[], id: RaftMemberId): boolean =>
   rows.some((row) => row.id === id && row.voter)
 
 const replaced = (rows: readonly RaftMember[], by: RaftMember): readonly RaftMember[] =>

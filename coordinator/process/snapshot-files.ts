@@ -9,7 +9,7 @@ import { syncDirectory } from '../../runtime/storage/wal/segments.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../raft/events.ts'
 import { asLogIndex, asTerm } from '../raft/ids.ts'
-import { EMPTY_SNAPSHOT } from '../raft/state.ts'
+import { EMPTY_SNAPSHOT_META } from '../raft/state.ts'
 
 const MAGIC = Buffer.from('CATENSNP', 'latin1')
 const FORMAT = 1
@@ -42,7 +42,7 @@ export interface StoredSnapshot {
 
 export class SnapshotFiles {
   readonly #directory: string
-  #newest: SnapshotMeta = EMPTY_SNAPSHOT
+  #newest: SnapshotMeta = EMPTY_SNAPSHOT_META
   /** The temporary file for a snapshot that is being received from the leader. */
   #staged: { readonly fd: number; bytes: number } | null = null
 

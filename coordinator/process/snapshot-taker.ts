@@ -1,5 +1,5 @@
 import type { SnapshotMeta } from '../raft/entry.ts'
-import type { MemberEnvironment } from './member-environment.ts'
+import type { CoordinatorMemberEnvironment } from './member-environment.ts'
 import type { CoordinatorMemberSettings } from './options.ts'
 import type { CoordinatorStateMachine, StateMachineSnapshot } from './state-machine.ts'
 
@@ -8,7 +8,7 @@ const SNAPSHOT_BYTES = 64 * 1024 * 1024
 
 interface SnapshotTakerOptions {
   readonly settings: CoordinatorMemberSettings
-  readonly ports: MemberEnvironment
+  readonly ports: CoordinatorMemberEnvironment
   readonly machine: CoordinatorStateMachine
   /** Called when the snapshot is durable, so that the entries that it covers may be deleted. */
   readonly taken: (meta: SnapshotMeta) => void

@@ -15,7 +15,7 @@ import {
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import { asLogIndex } from '../raft/ids.ts'
 import { decodeMembership, encodeMembership, type Membership } from '../raft/membership.ts'
-import { EMPTY_SNAPSHOT } from '../raft/state.ts'
+import { EMPTY_SNAPSHOT_META } from '../raft/state.ts'
 import { applyCommandToTree, type ZnodeCommandResult } from '../znodes/apply.ts'
 import { decodeZnodeCommand, type ZnodeCommand } from '../znodes/command.ts'
 import { IncrementalSnapshot } from '../znodes/incremental-snapshot.ts'
@@ -64,7 +64,7 @@ export interface StateMachineSnapshot {
 export class CoordinatorStateMachine {
   #tree: ZnodeTree = newTreeWithBuiltInZnodes()
   #ensemble: EnsembleIdentity | null = null
-  #applied: SnapshotMeta = EMPTY_SNAPSHOT
+  #applied: SnapshotMeta = EMPTY_SNAPSHOT_META
   #membership: Membership | null = null
   /** The snapshot that is being taken. */
   #walk: IncrementalSnapshot | null = null

@@ -11,7 +11,7 @@ const number = v.number()
 const text = v.string()
 
 /** The part of a coordinator's status that covers Raft, the znodes and the clients. */
-export type MemberStatus = SchemaOutput<typeof memberStatusSchema>
+export type CoordinatorMemberStatus = SchemaOutput<typeof memberStatusSchema>
 const memberStatusSchema = v.object({
   member: text,
   /** The error that has stopped this member, or `null` if it is running. */
@@ -71,5 +71,5 @@ export const coordinatorStatusSchema = v.object({
 })
 
 /** @returns null if the coordinator is ready, else the reason that `/readyz` gives. */
-export const whyCoordinatorNotReady = ({ failure, leader }: MemberStatus): string | null =>
+export const whyCoordinatorNotReady = ({ failure, leader }: CoordinatorMemberStatus): string | null =>
   failure ?? (leader === null ? 'no leader of the coordinators is known' : null)

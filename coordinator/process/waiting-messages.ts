@@ -1,9 +1,9 @@
-import type { DiskWriteId, MemberId } from '../raft/ids.ts'
+import type { DiskWriteId, RaftMemberId } from '../raft/ids.ts'
 import { NO_DISK_WRITE } from '../raft/ids.ts'
 import type { RaftMessage } from '../raft/messages.ts'
 
 interface WaitingMessage {
-  readonly to: MemberId
+  readonly to: RaftMemberId
   readonly message: RaftMessage
   readonly after: DiskWriteId
 }
@@ -13,16 +13,16 @@ interface WaitingMessage {
  * all earlier writes, are durable (Raft, Figure 2).
  */
 export class MessagesAwaitingDisk {
-  readonly #send: (to: MemberId, message: RaftMessage) => void
+  readonly #send: (to: RaftMemberId, message: RaftMessage) => void
   #durable = NO_DISK_WRITE
   /** Messages that wait for a disk write, oldest first. */
   #waiting: WaitingMessage[] = []
 
-  constructor(send: (to: MemberId, message: RaftMessage) => void) {
+  constructor(send: (to: RaftMemberId, message: RaftMessage) => void) {
     this.#send = send
   }
 
-  send(to: MemberId, message: RaftMessage, after: DiskWriteId): void {
+  send(to: RaftMemberId, message: RaftMessage, after: DiskWriteId): void {
     if (after <= this.#durable) this.#send(to, message)
     else this.#waiting.push({ to, message, after })
   }

@@ -5,7 +5,7 @@
 import { invariant } from '../../protocol/invariants.ts'
 import { type LogEntry, raftEntryBytes } from './entry.ts'
 import type { RaftOutbox } from './events.ts'
-import type { LogIndex, MemberId } from './ids.ts'
+import type { LogIndex, RaftMemberId } from './ids.ts'
 import { asLogIndex, NO_LOG_INDEX } from './ids.ts'
 import type { RaftLog } from './log.ts'
 import type { AppendConflict, AppendEntries, AppendMatched } from './messages.ts'
@@ -14,7 +14,7 @@ import { appendToLog, commitUpTo, newestPendingDiskWrite, truncateLog } from './
 
 export function onAppendEntries(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   message: AppendEntries,
   out: RaftOutbox,
 ): void {

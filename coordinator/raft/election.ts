@@ -5,7 +5,7 @@
  */
 
 import type { RaftOutbox } from './events.ts'
-import type { LogIndex, MemberId, Term } from './ids.ts'
+import type { LogIndex, RaftMemberId, Term } from './ids.ts'
 import { asLogIndex, asTerm } from './ids.ts'
 import { checkRaftLimits, type RaftLimits } from './limits.ts'
 import type { RaftLog } from './log.ts'
@@ -17,7 +17,7 @@ import { replicateToAll } from './replication.ts'
 import type { LeaderState, RaftNodeState } from './state.ts'
 import {
   appendToLog,
-  isVoter,
+  isSelfVoter,
   newestPendingDiskWrite,
   otherVoters,
   persistHardState,
@@ -72,7 +72,7 @@ export function onElectionTick(raft: RaftNodeState, out: RaftOutbox): void {
  * Departs: Raft notices a dead leader only by the election timeout. A wrong report still deposes nobody,
  * because a pre-vote needs a majority of members that have all lost the leader.
  */
-export function onMemberProcessEnded(raft: RaftNodeState, member: MemberId, out: RaftOutbox): void {
+export function onMemberProcessEnded(raft: RaftNodeState, member: RaftMemberId, out: RaftOutbox): void {
   if (raft.role.type !== 'follower' || raft.leader !== member) return
   raft.leader = null
   raft.vacancy = { leader: member, term: raft.term, ticks: 0 }
@@ -103,7 +103,7 @@ function standInTurn(raft: RaftNodeState, out: RaftOutbox): void {
  * can be elected (thesis §4.2.2).
  */
 function mayStand(raft: RaftNodeState): boolean {
-  if (isVoter(raft)) return true
+  if (isSelfVoter(raft)) return true
   const before = raft.memberships.at(-2)
   return (
     before !== undefined &&
@@ -116,7 +116,7 @@ function mayStand(raft: RaftNodeState): boolean {
 export function becomeFollower(
   raft: RaftNodeState,
   term: Term,
-  leader: MemberId | null,
+  leader: RaftMemberId | null,
   out: RaftOutbox,
 ): void {
   if (term > raft.term) {
@@ -136,7 +136,7 @@ export function becomeFollower(
 function startPreVote(raft: RaftNodeState, out: RaftOutbox): void {
   restartElectionTimer(raft)
   raft.leader = null
-  raft.role = { type: 'pre-candidate', grants: new Set(isVoter(raft) ? [raft.self] : []) }
+  raft.role = { type: 'pre-candidate', grants: new Set(isSelfVoter(raft) ? [raft.self] : []) }
   const { term, log } = raft
   for (const to of otherVoters(raft)) {
     out.send(
@@ -150,7 +150,7 @@ function startPreVote(raft: RaftNodeState, out: RaftOutbox): void {
 
 export function onPreVoteRequest(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   request: PreVoteRequest,
   out: RaftOutbox,
 ): void {
@@ -165,7 +165,7 @@ export function onPreVoteRequest(
 
 export function onPreVoteReply(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   reply: PreVoteReply,
   out: RaftOutbox,
 ): void {
@@ -216,7 +216,7 @@ function startElection(
 /** Handles a vote request of our own term. */
 export function onVoteRequest(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   request: VoteRequest,
   out: RaftOutbox,
 ): void {
@@ -231,7 +231,12 @@ export function onVoteRequest(
   out.send(from, { type: 'vote-reply', term: raft.term, granted }, newestPendingDiskWrite(raft))
 }
 
-export function onVoteReply(raft: RaftNodeState, from: MemberId, reply: VoteReply, out: RaftOutbox): void {
+export function onVoteReply(
+  raft: RaftNodeState,
+  from: RaftMemberId,
+  reply: VoteReply,
+  out: RaftOutbox,
+): void {
   // Ignore a stale reply, a refusal, and a reply from a non-voter.
   if (raft.role.type !== 'candidate' || !reply.granted || !raft.voters.includes(from)) return
   raft.role.grants.add(from)
@@ -241,7 +246,7 @@ export function onVoteReply(raft: RaftNodeState, from: MemberId, reply: VoteRepl
 /** Counts a candidate's vote for itself, now that the vote is on disk. */
 export function onOwnVoteDurable(raft: RaftNodeState, out: RaftOutbox): void {
   if (raft.role.type !== 'candidate' || !raft.writes.isDurable(raft.role.voteWrite)) return
-  if (isVoter(raft)) raft.role.grants.add(raft.self)
+  if (isSelfVoter(raft)) raft.role.grants.add(raft.self)
   if (raft.role.grants.size >= quorumSize(raft)) becomeLeader(raft, out)
 }
 
@@ -271,11 +276,11 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
  * A leader steps down if no majority has answered within an election timeout, so that its clients try another
  * member (thesis §6.2).
  */
-export function checkQuorum(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
+export function stepDownIfQuorumLost(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   leader.quorumElapsed += 1
   if (leader.quorumElapsed < raft.limits.electionTicksMin) return
   leader.quorumElapsed = 0
-  let heard = isVoter(raft) ? 1 : 0
+  let heard = isSelfVoter(raft) ? 1 : 0
   for (const [id, progress] of leader.progress) {
     if (progress.heard && raft.voters.includes(id)) heard += 1
     progress.heard = false
@@ -291,7 +296,7 @@ export const stepDown = (raft: RaftNodeState, out: RaftOutbox): void =>
  * Handles the leader's request that we take over the leadership. We start an election without a pre-vote, and
  * the voters may vote for us although their leader is alive (thesis §3.10).
  */
-export function onTimeoutNow(raft: RaftNodeState, from: MemberId, out: RaftOutbox): void {
+export function onTimeoutNow(raft: RaftNodeState, from: RaftMemberId, out: RaftOutbox): void {
   // The leader may have aborted the leadership transfer since it sent this message. Obeying it is still safe,
   // because it only causes an election.
   if (raft.role.type !== 'follower' || raft.leader !== from || !mayStand(raft)) return

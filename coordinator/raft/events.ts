@@ -1,5 +1,5 @@
 import type { LogEntry, SnapshotMeta } from './entry.ts'
-import type { DiskWriteId, LogIndex, MemberId, ProposalId, ReadIndexRequestId, Term } from './ids.ts'
+import type { DiskWriteId, LogIndex, ProposalId, RaftMemberId, ReadIndexRequestId, Term } from './ids.ts'
 import type { RaftMember } from './membership.ts'
 import type { RaftMessage } from './messages.ts'
 
@@ -15,10 +15,10 @@ export interface Rng {
 /** The state that must survive a restart (Raft, Figure 2). */
 export interface HardState {
   readonly term: Term
-  readonly votedFor: MemberId | null
+  readonly votedFor: RaftMemberId | null
 }
 
-export interface Proposal {
+export interface RaftProposal {
   readonly id: ProposalId
   readonly command: Uint8Array
 }
@@ -27,11 +27,11 @@ export interface Proposal {
 export type RaftEvent =
   /** One tick of time has passed: 10 to 100 ms, as the runtime decides. */
   | { readonly type: 'tick' }
-  | { readonly type: 'message'; readonly from: MemberId; readonly message: RaftMessage }
+  | { readonly type: 'message'; readonly from: RaftMemberId; readonly message: RaftMessage }
   /**
    * New commands for the log. Each command is answered by `proposed` or `rejectProposal` in the same step.
    */
-  | { readonly type: 'propose'; readonly commands: readonly Proposal[] }
+  | { readonly type: 'propose'; readonly commands: readonly RaftProposal[] }
   /**
    * All writes up to this id, from `persist` or `installSnapshot`, are on disk and would survive a power cut.
    */
@@ -52,18 +52,18 @@ export type RaftEvent =
    * chunk (offset 0) of a newer one. Not answering is allowed: the leader asks again after
    * `snapshotRetryTicks`.
    */
-  | ({ readonly type: 'snapshot-chunk-read'; readonly to: MemberId } & SnapshotChunkFromDisk)
+  | ({ readonly type: 'snapshot-chunk-read'; readonly to: RaftMemberId } & SnapshotChunkFromDisk)
   /**
    * Hands leadership to another member. Only a leader acts on this. It aborts the transfer after
    * `electionTicksMax`.
    */
-  | { readonly type: 'transfer-leadership'; readonly to: MemberId }
+  | { readonly type: 'transfer-leadership'; readonly to: RaftMemberId }
   /**
    * A connection to this member was refused, so its process has ended. If it was the leader, the election
    * begins without the election timeout. A wrong event is safe. If the leader reads under a lease, that lease
    * must not rest on the election timeout.
    */
-  | { readonly type: 'member-gone'; readonly member: MemberId }
+  | { readonly type: 'member-gone'; readonly member: RaftMemberId }
   /**
    * Proposes a new list of members, which may add or remove at most one voter. The answer is `proposed` or
    * `rejectProposal`.
@@ -114,7 +114,7 @@ export interface RaftOutbox {
    * Send a message, but only after the disk write `afterWrite` and all earlier writes are durable. If
    * `afterWrite` is 0, send it immediately.
    */
-  send(to: MemberId, message: RaftMessage, afterWrite: DiskWriteId): void
+  send(to: RaftMemberId, message: RaftMessage, afterWrite: DiskWriteId): void
   /**
    * Apply newly committed entries, no-ops included. Indexes are consecutive from the snapshot's `lastIndex +
    * 1`. Each entry is delivered once, and again only after a restart. The entries are durable on a majority,
@@ -128,7 +128,7 @@ export interface RaftOutbox {
    */
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void
   /** The proposal was not appended. `leader` is the member to ask instead, if known. */
-  rejectProposal(id: ProposalId, leader: MemberId | null, reason: ProposalRejectReason): void
+  rejectProposal(id: ProposalId, leader: RaftMemberId | null, reason: ProposalRejectReason): void
   /**
    * The linearizable read `id` may now be served. It must see all entries up to `index`, and those have been
    * passed to `commit`.
@@ -141,7 +141,7 @@ export interface RaftOutbox {
    * is null.
    */
   readSnapshot(
-    to: MemberId,
+    to: RaftMemberId,
     part: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number },
   ): void
   /**
@@ -152,5 +152,5 @@ export interface RaftOutbox {
    */
   installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void
   /** Called at the end of a step in which the role, the term or the leader changed. */
-  roleChanged(role: RaftRoleName, term: Term, leader: MemberId | null): void
+  roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void
 }

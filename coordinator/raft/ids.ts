@@ -4,7 +4,7 @@ declare const brand: unique symbol
 type Brand<Base, Name extends string> = Base & { readonly [brand]: Name }
 
 /** One coordinator, for example `coordinator-1`. Stable across restarts. */
-export type MemberId = Brand<string, 'MemberId'>
+export type RaftMemberId = Brand<string, 'RaftMemberId'>
 /** A Raft term. Each term has at most one leader. It is unrelated to the epoch of a chain. */
 export type Term = Brand<number, 'Term'>
 /** Position in the replicated log, consecutive from 1. 0 means "before the first". */
@@ -19,7 +19,7 @@ export type ProposalId = Brand<number, 'ProposalId'>
 /** Correlates a linearizable read with its answer. Never leaves the process. */
 export type ReadIndexRequestId = Brand<number, 'ReadIndexRequestId'>
 
-export const asMemberId = (id: string) => id as MemberId
+export const asRaftMemberId = (id: string) => id as RaftMemberId
 export const asTerm = (n: number) => n as Term
 export const asLogIndex = (n: number) => n as LogIndex
 export const asDiskWriteId = (n: number) => n as DiskWriteId

@@ -5,13 +5,13 @@
  */
 import { restartElectionTimer, stepDown } from './election.ts'
 import type { ProposalRejectReason, RaftOutbox } from './events.ts'
-import type { MemberId, ProposalId } from './ids.ts'
+import type { ProposalId, RaftMemberId } from './ids.ts'
 import { asLogIndex, NO_DISK_WRITE } from './ids.ts'
 import type { RaftMember } from './membership.ts'
 import { countChangedVoters, encodeMembership, newestMembership } from './membership.ts'
 import { replicateToAll } from './replication.ts'
 import type { LeaderState, RaftNodeState } from './state.ts'
-import { appendToLog, isVoter } from './state.ts'
+import { appendToLog, isSelfVoter } from './state.ts'
 
 /**
  * Proposes a new list of members (a configuration), and answers with `proposed` or `rejectProposal` in the
@@ -55,10 +55,10 @@ export function advanceMembershipChange(raft: RaftNodeState, leader: LeaderState
   const { memberships, commit } = raft
   const { index, members } = newestMembership(memberships)
   if (index > commit) return // keep replicating to removed members, so that they learn of their removal
-  const belongs = (id: MemberId): boolean => members.some((member) => member.id === id)
+  const belongs = (id: RaftMemberId): boolean => members.some((member) => member.id === id)
   for (const id of leader.progress.keys()) if (!belongs(id)) leader.progress.delete(id)
   if (leader.transfer !== null && !belongs(leader.transfer.to)) leader.transfer = null
-  if (isVoter(raft) || index === 0) return
+  if (isSelfVoter(raft) || index === 0) return
   // The leader's own removal is committed (thesis §4.2.2). It asks the most up-to-date voter to start an
   // election at once, so that the ensemble need not wait for a timeout.
   const [best] = [...leader.progress]

@@ -6,12 +6,12 @@
 
 import * as v from 'valibot'
 import type { LogEntry } from './entry.ts'
-import type { LogIndex, MemberId } from './ids.ts'
-import { asLogIndex, asMemberId, NO_LOG_INDEX } from './ids.ts'
+import type { LogIndex, RaftMemberId } from './ids.ts'
+import { asLogIndex, asRaftMemberId, NO_LOG_INDEX } from './ids.ts'
 
 /** One member in a configuration. */
 export interface RaftMember {
-  readonly id: MemberId
+  readonly id: RaftMemberId
   /**
    * False for a learner: it receives the log, but does not vote or count towards a majority (thesis §4.2.1).
    */
@@ -30,12 +30,12 @@ export interface Membership {
 }
 
 /** The initial configuration of a new ensemble. */
-export const initialMembership = (voters: readonly MemberId[]): Membership => ({
+export const initialMembership = (voters: readonly RaftMemberId[]): Membership => ({
   index: NO_LOG_INDEX,
   members: sorted(voters.map((id) => ({ id, voter: true, address: '' }))),
 })
 
-export const votersIn = ({ members }: Membership): MemberId[] =>
+export const votersIn = ({ members }: Membership): RaftMemberId[] =>
   members.flatMap(({ id, voter }) => (voter ? [id] : []))
 
 function sorted(members: readonly RaftMember[]): RaftMember[] {
@@ -67,7 +67,7 @@ const rowsSchema = v.array(v.tuple([v.string(), v.boolean(), v.string()]))
  */
 export function parseRaftMembers(raw: unknown): readonly RaftMember[] | null {
   if (!v.is(rowsSchema, raw)) return null
-  const members = raw.map(([id, voter, address]) => ({ id: asMemberId(id), voter, address }))
+  const members = raw.map(([id, voter, address]) => ({ id: asRaftMemberId(id), voter, address }))
   return new Set(members.map(({ id }) => id)).size === members.length ? sorted(members) : null
 }
 

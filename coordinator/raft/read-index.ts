@@ -6,14 +6,14 @@
  */
 
 import type { RaftOutbox } from './events.ts'
-import type { LogIndex, MemberId, ReadIndexRequestId } from './ids.ts'
+import type { LogIndex, RaftMemberId, ReadIndexRequestId } from './ids.ts'
 import { NO_DISK_WRITE } from './ids.ts'
 import type { ReadIndexReply, ReadIndexRequest } from './messages.ts'
-import { announceCommit, sendHeartbeats } from './replication.ts'
+import { sendCommitIndexToFollower, sendHeartbeats } from './replication.ts'
 import type { LeaderState, PendingReadIndex, RaftNodeState } from './state.ts'
 import { highestValueReachedByQuorum, newestPendingDiskWrite } from './state.ts'
 
-export function onReadIndex(raft: RaftNodeState, id: ReadIndexRequestId, out: RaftOutbox): void {
+export function onLocalReadIndexRequest(raft: RaftNodeState, id: ReadIndexRequestId, out: RaftOutbox): void {
   const { reads, limits, role } = raft
   if (role.type === 'leader') {
     if (pendingAt(role) >= limits.pendingReadsMax) return out.readRefused(id)
@@ -40,7 +40,7 @@ const pendingAt = ({ reads }: LeaderState): number =>
  */
 export function onReadIndexRequest(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   { incarnation, batch }: ReadIndexRequest,
   out: RaftOutbox,
 ): void {
@@ -91,7 +91,7 @@ function answerConfirmed(raft: RaftNodeState, leader: LeaderState, out: RaftOutb
 function answer(raft: RaftNodeState, request: PendingReadIndex, index: LogIndex, out: RaftOutbox): void {
   if (request.type === 'local') return out.readReady(request.id, index)
   const { incarnation, batch } = request
-  announceCommit(raft, request.from, index, out)
+  sendCommitIndexToFollower(raft, request.from, index, out)
   out.send(
     request.from,
     { type: 'read-index-reply', term: raft.term, incarnation, batch, index },
@@ -105,7 +105,7 @@ function answer(raft: RaftNodeState, request: PendingReadIndex, index: LogIndex,
  */
 export function answerReadIndexUnderLease(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   { incarnation, batch }: ReadIndexRequest,
   out: RaftOutbox,
 ): void {
@@ -128,7 +128,7 @@ export function refuseReadsOnStepDown({ reads }: LeaderState, out: RaftOutbox): 
  */
 export function onReadIndexReply(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   reply: ReadIndexReply,
   out: RaftOutbox,
 ): void {
@@ -165,7 +165,7 @@ export function advanceForwardedReads(raft: RaftNodeState, out: RaftOutbox): voi
   }
 }
 
-function sendBatch(raft: RaftNodeState, leader: MemberId, out: RaftOutbox): void {
+function sendBatch(raft: RaftNodeState, leader: RaftMemberId, out: RaftOutbox): void {
   const { incarnation, batch } = raft.reads
   const after = raft.readsSkipDisk ? NO_DISK_WRITE : newestPendingDiskWrite(raft)
   out.send(leader, { type: 'read-index-request', term: raft.term, incarnation, batch }, after)

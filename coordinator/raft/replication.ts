@@ -5,8 +5,8 @@
  */
 import { invariant } from '../../protocol/invariants.ts'
 import type { LogEntry } from './entry.ts'
-import type { Proposal, ProposalRejectReason, RaftOutbox } from './events.ts'
-import type { LogIndex, MemberId } from './ids.ts'
+import type { ProposalRejectReason, RaftOutbox, RaftProposal } from './events.ts'
+import type { LogIndex, RaftMemberId } from './ids.ts'
 import { asLogIndex, NO_DISK_WRITE, NO_TERM } from './ids.ts'
 import type { RaftLog } from './log.ts'
 import type { AppendConflict, AppendReply } from './messages.ts'
@@ -15,7 +15,7 @@ import { becomePipelining, becomeProbing, becomeSnapshotting } from './progress.
 import type { LeaderState, RaftNodeState } from './state.ts'
 import { appendToLog, commitUpTo, highestValueReachedByQuorum } from './state.ts'
 
-export function onPropose(raft: RaftNodeState, commands: readonly Proposal[], out: RaftOutbox): void {
+export function onPropose(raft: RaftNodeState, commands: readonly RaftProposal[], out: RaftOutbox): void {
   if (raft.role.type !== 'leader') {
     for (const { id } of commands) out.rejectProposal(id, raft.leader, 'not-leader')
     return
@@ -59,7 +59,12 @@ export function replicateToAll(raft: RaftNodeState, leader: LeaderState, out: Ra
 }
 
 /** Sends a follower as many entries as the limits allow, and the commit index if it has advanced. */
-export function replicateTo(raft: RaftNodeState, leader: LeaderState, to: MemberId, out: RaftOutbox): void {
+export function replicateTo(
+  raft: RaftNodeState,
+  leader: LeaderState,
+  to: RaftMemberId,
+  out: RaftOutbox,
+): void {
   const progress = leader.progress.get(to)
   if (progress === undefined || progress.mode.type === 'snapshot') return
   if (progress.next <= raft.log.base.lastIndex) return beginSnapshot(raft, to, progress, out)
@@ -80,7 +85,12 @@ export function replicateTo(raft: RaftNodeState, leader: LeaderState, to: Member
 
 /** Sends a follower the commit index, unless it was sent one of at least `index`. */
 // Mutant: read-waits-for-heartbeat
-export function announceCommit(raft: RaftNodeState, to: MemberId, index: LogIndex, out: RaftOutbox): void {
+export function sendCommitIndexToFollower(
+  raft: RaftNodeState,
+  to: RaftMemberId,
+  index: LogIndex,
+  out: RaftOutbox,
+): void {
   if (raft.role.type !== 'leader') return
   const progress = raft.role.progress.get(to)
   if (progress?.mode.type === 'pipelining' && progress.sentCommit < index)
@@ -103,7 +113,7 @@ function roomInPipeline(
 function sendAppend(
   raft: RaftNodeState,
   leader: LeaderState,
-  to: MemberId,
+  to: RaftMemberId,
   progress: FollowerProgress,
   entries: readonly LogEntry[],
   out: RaftOutbox,
@@ -144,7 +154,7 @@ export function sendHeartbeats(raft: RaftNodeState, leader: LeaderState, out: Ra
 export function onAppendReply(
   raft: RaftNodeState,
   leader: LeaderState,
-  from: MemberId,
+  from: RaftMemberId,
   reply: AppendReply,
   out: RaftOutbox,
 ): void {
@@ -173,7 +183,7 @@ export function recordFollowerContact(progress: FollowerProgress, round: number)
 export function onAppendMatched(
   raft: RaftNodeState,
   leader: LeaderState,
-  from: MemberId,
+  from: RaftMemberId,
   index: LogIndex,
   out: RaftOutbox,
 ): void {
@@ -195,7 +205,7 @@ export function onAppendMatched(
 function onConflict(
   raft: RaftNodeState,
   leader: LeaderState,
-  from: MemberId,
+  from: RaftMemberId,
   conflict: AppendConflict,
   out: RaftOutbox,
 ): void {
@@ -238,7 +248,12 @@ export function advanceCommit(raft: RaftNodeState, leader: LeaderState, out: Raf
   if (raft.hasEagerFollowers) replicateToAll(raft, leader, out) // their clients wait for the commit index
 }
 
-function beginSnapshot(raft: RaftNodeState, to: MemberId, progress: FollowerProgress, out: RaftOutbox): void {
+function beginSnapshot(
+  raft: RaftNodeState,
+  to: RaftMemberId,
+  progress: FollowerProgress,
+  out: RaftOutbox,
+): void {
   becomeSnapshotting(progress)
   out.readSnapshot(to, { meta: null, offset: 0, bytesMax: raft.limits.snapshotChunkBytesMax })
 }

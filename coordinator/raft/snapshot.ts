@@ -6,7 +6,7 @@
 import { invariant } from '../../protocol/invariants.ts'
 import type { SnapshotMeta } from './entry.ts'
 import type { RaftOutbox, SnapshotChunkFromDisk } from './events.ts'
-import type { LogIndex, MemberId } from './ids.ts'
+import type { LogIndex, RaftMemberId } from './ids.ts'
 import { NO_DISK_WRITE } from './ids.ts'
 import { membershipAt, newestMembership } from './membership.ts'
 import type { SnapshotChunk, SnapshotReply } from './messages.ts'
@@ -64,7 +64,7 @@ export function onSnapshotResendTick(raft: RaftNodeState, leader: LeaderState, o
   }
 }
 
-function readChunk(raft: RaftNodeState, to: MemberId, transfer: SnapshotTransfer, out: RaftOutbox): void {
+function readChunk(raft: RaftNodeState, to: RaftMemberId, transfer: SnapshotTransfer, out: RaftOutbox): void {
   transfer.reading = true
   transfer.ticks = 0
   const { meta, offset } = transfer
@@ -77,7 +77,7 @@ function readChunk(raft: RaftNodeState, to: MemberId, transfer: SnapshotTransfer
  */
 export function onSnapshotChunkRead(
   raft: RaftNodeState,
-  to: MemberId,
+  to: RaftMemberId,
   part: SnapshotChunkFromDisk,
   out: RaftOutbox,
 ): void {
@@ -128,7 +128,7 @@ export function onSnapshotChunkRead(
 export function onSnapshotReply(
   raft: RaftNodeState,
   leader: LeaderState,
-  from: MemberId,
+  from: RaftMemberId,
   reply: SnapshotReply,
   out: RaftOutbox,
 ): void {
@@ -156,7 +156,7 @@ export function onSnapshotReply(
 /** Runs at a follower: stores the next chunk. A delayed or duplicate chunk changes nothing. */
 export function onSnapshotChunk(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   chunk: SnapshotChunk,
   out: RaftOutbox,
 ): void {

@@ -1,6 +1,6 @@
 import type { LogEntry, SnapshotMeta } from './entry.ts'
 import type { HardState, RaftOutbox, RaftRoleName, Rng } from './events.ts'
-import type { DiskWriteId, LogIndex, MemberId, ReadIndexRequestId, Term } from './ids.ts'
+import type { DiskWriteId, LogIndex, RaftMemberId, ReadIndexRequestId, Term } from './ids.ts'
 import { asDiskWriteId, asLogIndex, asTerm, NO_LOG_INDEX } from './ids.ts'
 import type { RaftLimits } from './limits.ts'
 import { checkRaftLimits } from './limits.ts'
@@ -19,7 +19,7 @@ import { newFollowerProgress } from './progress.ts'
 
 /** One member of the ensemble. Only `step` changes it. */
 export interface RaftNodeState {
-  readonly self: MemberId
+  readonly self: RaftMemberId
   limits: RaftLimits
   /** Whether the leader sends each new commit index at once (see `RaftOptions`). */
   readonly hasEagerFollowers: boolean
@@ -27,13 +27,13 @@ export interface RaftNodeState {
   readonly readsSkipDisk: boolean
   readonly rng: Rng
   /** The voters of the newest configuration in the log, sorted. */
-  voters: readonly MemberId[]
+  voters: readonly RaftMemberId[]
   /** The recent configurations, from the snapshot and from the log, oldest first. */
   memberships: readonly Membership[]
 
   // Persistent (Raft, Figure 2). Changed only together with a `persist`.
   term: Term
-  votedFor: MemberId | null
+  votedFor: RaftMemberId | null
   readonly log: RaftLog
 
   // The fields from here on are kept only in memory.
@@ -48,7 +48,7 @@ export interface RaftNodeState {
   commit: LogIndex
   role: RoleState
   /** The leader of this term, or null if we do not know it. */
-  leader: MemberId | null
+  leader: RaftMemberId | null
   /** Ticks since we last received a message from the leader, granted a vote or started an election. */
   electionElapsed: number
   /**
@@ -64,7 +64,7 @@ export interface RaftNodeState {
 
 interface Vacancy {
   /** The leader that is gone, and the term that it led. */
-  readonly leader: MemberId
+  readonly leader: RaftMemberId
   readonly term: Term
   /** Ticks since the news. */
   ticks: number
@@ -72,8 +72,8 @@ interface Vacancy {
 
 export type RoleState =
   | { readonly type: 'follower' }
-  | { readonly type: 'pre-candidate'; readonly grants: Set<MemberId> }
-  | { readonly type: 'candidate'; readonly grants: Set<MemberId>; readonly voteWrite: DiskWriteId }
+  | { readonly type: 'pre-candidate'; readonly grants: Set<RaftMemberId> }
+  | { readonly type: 'candidate'; readonly grants: Set<RaftMemberId>; readonly voteWrite: DiskWriteId }
   | LeaderState
 
 export interface LeaderState {
@@ -82,7 +82,7 @@ export interface LeaderState {
    * Replication progress of every other member, learners included. A removed member stays here until its
    * removal is committed.
    */
-  readonly progress: Map<MemberId, FollowerProgress>
+  readonly progress: Map<RaftMemberId, FollowerProgress>
   /**
    * Index of this term's no-op. Once it is committed, our commit index covers everything that earlier leaders
    * committed (Raft §8).
@@ -93,7 +93,7 @@ export interface LeaderState {
   heartbeatElapsed: number
   /** Ticks since the last check of the quorum. It begins below 0 if the majority is far away. */
   quorumElapsed: number
-  transfer: { readonly to: MemberId; ticks: number } | null
+  transfer: { readonly to: RaftMemberId; ticks: number } | null
   readonly reads: LeaderReads
 }
 
@@ -105,7 +105,7 @@ export type PendingReadIndex =
   | { readonly type: 'local'; readonly id: ReadIndexRequestId }
   | {
       readonly type: 'forwarded'
-      readonly from: MemberId
+      readonly from: RaftMemberId
       readonly incarnation: number
       readonly batch: number
     }
@@ -129,7 +129,7 @@ interface ForwardedReads {
   readonly incarnation: number
   batch: number
   waiting: ReadIndexRequestId[]
-  asked: { readonly leader: MemberId; readonly ids: readonly ReadIndexRequestId[]; ticks: number } | null
+  asked: { readonly leader: RaftMemberId; readonly ids: readonly ReadIndexRequestId[]; ticks: number } | null
   /**
    * Batches of reads that the leader has confirmed. Each is served once this member has committed the log up
    * to its `index`.
@@ -145,12 +145,12 @@ export interface IncomingSnapshot {
 }
 
 interface RaftOptions {
-  readonly self: MemberId
+  readonly self: RaftMemberId
   /**
    * The voters of a new ensemble, or empty if this member joins an existing one. A configuration in the log
    * or in the snapshot overrides this list.
    */
-  readonly voters: readonly MemberId[]
+  readonly voters: readonly RaftMemberId[]
   /** The configuration stored with the snapshot. */
   readonly membership?: Membership | null
   readonly hardState: HardState
@@ -175,7 +175,7 @@ interface RaftOptions {
 
 /** The persistent term and vote of a member that has never run. */
 export const EMPTY_HARD_STATE: HardState = { term: asTerm(0), votedFor: null }
-export const EMPTY_SNAPSHOT: SnapshotMeta = { lastIndex: NO_LOG_INDEX, lastTerm: asTerm(0) }
+export const EMPTY_SNAPSHOT_META: SnapshotMeta = { lastIndex: NO_LOG_INDEX, lastTerm: asTerm(0) }
 
 /**
  * Creates a member at startup or after a restart: a follower that knows only what was on its disk. The state
@@ -184,7 +184,7 @@ export const EMPTY_SNAPSHOT: SnapshotMeta = { lastIndex: NO_LOG_INDEX, lastTerm:
  *
  * @throws {RangeError} if the limits contradict each other, or a member is named twice.
  */
-export function createRaft(options: RaftOptions): RaftNodeState {
+export function createRaftNodeState(options: RaftOptions): RaftNodeState {
   const { self, voters, hardState, snapshot, rng, limits } = options
   checkRaftLimits(limits)
   if (new Set(voters).size !== voters.length)
@@ -230,19 +230,19 @@ export function randomElectionTimeout(rng: Rng, limits: RaftLimits): number {
 }
 
 export const quorumSize = (raft: RaftNodeState): number => Math.floor(raft.voters.length / 2) + 1
-export const otherVoters = (raft: RaftNodeState): readonly MemberId[] =>
+export const otherVoters = (raft: RaftNodeState): readonly RaftMemberId[] =>
   raft.voters.filter((voter) => voter !== raft.self)
 /** The members to which a leader sends the log: everybody else, learners included. */
-export const replicationTargets = (raft: RaftNodeState): readonly MemberId[] =>
+export const replicationTargets = (raft: RaftNodeState): readonly RaftMemberId[] =>
   newestMembership(raft.memberships)
     .members.map(({ id }) => id)
     .filter((id) => id !== raft.self)
-export const isVoter = (raft: RaftNodeState): boolean => raft.voters.includes(raft.self)
+export const isSelfVoter = (raft: RaftNodeState): boolean => raft.voters.includes(raft.self)
 
 /** Returns the highest value that a majority of voters has reached. For the values 9, 7 and 4, it is 7. */
 export function highestValueReachedByQuorum(
   raft: RaftNodeState,
-  reached: (voter: MemberId) => number,
+  reached: (voter: RaftMemberId) => number,
 ): number {
   const values = raft.voters.map(reached).sort((a, b) => b - a)
   return values[quorumSize(raft) - 1] ?? 0
@@ -318,11 +318,11 @@ export const newestPendingDiskWrite = (raft: RaftNodeState): DiskWriteId =>
 
 /** A member's state, for status pages and metrics. */
 export interface RaftStatus {
-  readonly self: MemberId
+  readonly self: RaftMemberId
   readonly role: RaftRoleName
   readonly term: Term
-  readonly leader: MemberId | null
-  readonly voters: readonly MemberId[]
+  readonly leader: RaftMemberId | null
+  readonly voters: readonly RaftMemberId[]
   readonly membership: Membership
   readonly last: LogIndex
   readonly durable: LogIndex
@@ -335,7 +335,7 @@ export interface RaftStatus {
   readonly snapshot: SnapshotMeta
   /** The replication progress of each other member. Empty unless this member is the leader. */
   readonly peers: readonly {
-    readonly member: MemberId
+    readonly member: RaftMemberId
     readonly match: LogIndex
     readonly next: LogIndex
     readonly mode: string

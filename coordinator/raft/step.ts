@@ -7,7 +7,6 @@ import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { onAppendEntries } from './acceptance.ts'
 import {
   becomeFollower,
-  checkQuorum,
   hasLiveLeader,
   onElectionTick,
   onMemberProcessEnded,
@@ -17,16 +16,17 @@ import {
   onTimeoutNow,
   onVoteReply,
   onVoteRequest,
+  stepDownIfQuorumLost,
 } from './election.ts'
 import type { RaftEvent, RaftOutbox } from './events.ts'
-import type { DiskWriteId, MemberId } from './ids.ts'
+import type { DiskWriteId, RaftMemberId } from './ids.ts'
 import { NO_LOG_INDEX } from './ids.ts'
 import { advanceMembershipChange, onChangeMembership } from './membership-change.ts'
 import type { AppendEntries, AppendReply, RaftMessage, SnapshotChunk, SnapshotReply } from './messages.ts'
 import {
   advanceForwardedReads,
   onForwardedReadsTick,
-  onReadIndex,
+  onLocalReadIndexRequest,
   onReadIndexReply,
   onReadIndexRequest,
   serveQuorumConfirmedReads,
@@ -69,7 +69,7 @@ function dispatch(raft: RaftNodeState, event: RaftEvent, out: RaftOutbox): void 
     case 'durable':
       return onDurable(raft, event.write, out)
     case 'read-index':
-      return onReadIndex(raft, event.id, out)
+      return onLocalReadIndexRequest(raft, event.id, out)
     case 'compacted':
       return onLogCompacted(raft, event.meta)
     case 'snapshot-chunk-read':
@@ -89,7 +89,7 @@ function onTick(raft: RaftNodeState, out: RaftOutbox): void {
   onForwardedReadsTick(raft, out)
   if (raft.role.type !== 'leader') return onElectionTick(raft, out)
   const leader = raft.role
-  checkQuorum(raft, leader, out)
+  stepDownIfQuorumLost(raft, leader, out)
   if (raft.role !== leader) return // the leader has stepped down
   onLeadershipTransferTick(raft, leader)
   onSnapshotResendTick(raft, leader, out)
@@ -102,7 +102,7 @@ function onDurable(raft: RaftNodeState, write: DiskWriteId, out: RaftOutbox): vo
   if (raft.role.type === 'leader') advanceCommit(raft, raft.role, out)
 }
 
-function onMessage(raft: RaftNodeState, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
+function onMessage(raft: RaftNodeState, from: RaftMemberId, message: RaftMessage, out: RaftOutbox): void {
   // A pre-vote is a trial election for a term that may never begin. So it does not change our term (thesis
   // §9.6).
   if (message.type === 'pre-vote-request') return onPreVoteRequest(raft, from, message, out)
@@ -121,7 +121,12 @@ function onMessage(raft: RaftNodeState, from: MemberId, message: RaftMessage, ou
 }
 
 /** Handles a message of our own term. */
-function onCurrentMessage(raft: RaftNodeState, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
+function onCurrentMessage(
+  raft: RaftNodeState,
+  from: RaftMemberId,
+  message: RaftMessage,
+  out: RaftOutbox,
+): void {
   switch (message.type) {
     case 'pre-vote-request':
       return onPreVoteRequest(raft, from, message, out)
@@ -152,7 +157,7 @@ function onCurrentMessage(raft: RaftNodeState, from: MemberId, message: RaftMess
 }
 
 /** Accepts `from` as the leader. Only the elected leader sends entries or snapshots in our term. */
-function followLeader(raft: RaftNodeState, from: MemberId, out: RaftOutbox): void {
+function followLeader(raft: RaftNodeState, from: RaftMemberId, out: RaftOutbox): void {
   const only = raft.role.type !== 'leader' && (raft.leader === null || raft.leader === from)
   invariant(
     'ElectionSafety',
@@ -166,7 +171,7 @@ function followLeader(raft: RaftNodeState, from: MemberId, out: RaftOutbox): voi
 
 function onFollowerReply(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   reply: AppendReply | SnapshotReply,
   out: RaftOutbox,
 ): void {
@@ -180,7 +185,12 @@ function onFollowerReply(
  * Handles a message of an older term, which changes no state here. A stale candidate or leader gets a reply
  * with our term (Raft §5.1).
  */
-function onStaleMessage(raft: RaftNodeState, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
+function onStaleMessage(
+  raft: RaftNodeState,
+  from: RaftMemberId,
+  message: RaftMessage,
+  out: RaftOutbox,
+): void {
   switch (message.type) {
     case 'vote-request':
       return out.send(
@@ -207,7 +217,7 @@ function onStaleMessage(raft: RaftNodeState, from: MemberId, message: RaftMessag
  */
 function deposeStaleLeader(
   raft: RaftNodeState,
-  from: MemberId,
+  from: RaftMemberId,
   message: AppendEntries | SnapshotChunk,
   out: RaftOutbox,
 ): void {

@@ -1,7 +1,7 @@
 /** The leader's end of a leadership transfer (Raft thesis §3.10). */
 
 import type { RaftOutbox } from './events.ts'
-import type { MemberId } from './ids.ts'
+import type { RaftMemberId } from './ids.ts'
 import { NO_DISK_WRITE } from './ids.ts'
 import { replicateTo } from './replication.ts'
 import type { LeaderState, RaftNodeState } from './state.ts'
@@ -10,7 +10,7 @@ import type { LeaderState, RaftNodeState } from './state.ts'
  * Starts to transfer the leadership to the member `to`. From now on proposals are rejected, so that this
  * member can catch up with our log. A second transfer request replaces the first.
  */
-export function onTransferLeadership(raft: RaftNodeState, to: MemberId, out: RaftOutbox): void {
+export function onTransferLeadership(raft: RaftNodeState, to: RaftMemberId, out: RaftOutbox): void {
   // Ignore the request at a follower, or if the target is the leader itself, an unknown member or a learner.
   if (raft.role.type !== 'leader' || to === raft.self || !raft.voters.includes(to)) return
   raft.role.transfer = { to, ticks: 0 }
@@ -26,7 +26,7 @@ export function onTransferLeadership(raft: RaftNodeState, to: MemberId, out: Raf
 export function continueLeadershipTransfer(
   raft: RaftNodeState,
   leader: LeaderState,
-  from: MemberId,
+  from: RaftMemberId,
   out: RaftOutbox,
 ): void {
   if (leader.transfer?.to !== from || leader.progress.get(from)?.match !== raft.log.last) return

@@ -7,10 +7,10 @@ import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { ZkResponse, ZkWriteRequest } from '../../protocol/zookeeper/ops.ts'
 import type { ZnodeCommand } from './command.ts'
 import { deleteIfExpired } from './reaper.ts'
-import { abandonReconfig, beginReconfig, type ReconfigProgress } from './reconfig.ts'
+import { abandonReconfig, beginReconfig, type ReconfigTransition } from './reconfig.ts'
 import type { ZnodeTransaction } from './transaction.ts'
 import type { Session, SessionOwnerConnection, TreeEdit, ZnodeChange, ZnodeTree } from './tree.ts'
-import { applyMulti, applyZnodeWriteOp, endSession, setAcl } from './writes.ts'
+import { applyMulti, applySetAcl, applyZnodeWriteOp, endSession } from './writes.ts'
 
 export interface ZnodeCommandResult {
   readonly zxid: number
@@ -33,7 +33,7 @@ export interface ZnodeCommandResult {
   /** Sessions that ended. */
   readonly closed: readonly bigint[]
   /** Set if the entry starts or ends a `reconfig` (a change of the set of coordinators). */
-  readonly reconfig?: ReconfigProgress
+  readonly reconfig?: ReconfigTransition
 }
 
 type Effects = Partial<Omit<ZnodeCommandResult, 'zxid'>>
@@ -87,7 +87,7 @@ function applyRequest(txn: ZnodeTransaction, op: ZkWriteRequest): Effects {
     case 'multi':
       return { response: applyMulti(txn, op.ops), changes: txn.changes }
     case 'setACL':
-      return setAcl(txn, op)
+      return applySetAcl(txn, op)
     case 'reconfig':
       return beginReconfig(txn, op)
     case 'create':

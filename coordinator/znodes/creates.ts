@@ -4,8 +4,14 @@ import { ACL_PERMISSION_BITS, CREATE_FLAGS, type ZkResponseOfOp } from '../../pr
 import { isAllowedByAcl, validateAndExpandAcl } from './acl.ts'
 import { hasSlashAndNoNul, isValidPath, parentPath, sequenceSuffix } from './paths.ts'
 import { fitsQuota } from './quota.ts'
-import { addNode, errorOutcome, type OpOutcome, okOutcome, type ZnodeTransaction } from './transaction.ts'
-import { newZnode, nodeAt, type ZnodeAutoDeleteMode, znodeStat } from './tree.ts'
+import {
+  addZnodeWithUndo,
+  errorOutcome,
+  okOutcome,
+  type ZnodeOpOutcome,
+  type ZnodeTransaction,
+} from './transaction.ts'
+import { newZnode, type ZnodeAutoDeleteMode, znodeAt, znodeStat } from './tree.ts'
 
 export type CreateRequest = Extract<MultiOp, { readonly acl: unknown }>
 
@@ -59,13 +65,13 @@ function plainModeOf(flags: number): CreateMode | null {
 }
 
 /** Creates a znode. The checks run in ZooKeeper's order, because clients see which check failed first. */
-export function createNode(txn: ZnodeTransaction, request: CreateRequest): OpOutcome<Created> {
+export function applyZnodeCreate(txn: ZnodeTransaction, request: CreateRequest): ZnodeOpOutcome<Created> {
   const { tree, zxid, timeWallMs, identities } = txn
   const mode = createModeOf(request)
   if (mode === null || !hasSlashAndNoNul(request.path)) return errorOutcome('BadArguments')
   const acl = validateAndExpandAcl(request.acl, identities)
   if (acl === null) return errorOutcome('InvalidAcl')
-  const parent = nodeAt(tree, parentPath(request.path))
+  const parent = znodeAt(tree, parentPath(request.path))
   if (parent === undefined) return errorOutcome('NoNode')
   if (!isAllowedByAcl(parent.acl, ACL_PERMISSION_BITS.create, identities)) return errorOutcome('NoAuth')
   const path = mode.sequential ? request.path + sequenceSuffix(parent.createCount) : request.path
@@ -87,7 +93,7 @@ export function createNode(txn: ZnodeTransaction, request: CreateRequest): OpOut
     lifetime: mode.lifetime,
     ttlMs: request.type === 'createTTL' ? Number(request.ttlMs) : 0,
   })
-  addNode(txn, path, { node, parent })
+  addZnodeWithUndo(txn, path, { node, parent })
   const { type } = request
   return type === 'create' ? okOutcome({ type, path }) : okOutcome({ type, path, stat: znodeStat(node) })
 }

@@ -5,10 +5,10 @@
  */
 import { JuteWriter } from '../../protocol/zookeeper/jute.ts'
 import type { ZnodeCommand } from './command.ts'
-import { parentPath, QUOTA_ROOT, QUOTA_STATS_NAME, ROOT_ZNODE_PATH } from './paths.ts'
+import { parentPath, QUOTA_ROOT, QUOTA_STATS_ZNODE_NAME, ROOT_ZNODE_PATH } from './paths.ts'
 import { ENSEMBLE_CONFIG_PATH } from './reconfig.ts'
 import { writeSnapshotHeaderAndSessions, writeZnodeToSnapshot } from './snapshot.ts'
-import { nodeAt, type Znode, type ZnodeTree } from './tree.ts'
+import { type Znode, type ZnodeTree, znodeAt } from './tree.ts'
 
 /**
  * A snapshot is encoded in slices, so that it does not block the event loop. A slice ends after this many
@@ -87,14 +87,14 @@ export class IncrementalSnapshot {
   #keepAround(path: string): void {
     this.#keepNode(path)
     this.#keepNode(parentPath(path))
-    if (path.startsWith(QUOTA_ROOT)) this.#keepNode(`${parentPath(path)}/${QUOTA_STATS_NAME}`)
+    if (path.startsWith(QUOTA_ROOT)) this.#keepNode(`${parentPath(path)}/${QUOTA_STATS_ZNODE_NAME}`)
     if (this.#tree.governed.size === 0) return
     for (let above = path; above !== ROOT_ZNODE_PATH; above = parentPath(above))
-      this.#keepNode(`${QUOTA_ROOT}${above}/${QUOTA_STATS_NAME}`)
+      this.#keepNode(`${QUOTA_ROOT}${above}/${QUOTA_STATS_ZNODE_NAME}`)
   }
 
   #keepNode(path: string): void {
-    const node = nodeAt(this.#tree, path)
+    const node = znodeAt(this.#tree, path)
     if (node !== undefined && !this.#kept.has(node)) this.#kept.set(node, { ...node })
   }
 }

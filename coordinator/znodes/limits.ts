@@ -1,5 +1,5 @@
 /** Limits on the state that one member keeps for its connections and for the tree. */
-export const ZNODE_LIMITS = {
+export const TREE_AND_CONNECTION_LIMITS = {
   /** Maximum number of watches of one connection, data watches and child watches together. */
   watchesPerConnectionMax: 100_000,
   /** Maximum total length of the paths that one connection watches, in UTF-16 units. */

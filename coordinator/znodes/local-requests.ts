@@ -1,19 +1,19 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { ZkNonWriteRequest, ZkRequestOfOp, ZkResponse } from '../../protocol/zookeeper/ops.ts'
-import { ADD_WATCH_MODES, WATCHER_TYPES, type WatcherType } from '../../protocol/zookeeper/ops.ts'
+import { ADD_WATCH_MODES, WATCHER_TYPES, type WatcherTypeCode } from '../../protocol/zookeeper/ops.ts'
 import type { AuthIdentities } from './identities.ts'
 import {
+  answerGetAcl,
+  answerGetAllChildrenNumber,
+  answerGetEphemerals,
   answerMultiRead,
-  countDescendants,
-  listOwnEphemerals,
-  readAcl,
-  readFromTree,
-  whoAmI,
+  answerWhoAmI,
+  answerZnodeRead,
   type ZnodeReadRequest,
 } from './reads.ts'
 import type { ZnodeTree } from './tree.ts'
-import type { WatchNotification, WatchTable } from './watches.ts'
+import type { ConnectionWatchRegistry, WatchNotification } from './watches.ts'
 
 /** A reply. It may have to wait until the replies to earlier requests are sent. */
 export interface LocalReply {
@@ -32,7 +32,7 @@ export const successReply = (response: ZkResponse): LocalReply => ({ err: 0, res
 /** The state needed to answer a request on this coordinator alone, without the leader. */
 interface LocalContext {
   readonly tree: ZnodeTree
-  readonly watches: WatchTable
+  readonly watches: ConnectionWatchRegistry
   readonly connection: number
   readonly session: bigint
   /**
@@ -76,13 +76,13 @@ export function serveRequestWithoutLeader(
     case 'multiRead':
       return { thenClose: false, ...answerMultiRead(tree, request, identities) }
     case 'getACL':
-      return { thenClose: false, ...readAcl(tree, request.path, identities) }
+      return { thenClose: false, ...answerGetAcl(tree, request.path, identities) }
     case 'getAllChildrenNumber':
-      return { thenClose: false, ...countDescendants(tree, request.path, identities) }
+      return { thenClose: false, ...answerGetAllChildrenNumber(tree, request.path, identities) }
     case 'getEphemerals':
-      return { thenClose: false, ...listOwnEphemerals(tree, session, request.prefix) }
+      return { thenClose: false, ...answerGetEphemerals(tree, session, request.prefix) }
     case 'whoAmI':
-      return { thenClose: false, ...whoAmI(identities) }
+      return { thenClose: false, ...answerWhoAmI(identities) }
     case 'sasl':
       // SASL authentication is not supported, so return an error. If we returned an empty SASL reply instead,
       // clients would retry for ever.
@@ -96,7 +96,7 @@ export function serveRequestWithoutLeader(
 
 function readAndWatch(context: LocalContext, request: ZnodeReadRequest): LocalReply {
   const { tree, watches, connection, identities } = context
-  const answer: LocalReply = { thenClose: false, ...readFromTree(tree, request, identities) }
+  const answer: LocalReply = { thenClose: false, ...answerZnodeRead(tree, request, identities) }
   if (!request.watch) return answer
   // Only `exists` can set a watch on a znode that does not exist.
   if (answer.err !== 0 && request.type !== 'exists') return answer
@@ -117,7 +117,7 @@ function addWatch(
 }
 
 const watcherTypes: readonly number[] = Object.values(WATCHER_TYPES)
-const isWatcherType = (type: number): type is WatcherType => watcherTypes.includes(type)
+const isWatcherType = (type: number): type is WatcherTypeCode => watcherTypes.includes(type)
 
 function removeOrCheck(
   { watches, connection }: LocalContext,

@@ -11,11 +11,11 @@ export const BUILT_IN_PATHS: readonly string[] = ['/', '/zookeeper', '/zookeeper
  * `/app`.
  */
 export const QUOTA_ROOT = '/zookeeper/quota'
-export const QUOTA_LIMITS_NAME = 'zookeeper_limits'
-export const QUOTA_STATS_NAME = 'zookeeper_stats'
+export const QUOTA_LIMITS_ZNODE_NAME = 'zookeeper_limits'
+export const QUOTA_STATS_ZNODE_NAME = 'zookeeper_stats'
 const QUOTA_BEGIN = `${QUOTA_ROOT}/`
-const LIMITS_END = `/${QUOTA_LIMITS_NAME}`
-const STATS_END = `/${QUOTA_STATS_NAME}`
+const LIMITS_END = `/${QUOTA_LIMITS_ZNODE_NAME}`
+const STATS_END = `/${QUOTA_STATS_ZNODE_NAME}`
 
 /**
  * Returns the subtree that a quota's `zookeeper_limits` znode limits: `/app` for

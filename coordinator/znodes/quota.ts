@@ -6,14 +6,14 @@
  */
 import {
   parentPath,
-  QUOTA_LIMITS_NAME,
+  QUOTA_LIMITS_ZNODE_NAME,
   QUOTA_ROOT,
-  QUOTA_STATS_NAME,
+  QUOTA_STATS_ZNODE_NAME,
   ROOT_ZNODE_PATH,
   subtreeOfQuotaLimitsZnode,
   subtreeOfQuotaStatsZnode,
 } from './paths.ts'
-import { nodeAt, replaceZnodeData, type TreeEdit, type ZnodeTree } from './tree.ts'
+import { replaceZnodeData, type TreeEdit, type ZnodeTree, znodeAt } from './tree.ts'
 
 interface Usage {
   readonly count: number
@@ -27,8 +27,8 @@ const decoder = new TextDecoder()
 export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean {
   const governed = governingPath(tree, path)
   if (governed === null) return true
-  const limits = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_LIMITS_NAME}`)
-  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_NAME}`)
+  const limits = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_LIMITS_ZNODE_NAME}`)
+  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_ZNODE_NAME}`)
   if (limits === null || used === null) return true
   const fits = (grows: number, usedName: string, limitName: string) => {
     const limit = limits.get(limitName) ?? -1
@@ -44,7 +44,7 @@ export function updateQuotaUsage(edit: TreeEdit, path: string, change: Usage): v
   if (counted !== null && change.count > 0) setStats(edit, counted, usageOf(tree, counted))
   const governed = governingPath(tree, path)
   if (governed === null) return
-  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_NAME}`)
+  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_ZNODE_NAME}`)
   if (used === null) return
   const count = (used.get('count') ?? 0) + change.count
   const bytes = (used.get('bytes') ?? 0) + change.bytes
@@ -71,7 +71,7 @@ function governingPath(tree: ZnodeTree, path: string): string | null {
 }
 
 function setStats({ tree, undo }: TreeEdit, governed: string, { count, bytes }: Usage): void {
-  const node = nodeAt(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_NAME}`)
+  const node = znodeAt(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_ZNODE_NAME}`)
   if (node === undefined) return
   const { data } = node
   replaceZnodeData(tree, node, encoder.encode(`count=${count},bytes=${bytes}`))
@@ -84,7 +84,7 @@ function usageOf(tree: ZnodeTree, top: string): Usage {
   let bytes = 0
   const paths = [top]
   for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
-    const node = nodeAt(tree, path)
+    const node = znodeAt(tree, path)
     if (node === undefined) continue
     count += 1
     bytes += node.data?.length ?? 0

@@ -4,8 +4,8 @@ import type { MultiReadResult } from '../../protocol/zookeeper/multi.ts'
 import { ACL_PERMISSION_BITS, type ZkRequestOfOp, type ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import { aclWithoutPasswordDigests, isAllowedByAcl } from './acl.ts'
 import { type AuthIdentities, identityUserName, parseIdentities } from './identities.ts'
-import { ZNODE_LIMITS } from './limits.ts'
-import { nodeAt, type ZnodeTree, znodeStat } from './tree.ts'
+import { TREE_AND_CONNECTION_LIMITS } from './limits.ts'
+import { type ZnodeTree, znodeAt, znodeStat } from './tree.ts'
 
 export type ZnodeReadRequest = ZkRequestOfOp<'exists' | 'getData' | 'getChildren' | 'getChildren2'>
 
@@ -20,12 +20,12 @@ const refused = (err: ZkErrorCode): ZnodeReadResult => ({ err, response: null })
  * Answers a read from the local tree, at `tree.zxid`. Paths are not validated: an invalid path is simply not
  * found. `exists` does not check the ACL, as in ZooKeeper 3.8.
  */
-export function readFromTree(
+export function answerZnodeRead(
   tree: ZnodeTree,
   request: ZnodeReadRequest,
   identities: AuthIdentities,
 ): ZnodeReadResult {
-  const node = nodeAt(tree, request.path)
+  const node = znodeAt(tree, request.path)
   if (node === undefined) return refused(ZK_ERRORS.NoNode)
   if (request.type === 'exists') return { err: 0, response: { type: 'exists', stat: znodeStat(node) } }
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return refused(ZK_ERRORS.NoAuth)
@@ -55,8 +55,9 @@ export function answerMultiRead(
 ): ZnodeReadResult {
   let bytes = 0
   const results = ops.map((op): MultiReadResult => {
-    if (bytes > ZNODE_LIMITS.multiReadBytesMax) return { type: 'error', err: ZK_ERRORS.ThrottledOp }
-    const { err, response } = readFromTree(tree, op, identities)
+    if (bytes > TREE_AND_CONNECTION_LIMITS.multiReadBytesMax)
+      return { type: 'error', err: ZK_ERRORS.ThrottledOp }
+    const { err, response } = answerZnodeRead(tree, op, identities)
     if (response?.type !== 'getData' && response?.type !== 'getChildren') return { type: 'error', err }
     bytes += response.type === 'getData' ? (response.data?.length ?? 0) : bytesOf(response.children)
     return response
@@ -66,8 +67,8 @@ export function answerMultiRead(
 
 const bytesOf = (names: readonly string[]) => names.reduce((sum, { length }) => sum + length + 4, 0)
 
-export function readAcl(tree: ZnodeTree, path: string, identities: AuthIdentities): ZnodeReadResult {
-  const node = nodeAt(tree, path)
+export function answerGetAcl(tree: ZnodeTree, path: string, identities: AuthIdentities): ZnodeReadResult {
+  const node = znodeAt(tree, path)
   if (node === undefined) return refused(ZK_ERRORS.NoNode)
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read | ACL_PERMISSION_BITS.admin, identities))
     return refused(ZK_ERRORS.NoAuth)
@@ -77,15 +78,19 @@ export function readAcl(tree: ZnodeTree, path: string, identities: AuthIdentitie
   return { err: 0, response: { type: 'getACL', acl, stat: znodeStat(node) } }
 }
 
-export function countDescendants(tree: ZnodeTree, path: string, identities: AuthIdentities): ZnodeReadResult {
-  const node = nodeAt(tree, path)
+export function answerGetAllChildrenNumber(
+  tree: ZnodeTree,
+  path: string,
+  identities: AuthIdentities,
+): ZnodeReadResult {
+  const node = znodeAt(tree, path)
   if (node === undefined) return refused(ZK_ERRORS.NoNode)
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return refused(ZK_ERRORS.NoAuth)
   return { err: 0, response: { type: 'getAllChildrenNumber', total: node.descendants } }
 }
 
 /** Lists the session's own ephemeral znodes, in order of creation. */
-export function listOwnEphemerals(tree: ZnodeTree, session: bigint, prefix: string): ZnodeReadResult {
+export function answerGetEphemerals(tree: ZnodeTree, session: bigint, prefix: string): ZnodeReadResult {
   const paths = [...(tree.sessions.get(session)?.ephemerals ?? [])]
   return {
     err: 0,
@@ -94,7 +99,7 @@ export function listOwnEphemerals(tree: ZnodeTree, session: bigint, prefix: stri
 }
 
 /** Lists the client's identities. For a digest identity only the user name is returned. */
-export function whoAmI(identities: AuthIdentities): ZnodeReadResult {
+export function answerWhoAmI(identities: AuthIdentities): ZnodeReadResult {
   const shown = parseIdentities(identities).map((id) => ({ scheme: id.scheme, user: identityUserName(id) }))
   return { err: 0, response: { type: 'whoAmI', identities: shown } }
 }

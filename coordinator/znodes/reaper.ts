@@ -2,7 +2,7 @@
  * Deletes expired containers and TTL znodes. The leader searches for them periodically and proposes their
  * deletion. The expiry is checked again when the proposal is applied.
  */
-import { removeNode } from './transaction.ts'
+import { removeZnodeWithUndo } from './transaction.ts'
 import type { TreeEdit, Znode, ZnodeTree } from './tree.ts'
 
 /**
@@ -41,5 +41,5 @@ export function expiredZnodePaths(tree: ZnodeTree, nowWallMs: number, countMax: 
 /** Deletes the znode if it still exists and is still an expired container or TTL znode. */
 export function deleteIfExpired(edit: TreeEdit, path: string): void {
   const node = edit.tree.nodes.get(path)
-  if (node !== undefined && isZnodeExpired(node, edit.timeWallMs)) removeNode(edit, path, node)
+  if (node !== undefined && isZnodeExpired(node, edit.timeWallMs)) removeZnodeWithUndo(edit, path, node)
 }

@@ -16,13 +16,13 @@ import {
   parseEnsembleConfig,
 } from './ensemble-rows.ts'
 import type { ZnodeTransaction } from './transaction.ts'
-import { nodeAt, replaceZnodeData, type ZnodeChange, type ZnodeTree, znodeStat } from './tree.ts'
+import { replaceZnodeData, type ZnodeChange, type ZnodeTree, znodeAt, znodeStat } from './tree.ts'
 import { nextZnodeVersion } from './writes.ts'
 
 export const ENSEMBLE_CONFIG_PATH = '/zookeeper/config'
 
 /** How a log entry affects a `reconfig` (a change of the set of coordinators). */
-export type ReconfigProgress =
+export type ReconfigTransition =
   /** The `reconfig` has started. Its client is answered when it ends. */
   | { readonly type: 'begun' }
   /** The running `reconfig` has finished, or was aborted. */
@@ -32,7 +32,7 @@ interface ReconfigEffects {
   readonly err?: ZkErrorCode
   readonly response?: ZkResponse | null
   readonly changes?: readonly ZnodeChange[]
-  readonly reconfig?: ReconfigProgress
+  readonly reconfig?: ReconfigTransition
 }
 
 const decoder = new TextDecoder()
@@ -40,7 +40,7 @@ const encoder = new TextEncoder()
 
 /** Returns the content of `/zookeeper/config`, or null if the ensemble has not stored its members yet. */
 function currentConfig(tree: ZnodeTree): EnsembleConfig | null {
-  const data = nodeAt(tree, ENSEMBLE_CONFIG_PATH)?.data
+  const data = znodeAt(tree, ENSEMBLE_CONFIG_PATH)?.data
   return data === null || data === undefined ? null : parseEnsembleConfig(decoder.decode(data))
 }
 
@@ -52,7 +52,7 @@ export function beginReconfig(
   { tree, identities }: ZnodeTransaction,
   request: ZkRequestOfOp<'reconfig'>,
 ): ReconfigEffects {
-  const node = nodeAt(tree, ENSEMBLE_CONFIG_PATH)
+  const node = znodeAt(tree, ENSEMBLE_CONFIG_PATH)
   const mayAsk = node !== undefined && isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.write, identities)
   const current = currentConfig(tree)
   if (current === null) return { err: mayAsk ? ZK_ERRORS.ReconfigInProgress : ZK_ERRORS.NoAuth }
@@ -80,7 +80,7 @@ export function beginReconfig(
 
 /** Builds the response to a finished `reconfig`: the content of `/zookeeper/config`. */
 export function buildReconfigResponse(tree: ZnodeTree): ZkResponse | null {
-  const node = nodeAt(tree, ENSEMBLE_CONFIG_PATH)
+  const node = znodeAt(tree, ENSEMBLE_CONFIG_PATH)
   return node === undefined ? null : { type: 'reconfig', data: node.data, stat: znodeStat(node) }
 }
 
@@ -92,7 +92,7 @@ export function applyEnsembleMembership(
   tree: ZnodeTree,
   { rows, zxid }: { readonly rows: readonly EnsembleConfigLine[]; readonly zxid: number },
 ): ReconfigEffects {
-  const node = nodeAt(tree, ENSEMBLE_CONFIG_PATH)
+  const node = znodeAt(tree, ENSEMBLE_CONFIG_PATH)
   if (node === undefined) return {}
   replaceZnodeData(tree, node, encoder.encode(ensembleConfigToText({ rows, version: zxid })))
   node.dataVersion = nextZnodeVersion(node.dataVersion)

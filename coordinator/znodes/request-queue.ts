@@ -24,12 +24,12 @@ import { isAllowedByAcl } from './acl.ts'
 import type { ZnodeCommandResult } from './apply.ts'
 import type { ZnodeCommand } from './command.ts'
 import { type AuthIdentities, NO_IDENTITIES } from './identities.ts'
-import { ZNODE_LIMITS } from './limits.ts'
+import { TREE_AND_CONNECTION_LIMITS } from './limits.ts'
 import { errorReply, type LocalReply, serveRequestWithoutLeader, successReply } from './local-requests.ts'
 import type { RequestQueueEvent, RequestQueueOutbox } from './queue-events.ts'
 import { buildReconfigResponse } from './reconfig.ts'
 import type { SessionOwnerConnection, ZnodeTree } from './tree.ts'
-import { type WatchNotification, WatchTable } from './watches.ts'
+import { ConnectionWatchRegistry, type WatchNotification } from './watches.ts'
 
 interface Pending {
   readonly xid: number
@@ -85,7 +85,7 @@ export class RequestQueue {
   readonly #member: number
   readonly #out: RequestQueueOutbox
   #tree: ZnodeTree
-  readonly #watches: WatchTable
+  readonly #watches: ConnectionWatchRegistry
   readonly #connections = new Map<number, Connection>()
   readonly #bySession = new Map<bigint, Connection>()
   readonly #syncs = new Map<number, Connection>()
@@ -99,12 +99,12 @@ export class RequestQueue {
     readonly member: number
     readonly tree: ZnodeTree
     readonly out: RequestQueueOutbox
-    readonly watches?: WatchTable
+    readonly watches?: ConnectionWatchRegistry
   }) {
     this.#member = options.member
     this.#out = options.out
     this.#tree = options.tree
-    this.#watches = options.watches ?? new WatchTable()
+    this.#watches = options.watches ?? new ConnectionWatchRegistry()
     this.#firedZxid = options.tree.zxid
   }
 
@@ -231,7 +231,7 @@ export class RequestQueue {
     const connection = this.#connections.get(id)
     // Ignore the request if we have closed its connection meanwhile, or are about to close it.
     if (connection === undefined || connection.ending) return
-    if (connection.pending.length >= ZNODE_LIMITS.pendingRequestsMax) {
+    if (connection.pending.length >= TREE_AND_CONNECTION_LIMITS.pendingRequestsMax) {
       this.#close(connection)
       return
     }
@@ -490,8 +490,8 @@ export class RequestQueue {
   #pauseOrResume(connection: Connection): void {
     if (!this.#connections.has(connection.id)) return
     const load = Math.max(
-      connection.pending.length / ZNODE_LIMITS.pendingRequestsPause,
-      connection.pendingBytes / ZNODE_LIMITS.pendingBytesPause,
+      connection.pending.length / TREE_AND_CONNECTION_LIMITS.pendingRequestsPause,
+      connection.pendingBytes / TREE_AND_CONNECTION_LIMITS.pendingBytesPause,
     )
     if (!connection.paused && load >= 1) {
       connection.paused = true

@@ -13,8 +13,8 @@ import { deduplicateAcl } from './acl.ts'
 import { BUILT_IN_PATHS, isValidPath, parentPath, ROOT_ZNODE_PATH } from './paths.ts'
 import {
   addZnodeToPathIndex,
-  attachZnodeToParent,
   emptyTree,
+  insertZnodeIntoTree,
   newZnode,
   type Znode,
   type ZnodeAutoDeleteMode,
@@ -147,5 +147,5 @@ function restoreNode(tree: ZnodeTree, stored: RecordOfLayout<typeof NODE>): void
   if (node.ephemeralOwner !== 0n && !tree.sessions.has(node.ephemeralOwner)) {
     throw new JuteError(`ephemeral without its session in snapshot: ${path}`)
   }
-  attachZnodeToParent(tree, path, node)
+  insertZnodeIntoTree(tree, path, node)
 }

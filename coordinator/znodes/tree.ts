@@ -165,7 +165,7 @@ export function newZnode(fields: Partial<Omit<Znode, 'children' | 'parent' | 'de
 }
 
 /** The node at a path; the empty string is an alias of the root. */
-export const nodeAt = (tree: ZnodeTree, path: string): Znode | undefined =>
+export const znodeAt = (tree: ZnodeTree, path: string): Znode | undefined =>
   tree.nodes.get(path === '' ? ROOT_ZNODE_PATH : path)
 
 /** Returns a znode's metadata (versions, times, sizes) as ZooKeeper's `Stat` record, which clients see. */
@@ -219,7 +219,7 @@ function countAbove(node: Znode, by: 1 | -1): void {
  * Puts a node under its parent and, if it is ephemeral, under its session. The caller updates the counters
  * that clients see.
  */
-export function attachZnodeToParent(tree: ZnodeTree, path: string, node: Znode): void {
+export function insertZnodeIntoTree(tree: ZnodeTree, path: string, node: Znode): void {
   addZnodeToPathIndex(tree, path, node)
   hang(tree, path, node)
   if (node.lifetime !== 'endless') tree.mortal.add(path)
@@ -231,7 +231,7 @@ export function attachZnodeToParent(tree: ZnodeTree, path: string, node: Znode):
   session.ephemerals.add(path)
 }
 
-export function detachZnodeFromParent(tree: ZnodeTree, path: string, node: Znode): void {
+export function deleteZnodeFromTree(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.delete(path)
   tree.dataBytes -= sizeOf(path, node)
   countAbove(node, -1)

@@ -10,12 +10,12 @@ import {
   WATCH_EVENT_TYPES,
   WATCHER_TYPES,
   type WatchEventTypeCode,
-  type WatcherType,
+  type WatcherTypeCode,
 } from '../../protocol/zookeeper/ops.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
-import { ZNODE_LIMITS } from './limits.ts'
+import { TREE_AND_CONNECTION_LIMITS } from './limits.ts'
 import { parentPath } from './paths.ts'
-import { nodeAt, type Znode, type ZnodeChange, type ZnodeTree } from './tree.ts'
+import { type Znode, type ZnodeChange, type ZnodeTree, znodeAt } from './tree.ts'
 import { WATCH_MODES, WatchIndex, type WatchMode } from './watch-index.ts'
 
 export type WatchKind = 'data' | 'child'
@@ -51,7 +51,7 @@ const ANY_MODE = standard | persistent | recursive
  * (data, child) and the watch modes that it covers.
  */
 const TABLES_OF_TYPE: Readonly<
-  Record<WatcherType, readonly { readonly kind: WatchKind; readonly modes: number }[]>
+  Record<WatcherTypeCode, readonly { readonly kind: WatchKind; readonly modes: number }[]>
 > = {
   [WATCHER_TYPES.children]: [{ kind: 'child', modes: standard }],
   [WATCHER_TYPES.data]: [{ kind: 'data', modes: standard }],
@@ -70,16 +70,16 @@ const TABLES_OF_TYPE: Readonly<
  * The watches of this member's connections. A watch belongs to a connection, not to a session. It is removed
  * when the connection closes, and is not replicated.
  */
-export class WatchTable {
+export class ConnectionWatchRegistry {
   readonly #tables: Tables = { data: new WatchIndex(), child: new WatchIndex() }
   readonly #countMax: number
   readonly #bytesMax: number
   readonly #memoryMax: number
 
   constructor(
-    perConnectionMax: number = ZNODE_LIMITS.watchesPerConnectionMax,
-    bytesMax: number = ZNODE_LIMITS.watchBytesPerConnectionMax,
-    memoryMax: number = ZNODE_LIMITS.watchMemoryMax,
+    perConnectionMax: number = TREE_AND_CONNECTION_LIMITS.watchesPerConnectionMax,
+    bytesMax: number = TREE_AND_CONNECTION_LIMITS.watchBytesPerConnectionMax,
+    memoryMax: number = TREE_AND_CONNECTION_LIMITS.watchMemoryMax,
   ) {
     this.#memoryMax = memoryMax
     this.#countMax = perConnectionMax
@@ -140,14 +140,14 @@ export class WatchTable {
   }
 
   /** Removes a watch. Returns false if there was no such watch. */
-  remove(type: WatcherType, path: string, connection: number): boolean {
+  remove(type: WatcherTypeCode, path: string, connection: number): boolean {
     let removed = false
     for (const { kind, modes } of TABLES_OF_TYPE[type])
       removed = this.#tables[kind].remove(path, connection, modes) || removed
     return removed
   }
 
-  has(type: WatcherType, path: string, connection: number): boolean {
+  has(type: WatcherTypeCode, path: string, connection: number): boolean {
     return TABLES_OF_TYPE[type].some(({ kind, modes }) => this.#tables[kind].has(path, connection, modes))
   }
 
@@ -245,7 +245,7 @@ export class WatchTable {
     ]
     for (const { kind, paths, eventOf } of missed) {
       for (const path of paths) {
-        const node = nodeAt(tree, path)
+        const node = znodeAt(tree, path)
         const type = eventOf(node)
         if (type !== null) notify({ connection, type, path, acl: node?.acl ?? null })
         else if (!this.add(kind, path, connection)) return false

@@ -7,18 +7,18 @@ import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
 import { ACL_PERMISSION_BITS, type ZkRequestOfOp, type ZkResponseOfOp } from '../../protocol/zookeeper/ops.ts'
 import { isAllowedByAcl, validateAndExpandAcl } from './acl.ts'
-import { createNode } from './creates.ts'
+import { applyZnodeCreate } from './creates.ts'
 import { BUILT_IN_PATHS, hasSlashAndNoNul, isValidPath, parentPath } from './paths.ts'
 import { fitsQuota, updateQuotaUsage } from './quota.ts'
 import {
   errorOutcome,
-  type OpOutcome,
   okOutcome,
-  removeNode,
+  removeZnodeWithUndo,
   rollBackTreeEdit,
+  type ZnodeOpOutcome,
   type ZnodeTransaction,
 } from './transaction.ts'
-import { nodeAt, replaceZnodeData, znodeStat } from './tree.ts'
+import { replaceZnodeData, znodeAt, znodeStat } from './tree.ts'
 
 /**
  * Applies all operations or none. On the first failure every operation answers with an error, and nothing has
@@ -47,13 +47,13 @@ function failureResults(count: number, failedIndex: number, err: ZkErrorCode): M
 export function applyZnodeWriteOp(
   txn: ZnodeTransaction,
   op: MultiOp,
-): OpOutcome<Exclude<MultiResult, { type: 'error' }>> {
+): ZnodeOpOutcome<Exclude<MultiResult, { type: 'error' }>> {
   switch (op.type) {
     case 'create':
     case 'create2':
     case 'createContainer':
     case 'createTTL':
-      return createNode(txn, op)
+      return applyZnodeCreate(txn, op)
     case 'delete':
       return deleteNode(txn, op)
     case 'setData':
@@ -68,29 +68,29 @@ export function applyZnodeWriteOp(
 function deleteNode(
   txn: ZnodeTransaction,
   request: ZkRequestOfOp<'delete'>,
-): OpOutcome<ZkResponseOfOp<'delete'>> {
+): ZnodeOpOutcome<ZkResponseOfOp<'delete'>> {
   const { tree, identities } = txn
   const { path, version } = request
   if (!hasSlashAndNoNul(path) || BUILT_IN_PATHS.includes(path)) return errorOutcome('BadArguments')
-  const parent = nodeAt(tree, parentPath(path))
+  const parent = znodeAt(tree, parentPath(path))
   if (parent === undefined) return errorOutcome('NoNode')
   if (!isAllowedByAcl(parent.acl, ACL_PERMISSION_BITS.delete, identities)) return errorOutcome('NoAuth')
   const node = tree.nodes.get(path)
   if (node === undefined) return errorOutcome('NoNode')
   if (!versionMatches(version, node.dataVersion)) return errorOutcome('BadVersion')
   if (node.children.size > 0) return errorOutcome('NotEmpty')
-  removeNode(txn, path, node)
+  removeZnodeWithUndo(txn, path, node)
   return okOutcome({ type: 'delete' })
 }
 
 function setData(
   txn: ZnodeTransaction,
   request: ZkRequestOfOp<'setData'>,
-): OpOutcome<ZkResponseOfOp<'setData'>> {
+): ZnodeOpOutcome<ZkResponseOfOp<'setData'>> {
   const { tree } = txn
   const { path, version } = request
   if (!isValidPath(path)) return errorOutcome('BadArguments')
-  const node = nodeAt(tree, path)
+  const node = znodeAt(tree, path)
   if (node === undefined) return errorOutcome('NoNode')
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.write, txn.identities)) return errorOutcome('NoAuth')
   const growth = { count: 0, bytes: (request.data?.length ?? 0) - (node.data?.length ?? 0) }
@@ -111,15 +111,15 @@ function setData(
 }
 
 /** Changes an access list. That fires no watch, and is never part of a multi. */
-export function setAcl(
+export function applySetAcl(
   txn: ZnodeTransaction,
   request: ZkRequestOfOp<'setACL'>,
-): OpOutcome<ZkResponseOfOp<'setACL'>> {
+): ZnodeOpOutcome<ZkResponseOfOp<'setACL'>> {
   const { path, version } = request
   if (!isValidPath(path)) return errorOutcome('BadArguments')
   const acl = validateAndExpandAcl(request.acl, txn.identities)
   if (acl === null) return errorOutcome('InvalidAcl')
-  const node = nodeAt(txn.tree, path)
+  const node = znodeAt(txn.tree, path)
   if (node === undefined) return errorOutcome('NoNode')
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.admin, txn.identities)) return errorOutcome('NoAuth')
   if (!versionMatches(version, node.aclVersion)) return errorOutcome('BadVersion')
@@ -131,9 +131,9 @@ export function setAcl(
 function checkVersion(
   txn: ZnodeTransaction,
   request: ZkRequestOfOp<'check'>,
-): OpOutcome<ZkResponseOfOp<'check'>> {
+): ZnodeOpOutcome<ZkResponseOfOp<'check'>> {
   if (!isValidPath(request.path)) return errorOutcome('BadArguments')
-  const node = nodeAt(txn.tree, request.path)
+  const node = znodeAt(txn.tree, request.path)
   if (node === undefined) return errorOutcome('NoNode')
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, txn.identities)) return errorOutcome('NoAuth')
   if (!versionMatches(request.version, node.dataVersion)) return errorOutcome('BadVersion')
@@ -159,7 +159,7 @@ export function endSession(txn: ZnodeTransaction): void {
       () => `${path} is not an ephemeral of session ${session.id.toString(16)}`,
     )
     // Mutant: ephemerals-survive
-    removeNode(txn, path, node)
+    removeZnodeWithUndo(txn, path, node)
   }
   tree.sessions.delete(session.id)
 }

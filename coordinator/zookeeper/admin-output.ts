@@ -2,7 +2,7 @@
  * Formats the answers to ZooKeeper's admin commands (four-letter words such as `stat`). Clients and
  * monitoring tools parse them, so the format is ZooKeeper's.
  */
-import type { AdminCommandDataSource, ConnectionView, NameValuePairs } from './server-view.ts'
+import type { AdminCommandDataSource, ClientConnectionInfo, NameValuePairs } from './server-view.ts'
 
 /** Clients match this line with a regular expression, so keep its format. */
 export const ZOOKEEPER_VERSION_TEXT = '3.8.0-catenary, built on 01/01/2025 00:00 UTC'
@@ -46,7 +46,7 @@ export function formatServerStats(view: AdminCommandDataSource): string {
 }
 
 /** Formats the short description of a connection that the admin commands `stat` and `cons` both print. */
-function briefly({ remote, isReading, traffic }: ConnectionView): string {
+function briefly({ remote, isReading, traffic }: ClientConnectionInfo): string {
   const { outstanding: queued, received, sent } = traffic
   return ` /${remote}[${isReading ? 1 : 0}](queued=${queued},recved=${received},sent=${sent}`
 }
@@ -57,7 +57,7 @@ export const formatClientList = ({ connections }: AdminCommandDataSource): strin
 export const formatConnectionDetails = ({ connections, wallOffsetMs }: AdminCommandDataSource): string =>
   connections.map((connection) => `${inFull(connection, wallOffsetMs)})\n`).join('')
 
-function inFull(connection: ConnectionView, wallOffsetMs: number): string {
+function inFull(connection: ClientConnectionInfo, wallOffsetMs: number): string {
   const { session, timeoutMs, openedMs, traffic } = connection
   if (session === 0n) return briefly(connection)
   const { latency } = traffic

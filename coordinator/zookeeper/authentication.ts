@@ -14,7 +14,7 @@ const ID_BYTES_MAX = 1024
  * invalid, or the connection has too many identities.
  * @param superDigest - the `user:digest` of an administrator who may do everything.
  */
-export function authenticateIdentity(
+export function withAuthenticatedIdentity(
   identities: AuthIdentities,
   { scheme, auth }: Pick<ZkRequestOfOp<'auth'>, 'scheme' | 'auth'>,
   superDigest: string | null,

@@ -5,7 +5,7 @@ import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
 import type { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
-import { detectUnexpectedTls } from '../../transport/tls-mistakes.ts'
+import { adviceIfPeerUsesTls } from '../../transport/tls-mistakes.ts'
 import type { AuthIdentities } from '../znodes/identities.ts'
 import { adminCommandArgumentBytes, isFourLetterWord } from './four-letter-words.ts'
 import { ConnectionTrafficCounters } from './traffic.ts'
@@ -205,7 +205,7 @@ export class ClientConnection {
 
   #onError(error: unknown, chunk?: Uint8Array): void {
     if (!(error instanceof JuteError)) throw error
-    this.#events.malformed(this, (chunk === undefined ? null : detectUnexpectedTls(chunk)) ?? error.message)
+    this.#events.malformed(this, (chunk === undefined ? null : adviceIfPeerUsesTls(chunk)) ?? error.message)
   }
 
   /**

@@ -6,7 +6,7 @@
  * A new connection has not authenticated yet. If no slot is free, it is *on trial*: it has a short time to
  * authenticate as a process of the cluster, and gets no replies until then.
  */
-import { ConnectionsPerAddress } from '../../transport/address-counts.ts'
+import { PerAddressConnectionLimiter } from '../../transport/address-counts.ts'
 import type { ClientConnection } from './client-connection.ts'
 
 /** Total number of slots for clients from outside the cluster. One network may use half of them. */
@@ -26,7 +26,7 @@ const TRIAL_PACKET_BYTES_MAX = 4096
 export class ClientConnectionLimiter {
   readonly #perAddressMax: number
   readonly #perAddress = new Map<string, number>()
-  readonly #networks = new ConnectionsPerAddress(UNAUTHENTICATED_MAX / 2, UNAUTHENTICATED_MAX)
+  readonly #networks = new PerAddressConnectionLimiter(UNAUTHENTICATED_MAX / 2, UNAUTHENTICATED_MAX)
   readonly #holders = new Set<ClientConnection>()
   /**
    * The connections on trial, each with its buffered packets. They found no free slot, and may stay only if

@@ -2,7 +2,7 @@
 import type { Server, Socket } from 'node:net'
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
-import type { NodeTls } from '../../runtime/security/tls.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { MEMBER_CERTIFICATE_ACL_ID } from '../../runtime/security/znode-access.ts'
 import { isClusterMemberSocket } from '../../transport/certificates.ts'
 import { listen } from '../../transport/listen.ts'
@@ -15,7 +15,7 @@ export class ZookeeperSocketServer {
   readonly #server: Server
 
   /** @param tls - the TLS settings, or null for plain TCP. */
-  constructor(listener: ZookeeperListener, logger: Logger, tls: NodeTls | null) {
+  constructor(listener: ZookeeperListener, logger: Logger, tls: ProcessTlsCertificates | null) {
     this.#listener = listener
     this.#logger = logger
     // No connection limit is set here: `ZookeeperListener` decides which connections to accept.

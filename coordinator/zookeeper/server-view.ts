@@ -1,6 +1,6 @@
 /** The data from which ZooKeeper's admin commands (four-letter words such as `stat`) are answered. */
 import type { Session } from '../znodes/tree.ts'
-import type { WatchTable } from '../znodes/watches.ts'
+import type { ConnectionWatchRegistry } from '../znodes/watches.ts'
 import type { ConnectionTrafficCounters, ListenerTrafficCounters } from './traffic.ts'
 
 /** A list of names and values, as the admin commands `conf` and `envi` print it. */
@@ -45,7 +45,7 @@ export const EMPTY_PROCESS_DIAGNOSTICS: ProcessDiagnostics = {
   fileDescriptors: () => null,
 }
 
-export interface ConnectionView {
+export interface ClientConnectionInfo {
   /** `address:port`. */
   readonly remote: string
   /** When the connection was opened, by the process's monotonic clock. */
@@ -61,9 +61,9 @@ export interface ConnectionView {
 export interface AdminCommandDataSource {
   readonly facts: ZookeeperServerStats
   readonly processFacts: ProcessDiagnostics
-  readonly connections: readonly ConnectionView[]
+  readonly connections: readonly ClientConnectionInfo[]
   readonly sessions: readonly Session[]
-  readonly watches: WatchTable
+  readonly watches: ConnectionWatchRegistry
   readonly traffic: ListenerTrafficCounters
   /** The difference between the wall clock and the monotonic clock. */
   readonly wallOffsetMs: number

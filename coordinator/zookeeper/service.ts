@@ -30,7 +30,7 @@ import {
 } from '../znodes/identities.ts'
 import type { RequestQueueEvent } from '../znodes/queue-events.ts'
 import { negotiateSessionTimeout } from '../znodes/session-clock.ts'
-import { authenticateIdentity } from './authentication.ts'
+import { withAuthenticatedIdentity } from './authentication.ts'
 import {
   ClientConnection,
   type ClientConnectionCallbacks,
@@ -316,7 +316,7 @@ export class ZookeeperListener {
   ): AuthIdentities | 'busy' | null {
     const { superDigest, checkTicket, trusted } = this.#options.limits
     if (request.scheme !== ADMIN_TICKET_AUTH_SCHEME)
-      return authenticateIdentity(identities, request, superDigest)
+      return withAuthenticatedIdentity(identities, request, superDigest)
     const login = new TextDecoder().decode(request.auth?.subarray(0, TICKET_BYTES_MAX))
     const verdict = checkTicket?.(login) ?? 'refused'
     if (verdict !== 'admin') return verdict === 'busy' ? verdict : null

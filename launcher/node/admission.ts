@@ -4,17 +4,17 @@
  */
 import type { Logger } from 'pino'
 import { formatRemoteAddress } from '../../protocol/address.ts'
-import { closedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
+import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
-import type { NodeTls } from '../../runtime/security/tls.ts'
-import { checkNodeReachable, classifyHost } from './dial-back.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
+import { classifyHost, whyJoiningNodeUnreachable } from './dial-back.ts'
 import {
+  authenticateJoinRequest,
   JOIN_REQUEST_BYTES_MAX,
   type JoinRefusalReason,
   type JoinRequestPayload,
   readHttpBody,
-  readJoinRequest,
 } from './join-messages.ts'
 import type { NodeDirectory } from './node-directory.ts'
 
@@ -25,12 +25,12 @@ export function joinRequestRoute(options: {
   readonly directory: NodeDirectory
   /** The text of the cluster's secret. */
   readonly secret: string
-  readonly tls: NodeTls | null
+  readonly tls: ProcessTlsCertificates | null
   readonly logger: Logger
 }): RouteHandler {
   const { directory, secret, tls, logger } = options
   const keys = { secret: new ClusterSecret(Buffer.from(secret)), cluster: directory.state.cluster }
-  const logRefusal = closedConnectionLogger(logger, 'a request to join was refused', 1)
+  const logRefusal = createClosedConnectionLogger(logger, 'a request to join was refused', 1)
   // Copies of one recorded request share an id, so they take only one of the `JOINS_MAX` slots.
   const running = new Set<string>()
 
@@ -40,7 +40,7 @@ export function joinRequestRoute(options: {
       logRefusal(remote, refusal)
       response.writeHead(403, { connection: 'close' }).end(refusal)
     }
-    const join = readJoinRequest((await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)) ?? '', keys)
+    const join = authenticateJoinRequest((await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)) ?? '', keys)
     if (typeof join === 'string') return refuse(join)
     if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
     running.add(join.id)
@@ -53,7 +53,11 @@ export function joinRequestRoute(options: {
   }
 }
 
-async function addressProblem(application: JoinRequestPayload, ownHost: string, tls: NodeTls | null) {
+async function addressProblem(
+  application: JoinRequestPayload,
+  ownHost: string,
+  tls: ProcessTlsCertificates | null,
+) {
   const { host } = application
   const [kind, ownKind] = await Promise.all([classifyHost(host), classifyHost(ownHost)])
   // On one machine such nodes would reach each other, but a node on another machine would not reach both.
@@ -61,7 +65,7 @@ async function addressProblem(application: JoinRequestPayload, ownHost: string, 
     return `--host ${host} is a loopback address, and the cluster is on ${ownHost}. Give the address under which other machines reach this one`
   if (kind === 'network' && ownKind === 'loopback')
     return `the cluster is on the loopback address ${ownHost}, so all its nodes need one, unlike --host ${host}`
-  const problem = await checkNodeReachable(application, tls)
+  const problem = await whyJoiningNodeUnreachable(application, tls)
   if (problem === null) return null
   return `the node at ${ownHost} cannot reach this one at ${problem}. Check --host, and open that port in the firewall`
 }

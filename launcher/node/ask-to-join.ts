@@ -2,9 +2,9 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
-import type { NodeTls } from '../../runtime/security/tls.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
-import { tlsFailureText } from '../../transport/tls-mistakes.ts'
+import { outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
 import {
   buildJoinRequest,
   JOIN_HTTP_PATH,
@@ -21,13 +21,13 @@ const BUSY_ATTEMPTS = 10
 const NEW_TOKEN = '`catenary node token --data DIR` prints a new one on any running node'
 
 /** The node that the token names could not be reached. It may not have started yet. */
-export class NoAnswerError extends Error {}
+export class JoinTargetUnreachableError extends Error {}
 
 /** @throws if the cluster refuses the node, or does not prove that it knows the token. */
 export async function askToJoinCluster(
   token: JoinToken,
   application: JoinRequestPayload,
-  tls: NodeTls | null,
+  tls: ProcessTlsCertificates | null,
 ): Promise<Extract<JoinDecision, { secret: string }>> {
   const where = formatAddress(token.address)
   if (token.usesTls !== (tls !== null))
@@ -47,9 +47,11 @@ export async function askToJoinCluster(
   for (let attempt = 1; ; attempt++) {
     const request = buildJoinRequest(token, application)
     const text = await post(token, request.text, tls).catch((cause: Error) => {
-      const failure = `cannot reach the node at ${where}, which the token names (${tlsFailureText(cause)})`
+      const failure = `cannot reach the node at ${where}, which the token names (${outboundTlsFailureText(cause)})`
       if (Date.now() > token.expires * 1000) throw new Error(`${failure}, and ${expired}. ${NEW_TOKEN}`)
-      throw new NoAnswerError(`${failure}. Does it run? A token from another node works, too`, { cause })
+      throw new JoinTargetUnreachableError(`${failure}. Does it run? A token from another node works, too`, {
+        cause,
+      })
     })
     const verdict = request.readReply(text)
     if (verdict !== null && 'secret' in verdict) return verdict
@@ -63,7 +65,11 @@ export async function askToJoinCluster(
   }
 }
 
-async function post({ address }: JoinToken, body: string, tls: NodeTls | null): Promise<string> {
+async function post(
+  { address }: JoinToken,
+  body: string,
+  tls: ProcessTlsCertificates | null,
+): Promise<string> {
   const socket = dialSocket(address, tls?.dial ?? null)
   const timer = setTimeout(() => socket.destroy(new Error(`no answer in ${ANSWER_MS / 1000} s`)), ANSWER_MS)
   try {

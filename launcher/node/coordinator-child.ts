@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { DestinationStream, Logger } from 'pino'
 import { bracketedHost } from '../../protocol/address.ts'
-import type { TlsFiles } from '../../runtime/security/tls.ts'
+import type { TlsFilePaths } from '../../runtime/security/tls.ts'
 import { NODEJS_MEMORY_FLAGS } from '../node-args.ts'
 import type { NodeDirectory } from './node-directory.ts'
 import { coordinatorIdForNode } from './roster.ts'
@@ -15,7 +15,7 @@ import { coordinatorClientAddresses } from './sessions.ts'
 export interface CoordinatorChildProcessOptions {
   /** The script of the program `catenary`. */
   readonly program: string
-  readonly tls: TlsFiles | null
+  readonly tls: TlsFilePaths | null
   readonly formerSecretFile: string | null
   readonly logger: Logger
   /** Receives the child's log, as JSON lines. */

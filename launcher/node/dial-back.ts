@@ -9,12 +9,12 @@ import { BlockList, createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { formatAddress } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
-import type { NodeTls } from '../../runtime/security/tls.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import { listen } from '../../transport/listen.ts'
-import { tlsFailureText } from '../../transport/tls-mistakes.ts'
+import { outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
 import type { JoinRequestPayload } from './join-messages.ts'
-import { type NodePorts, PORT_NAMES } from './node-directory.ts'
+import { NODE_PORT_OPTION_NAMES, type NodePorts } from './node-directory.ts'
 
 const DIAL_MS = 5000
 const CONNECTIONS_MAX = 64
@@ -26,7 +26,11 @@ const DIALLED = ['port', 'http-port', 'coordinator-port', 'peer-port'] as const
  * @throws if a port is in use, or `host` is not an address of this machine.
  */
 export async function withPortsListening<Result>(
-  { host, ports, tls }: { readonly host: string; readonly ports: NodePorts; readonly tls: NodeTls | null },
+  {
+    host,
+    ports,
+    tls,
+  }: { readonly host: string; readonly ports: NodePorts; readonly tls: ProcessTlsCertificates | null },
   work: (application: JoinRequestPayload) => Promise<Result>,
 ): Promise<Result> {
   const [challenge, answer] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')]
@@ -38,7 +42,7 @@ export async function withPortsListening<Result>(
       () => socket.destroy(),
     )
   try {
-    for (const name of PORT_NAMES) {
+    for (const name of NODE_PORT_OPTION_NAMES) {
       const server = tls === null ? createServer(onSocket) : createTlsServer(tls.serverOptions(), onSocket)
       server.maxConnections = CONNECTIONS_MAX
       server.on('connection', (socket: Socket) => {
@@ -70,9 +74,9 @@ function listenProblem({ code, message }: NodeJS.ErrnoException, address: Addres
  * Connects to each port of a new node. Returns the first problem, or null if that node answers at all of
  * them.
  */
-export async function checkNodeReachable(
+export async function whyJoiningNodeUnreachable(
   application: JoinRequestPayload,
-  tls: NodeTls | null,
+  tls: ProcessTlsCertificates | null,
 ): Promise<string | null> {
   const { host, ports, challenge, answer } = application
   const problems = await Promise.all(
@@ -81,7 +85,7 @@ export async function checkNodeReachable(
       socket.write(challenge)
       const problem = await firstText(socket, answer.length).then(
         (text) => (text === answer ? null : 'another program answers there'),
-        (error: Error) => tlsFailureText(error),
+        (error: Error) => outboundTlsFailureText(error),
       )
       socket.destroy()
       return problem && `${formatAddress({ host, port })} (${problem})`

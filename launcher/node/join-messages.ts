@@ -4,7 +4,7 @@
  * with it and the result of a key exchange, so a token that leaks later does not decrypt a recorded reply.
  */
 import * as v from 'valibot'
-import { countSchema, parseJson, portSchema, type SchemaOutput } from '../../protocol/json.ts'
+import { countSchema, parseJsonWithSchema, portSchema, type SchemaOutput } from '../../protocol/json.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { decryptText, deriveKey, encryptText, KeyExchange } from './encryption.ts'
 import { coordinatorListSchema } from './node-directory.ts'
@@ -46,11 +46,11 @@ export function buildJoinRequest({ cluster, expires, key }: JoinToken, applicati
   return {
     text: JSON.stringify({ cluster, expires, publicKey, sealed }),
     readReply(text: string): JoinDecision | null {
-      const reply = parseJson(replySchema, text)
+      const reply = parseJsonWithSchema(replySchema, text)
       const shared = reply && exchange.sharedWith(reply.publicKey)
       if (reply === null || shared === null) return null
       const keys = { asker: publicKey, answerer: reply.publicKey }
-      return parseJson(verdictSchema, decryptText(replyKey(key, shared, keys), reply.sealed) ?? '')
+      return parseJsonWithSchema(verdictSchema, decryptText(replyKey(key, shared, keys), reply.sealed) ?? '')
     },
   }
 }
@@ -64,18 +64,18 @@ export interface AuthenticatedJoinRequest {
 }
 
 /** Checks a request at a node of the cluster. A caller without a token causes no key exchange. */
-export function readJoinRequest(
+export function authenticateJoinRequest(
   text: string,
   { secret, cluster }: { readonly secret: ClusterSecret; readonly cluster: string },
 ): AuthenticatedJoinRequest | JoinRefusalReason {
-  const request = parseJson(requestSchema, text)
+  const request = parseJsonWithSchema(requestSchema, text)
   if (request === null) return 'no-request'
   if (request.cluster !== cluster) return 'other-cluster'
   const key = deriveTokenKey(secret, request)
   const opened = decryptText(requestKey(key, request.publicKey), request.sealed)
   if (opened === null) return 'wrong-token'
   if (Date.now() > request.expires * 1000) return 'expired'
-  const application = parseJson(applicationSchema, opened)
+  const application = parseJsonWithSchema(applicationSchema, opened)
   const exchange = new KeyExchange()
   const shared = exchange.sharedWith(request.publicKey)
   if (application === null || shared === null) return 'no-request'

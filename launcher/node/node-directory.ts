@@ -25,7 +25,7 @@ const portsSchema = v.object({
   'coordinator-http-port': portSchema,
 })
 
-export const DEFAULT_PORTS: NodePorts = {
+export const DEFAULT_NODE_PORTS: NodePorts = {
   port: 7001,
   'http-port': 8001,
   'redis-port': 6379,
@@ -33,7 +33,7 @@ export const DEFAULT_PORTS: NodePorts = {
   'peer-port': 2881,
   'coordinator-http-port': 9001,
 }
-export const PORT_NAMES = v.keyof(portsSchema).options
+export const NODE_PORT_OPTION_NAMES = v.keyof(portsSchema).options
 
 export const coordinatorListSchema = v.pipe(
   v.array(v.object({ id: v.string(), host: v.string(), peerPort: portSchema, clientPort: portSchema })),

@@ -6,19 +6,19 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
 import { ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
-import type { NodeTls } from '../../runtime/security/tls.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
 import { findFreePorts } from '../free-ports.ts'
-import { askToJoinCluster, NoAnswerError } from './ask-to-join.ts'
-import { checkNodeReachable, classifyHost, withPortsListening } from './dial-back.ts'
+import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
+import { classifyHost, whyJoiningNodeUnreachable, withPortsListening } from './dial-back.ts'
 import { hasPortConflictWithNode } from './ensemble-step.ts'
 import {
-  DEFAULT_PORTS,
+  DEFAULT_NODE_PORTS,
+  NODE_PORT_OPTION_NAMES,
   type NodeDirectory,
   type NodePorts,
   type PersistedNodeState,
-  PORT_NAMES,
   readTrimmedFile,
 } from './node-directory.ts'
 import { coordinatorIdForNode, readEnsembleAndRoster } from './roster.ts'
@@ -41,7 +41,7 @@ export interface NodeSetupOptions {
   readonly say: (text: string) => void
 }
 
-type Listening = Pick<PersistedNodeState, 'host' | 'ports'> & { readonly tls: NodeTls | null }
+type Listening = Pick<PersistedNodeState, 'host' | 'ports'> & { readonly tls: ProcessTlsCertificates | null }
 
 const COORDINATORS_MS = 15_000
 const WAIT_MS = 500
@@ -50,7 +50,7 @@ const WAIT_MS = 500
 export async function prepareNodeDirectory(
   directory: NodeDirectory,
   options: NodeSetupOptions,
-  tls: NodeTls | null,
+  tls: ProcessTlsCertificates | null,
 ): Promise<void> {
   if (directory.hasNode) return reopen(directory, options, tls)
   const { host, join, say } = options
@@ -68,7 +68,7 @@ export async function prepareNodeDirectory(
       if (token !== null) return await joinCluster(directory, token, listening)
     } catch (error) {
       // With a file, all nodes may have been started at the same time.
-      if (!(error instanceof NoAnswerError && 'file' in join)) throw error
+      if (!(error instanceof JoinTargetUnreachableError && 'file' in join)) throw error
       reason = error.message
     }
     if (reason !== said) say(`Waiting to join: ${reason}.`)
@@ -93,7 +93,11 @@ function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string | null)
     )
 }
 
-function reopen(directory: NodeDirectory, options: NodeSetupOptions, tls: NodeTls | null): void {
+function reopen(
+  directory: NodeDirectory,
+  options: NodeSetupOptions,
+  tls: ProcessTlsCertificates | null,
+): void {
   const { state, path } = directory
   const token = options.join && tokenOf(options.join)
   if (token !== null && token.cluster !== state.cluster)
@@ -102,7 +106,7 @@ function reopen(directory: NodeDirectory, options: NodeSetupOptions, tls: NodeTl
     )
   checkTokenFile(options, state.cluster)
   const ports = { ...state.ports }
-  for (const name of PORT_NAMES) ports[name] = options.ports[name] || ports[name]
+  for (const name of NODE_PORT_OPTION_NAMES) ports[name] = options.ports[name] || ports[name]
   // The ensemble's log has these three, and the other coordinators dial them.
   const fixed = [
     ['host', state.host, options.host],
@@ -131,9 +135,10 @@ async function checkHost(host: string): Promise<void> {
 }
 
 async function newPorts({ ports: given }: NodeSetupOptions): Promise<NodePorts> {
-  const ports = { ...DEFAULT_PORTS }
-  const free = await findFreePorts(PORT_NAMES.filter((name) => given[name] === 0).length)
-  for (const name of PORT_NAMES) ports[name] = (given[name] === 0 ? free.pop() : given[name]) ?? ports[name]
+  const ports = { ...DEFAULT_NODE_PORTS }
+  const free = await findFreePorts(NODE_PORT_OPTION_NAMES.filter((name) => given[name] === 0).length)
+  for (const name of NODE_PORT_OPTION_NAMES)
+    ports[name] = (given[name] === 0 ? free.pop() : given[name]) ?? ports[name]
   return ports
 }
 
@@ -149,7 +154,9 @@ const newState = ({ host, ports, tls }: Listening) =>
 
 async function found(directory: NodeDirectory, listening: Listening): Promise<void> {
   const { host, ports, tls } = listening
-  const problem = await withPortsListening(listening, (application) => checkNodeReachable(application, tls))
+  const problem = await withPortsListening(listening, (application) =>
+    whyJoiningNodeUnreachable(application, tls),
+  )
   if (problem !== null) throw new Error(`this node cannot reach itself at ${problem}`)
   const kept = readTrimmedFile(directory.secretFile)
   if (kept !== null) readSecretFile(directory.secretFile)
@@ -185,7 +192,7 @@ async function joinCluster(directory: NodeDirectory, token: JoinToken, listening
     readEnsembleAndRoster,
   )
   if (cluster === null)
-    throw new NoAnswerError(
+    throw new JoinTargetUnreachableError(
       `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. Most of them must run, and this machine must reach them`,
     )
   const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listening, row))

@@ -6,7 +6,7 @@ import { formatAddress } from '../../protocol/address.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
-import type { TlsFiles } from '../../runtime/security/tls.ts'
+import type { TlsFilePaths } from '../../runtime/security/tls.ts'
 import { whyServerNotReady } from '../../server/status/readiness.ts'
 import type { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { ENSEMBLE_SIZE, isCoordinatorInRoster } from './ensemble-step.ts'
@@ -18,7 +18,7 @@ interface ReporterParts {
   readonly client: CoordinatorClient
   readonly keeper: Pick<EnsembleReconciler, 'seen'>
   readonly directory: NodeDirectory
-  readonly tls: TlsFiles | null
+  readonly tls: TlsFilePaths | null
   readonly isLoopback: boolean
   /**
    * False for a service, whose output is kept in a log. A token is as good as the secret until it expires.

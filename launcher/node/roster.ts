@@ -7,7 +7,7 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type EnsembleConfig, parseEnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
 import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
-import { parseJson, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
+import { parseJsonWithSchema, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { PersistedNodeState } from './node-directory.ts'
 
@@ -32,7 +32,7 @@ export async function readEnsembleAndRoster(
   if ((await client.exists(CLUSTER_ZNODE_PATHS.nodes)) === null)
     return { config, roster: [], rosterVersion: null }
   const { data, stat } = await client.getData(CLUSTER_ZNODE_PATHS.nodes)
-  const roster = parseJson(rosterSchema, decoder.decode(data))
+  const roster = parseJsonWithSchema(rosterSchema, decoder.decode(data))
   if (roster === null)
     throw new Error(`${CLUSTER_ZNODE_PATHS.nodes} is damaged: delete it, and restart the nodes one by one`)
   return { config, roster, rosterVersion: stat.version }

@@ -15,7 +15,7 @@ export const coordinatorClientAddresses = (members: readonly EnsembleMember[]): 
 /**
  * Repeats `work` until it ends in another way than by a lost connection or session, or by a missing znode.
  */
-export async function retryOnSessionLoss<Result>(work: () => Promise<Result>): Promise<Result> {
+export async function retryOnSessionLossOrMissingZnode<Result>(work: () => Promise<Result>): Promise<Result> {
   for (;;) {
     try {
       return await work()
@@ -35,7 +35,7 @@ export async function withTemporarySession<Result>(
   const client = coordinator({ servers: coordinatorClientAddresses(members), renewExpired: true, ...access })
   const timer = setTimeout(() => void client.close(), timeoutMs)
   try {
-    return await retryOnSessionLoss(() => work(client))
+    return await retryOnSessionLossOrMissingZnode(() => work(client))
   } catch (error) {
     if (isCoordinatorError(error, 'CLOSED')) return null
     throw error

@@ -4,18 +4,18 @@ import { coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { unbracketedHost } from '../../protocol/address.ts'
 import { asKey } from '../../protocol/ids.ts'
-import { checkNodeName } from '../../protocol/transport.ts'
+import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
 import { asError } from '../../runtime/as-error.ts'
-import { CLUSTER_ZNODE_PATHS, userPath } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
-import { NodeTls } from '../../runtime/security/tls.ts'
+import { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
-import { startServerProcess } from '../server-process.ts'
+import { startDataServerInThisProcess } from '../server-process.ts'
 import { joinRequestRoute } from './admission.ts'
 import { CoordinatorChildProcess, type CoordinatorChildProcessOptions } from './coordinator-child.ts'
 import { classifyHost } from './dial-back.ts'
@@ -25,8 +25,8 @@ import { NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { type NodeSetupOptions, prepareNodeDirectory } from './prepare.ts'
 import { INITIAL_ADMIN_USER_NAME, NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
 import { addToRoster, serverIdForNode } from './roster.ts'
-import { coordinatorClientAddresses, retryOnSessionLoss } from './sessions.ts'
-import { TOKEN_TTL_MS } from './token.ts'
+import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
+import { JOIN_TOKEN_TTL_MS } from './token.ts'
 
 interface NodeOptions extends NodeSetupOptions, CoordinatorChildProcessOptions {
   readonly dataPath: string
@@ -41,9 +41,9 @@ interface NodeOptions extends NodeSetupOptions, CoordinatorChildProcessOptions {
 export async function startNode(options: NodeOptions): Promise<{ stop(): Promise<void> }> {
   const { logger, say, site } = options
   const host = unbracketedHost(options.host)
-  if (site !== undefined) checkNodeName('site', site)
+  if (site !== undefined) checkClusterNodeOrSiteName('site', site)
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
-  const tls = NodeTls.of(options.tls, logger)
+  const tls = ProcessTlsCertificates.of(options.tls, logger)
   const directory = new NodeDirectory(options.dataPath)
   await prepareNodeDirectory(directory, { ...options, host }, tls)
 
@@ -58,7 +58,8 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const patience = setTimeout(() => say(waits), NOT_READY_REPORT_DELAY_MS)
   if (role === 'founding') await finishFounding(client, directory)
   const number =
-    directory.state.number ?? (await retryOnSessionLoss(() => addToRoster(client, directory.state)))
+    directory.state.number ??
+    (await retryOnSessionLossOrMissingZnode(() => addToRoster(client, directory.state)))
   clearTimeout(patience)
   directory.update({ number })
   const keeper = new EnsembleReconciler({ number, client, access, directory, child, logger, say })
@@ -70,7 +71,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     tls,
     logger,
   })
-  const server = await startServerProcess({
+  const server = await startDataServerInThisProcess({
     id: serverIdForNode(number),
     dataPath: directory.serverPath,
     host,
@@ -123,11 +124,11 @@ async function finishFounding(client: CoordinatorClient, directory: NodeDirector
     grants: [{ role: 'admin', prefix: asKey('') }],
     record: await newPasswordRecord(password),
   })
-  await retryOnSessionLoss(async () => {
+  await retryOnSessionLossOrMissingZnode(async () => {
     await client.getData(CLUSTER_ZNODE_PATHS.cluster) // fails until the manager has created the cluster
     await addToRoster(client, directory.state)
     await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
-    await client.create(userPath(INITIAL_ADMIN_USER_NAME), user).catch((error: unknown) => {
+    await client.create(userZnodePath(INITIAL_ADMIN_USER_NAME), user).catch((error: unknown) => {
       if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     })
   })
@@ -147,6 +148,6 @@ function keepTokenFile(directory: NodeDirectory, { tokenFile, logger }: NodeOpti
     }
   }
   write()
-  const timer = setInterval(write, TOKEN_TTL_MS / 4)
+  const timer = setInterval(write, JOIN_TOKEN_TTL_MS / 4)
   return () => clearInterval(timer)
 }

@@ -19,7 +19,7 @@ export interface JoinToken {
   readonly address: Address
 }
 
-export const TOKEN_TTL_MS = 3_600_000
+export const JOIN_TOKEN_TTL_MS = 3_600_000
 export const CLUSTER_ID_BYTES = 8
 
 const PREFIX = 'cat1_'
@@ -41,7 +41,7 @@ export const deriveTokenKey = (
 export function createJoinToken(
   secret: ClusterSecret,
   { cluster, usesTls, address }: Pick<JoinToken, 'cluster' | 'usesTls' | 'address'>,
-  ttlMs = TOKEN_TTL_MS,
+  ttlMs = JOIN_TOKEN_TTL_MS,
 ): string {
   const expires = Math.ceil((Date.now() + ttlMs) / 1000)
   const head = Buffer.alloc(ADDRESS_AT)

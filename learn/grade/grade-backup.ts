@@ -4,8 +4,8 @@
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { AppendEntries, LogEntry } from './contract.ts'
-import type { StudentSubmission } from './protocol.ts'
-import { type ReplicaTestEvent, TestRunRecord } from './run-record.ts'
+import type { RunnableSubmission } from './protocol.ts'
+import { type GraderInjectedEvent, TestRunRecord } from './run-record.ts'
 
 const SEEDS = 400
 
@@ -22,7 +22,7 @@ export interface LogBacktrackingStepState extends Pair {
   readonly nextIndex: number
   /** The message that is in flight. There is at most one. */
   readonly waiting: {
-    readonly move: ReplicaTestEvent & { readonly type: 'deliver' }
+    readonly move: GraderInjectedEvent & { readonly type: 'deliver' }
     readonly text: string
   } | null
 }
@@ -57,7 +57,9 @@ class BackupRecord extends TestRunRecord {
 }
 
 /** Returns the runs to grade: first the fixed cases, then random logs of growing length. */
-export function createLogBacktrackingTestRuns(student: StudentSubmission): (() => Promise<BackupRecord>)[] {
+export function createLogBacktrackingTestRunners(
+  student: RunnableSubmission,
+): (() => Promise<BackupRecord>)[] {
   const pairs = [
     ...LOG_BACKTRACKING_TEST_CASES.map(({ leader, follower }) => pairOf(leader, follower)),
     ...Array.from({ length: SEEDS }, (_, i) => randomPair(new Rng(i + 1), 2 + Math.floor(i / 40))),
@@ -73,7 +75,7 @@ export function createLogBacktrackingTestRuns(student: StudentSubmission): (() =
 }
 
 /** @returns whether the follower has the leader's log in the end. */
-async function converge(student: StudentSubmission, record: BackupRecord): Promise<boolean> {
+async function converge(student: RunnableSubmission, record: BackupRecord): Promise<boolean> {
   const { leader, follower } = record.now
   const roundsMax = roundsAllowed({ leader, follower })
   for (let round = 1; ; round++) {
@@ -107,7 +109,7 @@ async function converge(student: StudentSubmission, record: BackupRecord): Promi
 }
 
 /** Delivers an old message again. The message matches the follower's log, so it must not remove any entry. */
-async function repeatOldMessage(student: StudentSubmission, record: BackupRecord): Promise<void> {
+async function repeatOldMessage(student: RunnableSubmission, record: BackupRecord): Promise<void> {
   const log = record.now.follower
   record.note('The logs agree, but an old message is still on its way')
   const answer = await append(student, messageAt(log.slice(0, -1), 1), record)
@@ -117,7 +119,7 @@ async function repeatOldMessage(student: StudentSubmission, record: BackupRecord
   record.isComplete = true
 }
 
-async function append(student: StudentSubmission, message: AppendEntries, record: BackupRecord) {
+async function append(student: RunnableSubmission, message: AppendEntries, record: BackupRecord) {
   const log = record.now.follower
   const { prevIndex, prevTerm, entries } = message
   record.deliver('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)

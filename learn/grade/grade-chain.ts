@@ -4,8 +4,8 @@
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { GradedPropertyId } from './properties.ts'
-import type { StudentSubmission } from './protocol.ts'
-import type { PropertyViolation, ReplicaTestEvent, TestRunRecord } from './run-record.ts'
+import type { RunnableSubmission } from './protocol.ts'
+import type { GraderInjectedEvent, PropertyViolation, TestRunRecord } from './run-record.ts'
 import { StudentCluster } from './student-cluster.ts'
 
 const OPERATIONS = [1, 2, 3, 4, 6, 8, 12]
@@ -16,8 +16,8 @@ const CLIENTS = 3
  */
 const SHORTENED_STEPS_MAX = 100
 
-export const createChainTestRuns = (
-  student: StudentSubmission,
+export const createChainTestRunners = (
+  student: RunnableSubmission,
   seeds: number,
 ): (() => Promise<TestRunRecord>)[] =>
   OPERATIONS.flatMap((operations, i) =>
@@ -28,7 +28,7 @@ export const createChainTestRuns = (
   )
 
 export async function runRandomChainTest(
-  student: StudentSubmission,
+  student: RunnableSubmission,
   { seed, operations }: { readonly seed: number; readonly operations: number },
 ): Promise<TestRunRecord> {
   const rng = new Rng(seed)
@@ -45,7 +45,7 @@ export async function runRandomChainTest(
     )
     return oneOf(fitting.filter((move) => !hasOneKey || ('key' in move && move.key === 'x')))
   }
-  const next = (): ReplicaTestEvent | undefined => {
+  const next = (): GraderInjectedEvent | undefined => {
     const { arrivals, changes, config } = world
     // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
     // finish before the chain is reconfigured.
@@ -57,14 +57,14 @@ export async function runRandomChainTest(
     ]
     return oneOf(choices) ?? oneOf(arrivals)
   }
-  const runFrom = async (first: ReplicaTestEvent | undefined) => {
+  const runFrom = async (first: GraderInjectedEvent | undefined) => {
     for (let move = first; move !== undefined && !record.isBroken; move = next()) await world.make(move)
   }
   await world.start()
   await runFrom(next())
   // At the end, check that the chain still works: read every key, then write one key and read it again. These
   // requests are sent one at a time.
-  const served = (type: ReplicaTestEvent['type']) =>
+  const served = (type: GraderInjectedEvent['type']) =>
     world.requests.filter((move) => move.type === type && world.mustServe(move))
   for (const move of [...served('get'), served('put').at(-1), served('get').at(-1)]) await runFrom(move)
   const [put, get] = clients.requests.slice(-2)
@@ -82,7 +82,7 @@ export async function runRandomChainTest(
  *
  * @returns a function that tells whether a message or configuration may arrive now.
  */
-function delays(rng: Rng): (move: ReplicaTestEvent, epoch: number) => boolean {
+function delays(rng: Rng): (move: GraderInjectedEvent, epoch: number) => boolean {
   const isSlow = new Map<string, boolean>()
   return (move, epoch) => {
     const link = `${epoch} ${move.at} ${move.type === 'deliver' ? move.from : 'manager'}`
@@ -93,7 +93,7 @@ function delays(rng: Rng): (move: ReplicaTestEvent, epoch: number) => boolean {
 
 /** Shrinks a failed run: removes every event (move) that is not needed to violate the property. */
 export async function shrinkFailedRun(
-  student: StudentSubmission,
+  student: RunnableSubmission,
   property: GradedPropertyId,
   found: PropertyViolation,
 ): Promise<PropertyViolation> {

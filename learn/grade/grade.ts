@@ -4,10 +4,10 @@
  */
 import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { LAB_TITLES, type LabNumber } from './contract.ts'
-import { createLogBacktrackingTestRuns } from './grade-backup.ts'
-import { createChainTestRuns, shrinkFailedRun } from './grade-chain.ts'
+import { createLogBacktrackingTestRunners } from './grade-backup.ts'
+import { createChainTestRunners, shrinkFailedRun } from './grade-chain.ts'
 import { GRADED_PROPERTIES, type GradedPropertyId } from './properties.ts'
-import type { StudentSubmission } from './protocol.ts'
+import type { RunnableSubmission } from './protocol.ts'
 import type { PropertyViolation, RecordedTestStep } from './run-record.ts'
 
 interface Score {
@@ -38,12 +38,13 @@ const SEEDS = 80
  * @param seeds - the number of runs of each size in labs 1 to 3.
  * @returns the grade, and the checker's verdict about the shortest run that was not linearizable.
  */
-export async function gradeStudent(
-  student: StudentSubmission,
+export async function gradeSubmission(
+  student: RunnableSubmission,
   seeds = SEEDS,
 ): Promise<{ readonly grade: Grade; readonly verdict: LinearizabilityVerdict | null }> {
   const { lab } = student
-  const planned = lab === 4 ? createLogBacktrackingTestRuns(student) : createChainTestRuns(student, seeds)
+  const planned =
+    lab === 4 ? createLogBacktrackingTestRunners(student) : createChainTestRunners(student, seeds)
   const shortest = new Map<GradedPropertyId, PropertyViolation>()
   let [runs, complete] = [0, 0]
   for (const run of planned) {

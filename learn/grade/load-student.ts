@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { NotGradableError } from './contract.ts'
-import type { StudentResponseToEvent, StudentSubmission } from './protocol.ts'
-import { prepareSubmissionCommandLine } from './student-command.ts'
+import type { RunnableSubmission, StudentResponseToEvent } from './protocol.ts'
+import { compileSubmissionToCommandLine } from './student-command.ts'
 import { StudentProcess } from './student-process.ts'
 
-export interface LoadedSubmission extends StudentSubmission {
+export interface LoadedSubmission extends RunnableSubmission {
   close(): void
 }
 
@@ -27,14 +27,14 @@ export async function loadSubmission(file: string, timeoutMs: number): Promise<L
   }
   process.on('exit', close)
   try {
-    const command = prepareSubmissionCommandLine(file, directory)
+    const command = compileSubmissionToCommandLine(file, directory)
     const start = async (name: string) => {
       const program = new StudentProcess(command)
       programs.set(name, program)
       return { program, lab: labIn(file, await program.turn(null, Math.max(START_MS_MIN, timeoutMs))) }
     }
     const { lab } = await start('n1')
-    const turn: StudentSubmission['turn'] = async (name, event) => {
+    const turn: RunnableSubmission['turn'] = async (name, event) => {
       const program = programs.get(name) ?? (await start(name)).program
       const taken = await program.turn(event, timeoutMs)
       if (taken.isDead) programs.delete(name)
@@ -51,7 +51,7 @@ export async function loadSubmission(file: string, timeoutMs: number): Promise<L
 function labIn(
   file: string,
   { effects: [first], printed }: StudentResponseToEvent,
-): StudentSubmission['lab'] {
+): RunnableSubmission['lab'] {
   if (first?.type === 'hello') return first.lab
   const why = first?.type === 'error' ? first.text : 'must first write a line like {"type":"hello","lab":1}'
   throw new NotGradableError([`${file} ${why}`, ...printed].join('\n'))

@@ -54,7 +54,7 @@ export interface StudentResponseToEvent {
 }
 
 /** The code that a student has handed in. */
-export interface StudentSubmission {
+export interface RunnableSubmission {
   readonly lab: LabNumber
   /** Sends an event to the named replica. Only one event may be in progress at a time. */
   turn(name: string, event: StudentReplicaInputEvent): Promise<StudentResponseToEvent>

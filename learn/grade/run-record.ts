@@ -7,7 +7,7 @@ import { isLastEffectOfResponse, type StudentReplicaEffect, type StudentResponse
  * A move is one event at one replica. The grader chooses it at random, or a student chooses it on the page of
  * `catenary lab board`.
  */
-export type ReplicaTestEvent = { readonly at: string } & (
+export type GraderInjectedEvent = { readonly at: string } & (
   | { readonly type: 'put' | 'get'; readonly key: string }
   | { readonly type: 'deliver'; readonly from: string }
   | { readonly type: 'crash'; readonly losesSent: boolean }
@@ -19,7 +19,7 @@ export type ReplicaTestEvent = { readonly at: string } & (
  * run of lab 4. Its `pair` is the index of the test case that provides the leader's and the follower's logs.
  */
 export type StudentChosenEvent =
-  | ReplicaTestEvent
+  | GraderInjectedEvent
   | { readonly type: 'logs'; readonly at: 'leader'; readonly pair: number }
 
 export interface RecordedTestStep {

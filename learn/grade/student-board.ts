@@ -6,9 +6,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { GraderClientRequest } from './clients.ts'
 import type { Config } from './contract.ts'
-import { type Grade, gradeStudent } from './grade.ts'
+import { type Grade, gradeSubmission } from './grade.ts'
 import {
-  createLogBacktrackingTestRuns,
+  createLogBacktrackingTestRunners,
   LOG_BACKTRACKING_TEST_CASES,
   type LogBacktrackingStepState,
 } from './grade-backup.ts'
@@ -61,7 +61,7 @@ export class LabPageBackend {
 
   /**
    * @param seeds - how many random runs the grading makes for each number of requests. Default: as in
-   * `gradeStudent`.
+   * `gradeSubmission`.
    */
   constructor(load: () => Promise<LoadedSubmission>, seeds?: number) {
     this.#seeds = seeds
@@ -89,11 +89,11 @@ export class LabPageBackend {
   answer(payload: unknown): Promise<LabPageApiResponses[keyof LabPageApiResponses]> {
     const { type, moves } = Object(payload) as Readonly<Record<string, unknown>>
     const answer = this.#queue.then(async () => {
-      if (type === 'load') return (await gradeStudent(await this.open(), this.#seeds)).grade
+      if (type === 'load') return (await gradeSubmission(await this.open(), this.#seeds)).grade
       const student = this.#student ?? (await this.open())
       if (type === 'random' && student.lab === 4) {
         // Pick test cases from the end of the list, because the last ones have the longest logs.
-        const runs = createLogBacktrackingTestRuns(student)
+        const runs = createLogBacktrackingTestRunners(student)
         return (await runs.at(-(++this.#seed % runs.length))?.())?.steps ?? []
       }
       if (type === 'random')
@@ -130,7 +130,7 @@ async function replayBackup(
   student: LoadedSubmission,
   moves: readonly unknown[],
 ): Promise<LogBacktrackingLabState> {
-  const runs = createLogBacktrackingTestRuns(student)
+  const runs = createLogBacktrackingTestRunners(student)
   const record = await (runs[Number(Object(moves[0]).pair)] ?? runs[0])?.()
   if (record === undefined) throw new Error('lab 4 has no cases')
   const end = record.steps.findIndex(({ move }, i) => i > 0 && !isDeepStrictEqual(move, moves[i - 1]))

@@ -18,7 +18,7 @@ const NODE = [
  * @param directory - an empty directory for the compiler's output.
  * @throws {NotGradableError} the file does not exist, or cannot be compiled.
  */
-export function prepareSubmissionCommandLine(file: string, directory: string): readonly string[] {
+export function compileSubmissionToCommandLine(file: string, directory: string): readonly string[] {
   const path = resolve(file)
   const found = statSync(path, { throwIfNoEntry: false })
   if (!found?.isFile()) throw new NotGradableError(`there is no file ${file}`)

@@ -13,7 +13,7 @@ const WHO = 'it asks who we are: give --secret-file, or --user and --password-fi
 /** Maximum size of a response. No process of a cluster sends this much. */
 const BYTES_MAX = 4 * 1024 * 1024
 
-export interface StatusRequest {
+export interface StatusFetchOptions {
   /** `host:port`. */
   readonly address: string
   readonly path: string
@@ -31,7 +31,7 @@ export function fetchStatusText({
   timeoutMs,
   authorization,
   tls,
-}: StatusRequest): Promise<StatusFetchResult> {
+}: StatusFetchOptions): Promise<StatusFetchResult> {
   return new Promise((resolve) => {
     let text = ''
     const failed = (error: string, isLate = false) => {

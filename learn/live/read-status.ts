@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { type CoordinatorStatus, coordinatorStatusSchema } from '../../coordinator/process/status.ts'
 import { formatAddress, parseHostPort } from '../../protocol/address.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { parseJson } from '../../protocol/json.ts'
+import { parseJsonWithSchema } from '../../protocol/json.ts'
 import type { DataServerStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { dataServerStatusSchema } from '../../protocol/status.ts'
 import { extractRequestHistograms, type RequestLatencyHistograms } from './request-times.ts'
@@ -42,7 +42,7 @@ export function parseProcessStatus(
   json: string,
   address: string,
 ): ParsedServerStatus | ParsedCoordinatorStatus | null {
-  const status = parseJson(statusSchema, json)
+  const status = parseJsonWithSchema(statusSchema, json)
   if (status === null) return null
   return 'server' in status ? toParsedServerStatus(status, address) : coordinatorAnswer(status, address)
 }

@@ -41,7 +41,7 @@ export function subtractRequestHistograms(
 }
 
 /** The rates of these servers together. */
-export function computeLiveRates(
+export function computeLiveRatesAndLatencies(
   servers: readonly RequestLatencyHistograms[],
   seconds: number,
 ): LiveRatesAndLatencies {

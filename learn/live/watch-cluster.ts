@@ -10,7 +10,7 @@ import { fetchStatusText, type StatusFetchResult } from './fetch-status.ts'
 import type { ParsedCoordinatorStatus, ParsedServerStatus } from './read-status.ts'
 import { parseProcessStatus, toParsedServerStatus } from './read-status.ts'
 import {
-  computeLiveRates,
+  computeLiveRatesAndLatencies,
   type RequestLatencyHistograms,
   subtractRequestHistograms,
 } from './request-times.ts'
@@ -273,8 +273,10 @@ export class ClusterStatusPoller {
       if (between !== null) grown.set(address, between)
     }
     return {
-      by: new Map([...grown].map(([address, between]) => [address, computeLiveRates([between], seconds)])),
-      all: grown.size === 0 ? null : computeLiveRates([...grown.values()], seconds),
+      by: new Map(
+        [...grown].map(([address, between]) => [address, computeLiveRatesAndLatencies([between], seconds)]),
+      ),
+      all: grown.size === 0 ? null : computeLiveRatesAndLatencies([...grown.values()], seconds),
     }
   }
 }

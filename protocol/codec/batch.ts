@@ -1,6 +1,6 @@
 import type { ClientToServerMessage, ServerToClientMessage } from '../client-messages.ts'
-import { type MessageWithChainId, readChainMessages } from './chain-codec.ts'
-import { readClientMessages, readServerMessages } from './client-codec.ts'
+import { type PeerMessageWithChainId, readPeerMessages } from './chain-codec.ts'
+import { readClientMessages, readServerToClientMessages } from './client-codec.ts'
 import { CodecError, FieldReader, throwUnknownKind } from './fields.ts'
 import { PAYLOAD_KIND } from './payloads.ts'
 
@@ -11,7 +11,7 @@ import { PAYLOAD_KIND } from './payloads.ts'
 export type MessageBatch =
   | (MeantFor & { readonly type: 'client'; readonly messages: readonly ClientToServerMessage[] })
   | { readonly type: 'server'; readonly messages: readonly ServerToClientMessage[] }
-  | (MeantFor & { readonly type: 'chain'; readonly items: readonly MessageWithChainId[] })
+  | (MeantFor & { readonly type: 'chain'; readonly items: readonly PeerMessageWithChainId[] })
 
 interface MeantFor {
   /**
@@ -25,7 +25,7 @@ interface MeantFor {
  * The batches that a data server accepts: requests of clients, and messages of other servers. Replies to
  * clients are excluded.
  */
-export type RequestBatch = Exclude<MessageBatch, { readonly type: 'server' }>
+export type ClientOrPeerBatch = Exclude<MessageBatch, { readonly type: 'server' }>
 
 /**
  * Decodes a batch of messages that a data server has received. A batch of replies, which only a client should
@@ -34,9 +34,9 @@ export type RequestBatch = Exclude<MessageBatch, { readonly type: 'server' }>
  *
  * @throws {CodecError} the payload is not for a data server.
  */
-export function decodeRequestBatch(payload: Uint8Array): RequestBatch {
+export function decodeClientOrPeerBatch(payload: Uint8Array): ClientOrPeerBatch {
   if (payload[0] === PAYLOAD_KIND.server) throw new CodecError('replies, where only requests are heard')
-  return decodeMessageBatch(payload) as RequestBatch
+  return decodeMessageBatch(payload) as ClientOrPeerBatch
 }
 
 /**
@@ -55,9 +55,9 @@ export function decodeMessageBatch(payload: Uint8Array): MessageBatch {
       return { type: 'client', cluster, messages: readClientMessages(reader) }
     case PAYLOAD_KIND.server:
       if (cluster !== undefined) throw new CodecError('replies that are meant for a cluster')
-      return { type: 'server', messages: readServerMessages(reader) }
+      return { type: 'server', messages: readServerToClientMessages(reader) }
     case PAYLOAD_KIND.chain:
-      return { type: 'chain', cluster, items: readChainMessages(reader) }
+      return { type: 'chain', cluster, items: readPeerMessages(reader) }
     default:
       return throwUnknownKind('batch', family)
   }

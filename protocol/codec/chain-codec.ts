@@ -18,7 +18,7 @@ import {
   type Key,
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
-import { CHAIN_CONFIG_JSON_BYTES_MAX, CHAIN_MESSAGES_PER_PAYLOAD_MAX } from '../limits.ts'
+import { CHAIN_CONFIG_JSON_BYTES_MAX, PEER_MESSAGES_PER_PAYLOAD_MAX } from '../limits.ts'
 import {
   type HealthProbe,
   type HealthProbeReply,
@@ -52,7 +52,7 @@ import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from 
 import { encodePayloads, PAYLOAD_KIND, readPayloadKind } from './payloads.ts'
 
 /** A message and the chain that it belongs to. */
-export interface MessageWithChainId {
+export interface PeerMessageWithChainId {
   readonly chain: ChainId
   readonly message: PeerMessage
 }
@@ -86,18 +86,18 @@ const KIND = {
  * Encodes the messages for one server that one iteration of the event loop has produced. They are split into
  * several payloads if one would exceed the receiver's limits.
  */
-export const encodeChainPayloads = (items: readonly MessageWithChainId[], cluster = ''): Uint8Array[] =>
-  encodePayloads(PAYLOAD_KIND.chain, items, CHAIN_MESSAGES_PER_PAYLOAD_MAX, writeChainItem, cluster)
+export const encodePeerPayloads = (items: readonly PeerMessageWithChainId[], cluster = ''): Uint8Array[] =>
+  encodePayloads(PAYLOAD_KIND.chain, items, PEER_MESSAGES_PER_PAYLOAD_MAX, writeChainItem, cluster)
 
 /** Encodes everything into one payload. */
-export function encodeChainBatch(items: readonly MessageWithChainId[]): Uint8Array {
+export function encodePeerBatch(items: readonly PeerMessageWithChainId[]): Uint8Array {
   const to = beginPayload()
   to.byte(PAYLOAD_KIND.chain)
   for (const item of items) writeChainItem(to, item)
   return to.end()
 }
 
-function writeChainItem(to: FieldWriter, { chain, message }: MessageWithChainId): void {
+function writeChainItem(to: FieldWriter, { chain, message }: PeerMessageWithChainId): void {
   to.name(chain)
   to.byte(KIND[message.type])
   if (isHealthProbeOrReply(message)) return writeProbe(to, message)
@@ -106,18 +106,18 @@ function writeChainItem(to: FieldWriter, { chain, message }: MessageWithChainId)
   writeChainMessage(to, message)
 }
 
-/** @throws {CodecError} the payload was not made by `encodeChainBatch`. */
-export function decodeChainBatch(payload: Uint8Array): MessageWithChainId[] {
+/** @throws {CodecError} the payload was not made by `encodePeerBatch`. */
+export function decodePeerBatch(payload: Uint8Array): PeerMessageWithChainId[] {
   const reader = new FieldReader(payload)
   if (readPayloadKind(reader) !== PAYLOAD_KIND.chain) throw new CodecError('not messages of a chain')
-  return readChainMessages(reader)
+  return readPeerMessages(reader)
 }
 
-export function readChainMessages(reader: FieldReader): MessageWithChainId[] {
-  const items: MessageWithChainId[] = []
+export function readPeerMessages(reader: FieldReader): PeerMessageWithChainId[] {
+  const items: PeerMessageWithChainId[] = []
   while (!reader.done) {
-    if (items.length >= CHAIN_MESSAGES_PER_PAYLOAD_MAX)
-      throw tooManyMessagesError(CHAIN_MESSAGES_PER_PAYLOAD_MAX)
+    if (items.length >= PEER_MESSAGES_PER_PAYLOAD_MAX)
+      throw tooManyMessagesError(PEER_MESSAGES_PER_PAYLOAD_MAX)
     const chain = asChainId(reader.name())
     resetEntryErrorLocation()
     try {

@@ -22,7 +22,7 @@ import {
   CLIENT_MESSAGES_PER_PAYLOAD_MAX,
   CLIENT_PAYLOAD_LIST_ITEMS_MAX,
   PAYLOAD_BYTES_MAX,
-  SERVER_MESSAGES_PER_PAYLOAD_MAX,
+  REPLIES_PER_PAYLOAD_MAX,
 } from '../limits.ts'
 import { SLOT_COUNT } from '../slots.ts'
 import { skipUnknownFields } from './added-fields.ts'
@@ -134,22 +134,22 @@ export function decodeClientBatch(payload: Uint8Array): ClientToServerMessage[] 
 }
 
 /** Encodes a server's pending replies to one client, split into payloads that fit the receiver's limits. */
-export const encodeServerPayloads = (messages: readonly ServerToClientMessage[]): Uint8Array[] =>
-  encodePayloads(PAYLOAD_KIND.server, messages, SERVER_MESSAGES_PER_PAYLOAD_MAX, writeServerMessage)
+export const encodeServerToClientPayloads = (messages: readonly ServerToClientMessage[]): Uint8Array[] =>
+  encodePayloads(PAYLOAD_KIND.server, messages, REPLIES_PER_PAYLOAD_MAX, writeServerMessage)
 
 /** Encodes everything into one payload. */
-export function encodeServerBatch(messages: readonly ServerToClientMessage[]): Uint8Array {
+export function encodeServerToClientBatch(messages: readonly ServerToClientMessage[]): Uint8Array {
   const to = beginPayload()
   to.byte(PAYLOAD_KIND.server)
   for (const message of messages) writeServerMessage(to, message)
   return to.end()
 }
 
-/** @throws {CodecError} the payload was not made by `encodeServerBatch`. */
-export function decodeServerBatch(payload: Uint8Array): ServerToClientMessage[] {
+/** @throws {CodecError} the payload was not made by `encodeServerToClientBatch`. */
+export function decodeServerToClientBatch(payload: Uint8Array): ServerToClientMessage[] {
   const reader = new FieldReader(payload)
   if (reader.byte() !== PAYLOAD_KIND.server) throw new CodecError('not messages of a server')
-  return readServerMessages(reader)
+  return readServerToClientMessages(reader)
 }
 
 export function readClientMessages(reader: FieldReader): ClientToServerMessage[] {
@@ -164,11 +164,10 @@ export function readClientMessages(reader: FieldReader): ClientToServerMessage[]
   return messages
 }
 
-export function readServerMessages(reader: FieldReader): ServerToClientMessage[] {
+export function readServerToClientMessages(reader: FieldReader): ServerToClientMessage[] {
   const messages: ServerToClientMessage[] = []
   while (!reader.done) {
-    if (messages.length >= SERVER_MESSAGES_PER_PAYLOAD_MAX)
-      throw tooManyMessagesError(SERVER_MESSAGES_PER_PAYLOAD_MAX)
+    if (messages.length >= REPLIES_PER_PAYLOAD_MAX) throw tooManyMessagesError(REPLIES_PER_PAYLOAD_MAX)
     messages.push(readServerMessage(reader))
     skipUnknownFields(reader)
   }

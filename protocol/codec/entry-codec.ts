@@ -1,5 +1,5 @@
 /** Encodes the entries of a chain's log. An entry has the same bytes in an `append` message and on disk. */
-import type { Entry, EntryOriginRequest, KeyWrite, SessionChange } from '../entry.ts'
+import type { Entry, EntryOriginRequest, KeyWrite, SessionTableChange } from '../entry.ts'
 import {
   asEpoch,
   asSeq,
@@ -215,7 +215,7 @@ function readSessionChange(reader: FieldReader): EntryChanges {
   const bits = reader.byte()
   if (bits === 0) return NO_CHANGES
   if (bits > 31) return throwUnknownKind('session change', bits)
-  const sessions: SessionChange | null =
+  const sessions: SessionTableChange | null =
     (bits & SESSIONS.some) === 0
       ? null
       : {

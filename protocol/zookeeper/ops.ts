@@ -128,7 +128,7 @@ export type WatchEventTypeCode = (typeof WATCH_EVENT_TYPES)[keyof typeof WATCH_E
 export const ADD_WATCH_MODES = { persistent: 0, persistentRecursive: 1 } as const
 /** The kinds of watches that removeWatches and checkWatches can name. `any` means all watches on the path. */
 export const WATCHER_TYPES = { children: 1, data: 2, any: 3, persistent: 4, persistentRecursive: 5 } as const
-export type WatcherType = (typeof WATCHER_TYPES)[keyof typeof WATCHER_TYPES]
+export type WatcherTypeCode = (typeof WATCHER_TYPES)[keyof typeof WATCHER_TYPES]
 /** The only connection state that a server sends in a watch event. */
 export const SYNC_CONNECTED_STATE = 3
 

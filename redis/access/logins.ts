@@ -31,7 +31,7 @@ export interface RedisAuthenticator {
 /** The user that AUTH logs in if it is given only a password. */
 export const DEFAULT_USER = UNRESTRICTED_PRINCIPAL.name
 
-export const NO_LOGIN_AUTHENTICATOR: RedisAuthenticator = {
+export const UNRESTRICTED_AUTHENTICATOR: RedisAuthenticator = {
   initial: UNRESTRICTED_PRINCIPAL,
   login: (user) => Promise.resolve(user === DEFAULT_USER ? UNRESTRICTED_PRINCIPAL : 'refused'),
   users: () => [UNRESTRICTED_PRINCIPAL],

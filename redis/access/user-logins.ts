@@ -1,14 +1,14 @@
 /** Logins of the cluster's users at the Redis listener. */
 import { Socket } from 'node:net'
 import type { AccessControl } from '../../runtime/security/access-control.ts'
-import { NO_LOGIN_AUTHENTICATOR, type RedisAuthenticator } from './logins.ts'
+import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from './logins.ts'
 
 export function createRedisAuthenticator({
   users,
   logins,
   certificates,
 }: Omit<AccessControl, 'tree'>): RedisAuthenticator {
-  if (users === null) return NO_LOGIN_AUTHENTICATOR
+  if (users === null) return UNRESTRICTED_AUTHENTICATOR
   return {
     initial: null,
     ...(certificates !== null && {

@@ -25,7 +25,7 @@ import {
 export type HashOrSetType = 'hash' | 'set'
 
 /** What a reply lists of each member. A set has only names. */
-export type MemberPartsInReply = 'names' | 'values' | 'both'
+export type MemberReplyContent = 'names' | 'values' | 'both'
 
 /** If a command removes all members, and they are more than this, the head deletes their parts later. */
 const DELETED_MAX = 1000
@@ -185,7 +185,7 @@ export class HashOrSetCollection {
    * Writes all members into a reply, without its header. @returns the steps that are left to do, between
    * which a long read can pause.
    */
-  list(listed: MemberPartsInReply, reply: ReplyWriter): IterableIterator<void> {
+  list(listed: MemberReplyContent, reply: ReplyWriter): IterableIterator<void> {
     const packed = this.#packed
     if (packed === null) return this.#listParts(listed, reply)
     const { body, size } = packed
@@ -198,7 +198,7 @@ export class HashOrSetCollection {
     return FINISHED_COMMAND_ITERATOR
   }
 
-  *#listParts(listed: MemberPartsInReply, reply: ReplyWriter): Generator<void, void> {
+  *#listParts(listed: MemberReplyContent, reply: ReplyWriter): Generator<void, void> {
     const nameAt = this.#parts.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
     for (const page of this.#pages(0, this.size)) {
       for (const { key, value } of page) {
@@ -288,7 +288,7 @@ export class HashOrSetCollection {
  * Opens the collection at a key, or returns null if the key is absent. @throws {ReplyError} the key holds
  * another type.
  */
-export function findHashOrSet(
+export function openHashOrSet(
   space: ProgramKeyspace,
   key: Key,
   type: HashOrSetType,
@@ -298,7 +298,7 @@ export function findHashOrSet(
 }
 
 /** Opens the collection at a key, or creates one. @throws {ReplyError} the key holds another type. */
-export const findOrCreateHashOrSet = (
+export const openOrCreateHashOrSet = (
   space: ProgramKeyspace,
   key: Key,
   type: HashOrSetType,

@@ -6,13 +6,13 @@ import {
 import type { Key, Seq } from '../../protocol/ids.ts'
 import {
   chunkKeySuffix,
-  type EncodedItemRange,
+  type EncodedListItems,
   encodedItemsBytes,
+  encodedItemsOfChunk,
   encodeListItems,
   isLargeItemAt,
   itemEndOffset,
   itemOffset,
-  itemRangeOfChunk,
   largeItemKeySuffix,
   listCountersOfRoot,
   requireStoredListPart,
@@ -86,11 +86,11 @@ export class ListItemStorage {
   }
 
   /** Reads the chunk or the body that has an existing item. */
-  runAt(number: number): EncodedItemRange {
+  runAt(number: number): EncodedListItems {
     this.#space.spend((this.isPacked ? this.end - this.first : this.#chunkItems) * COST_OF_PASSED)
     if (this.isPacked) return { bytes: this.#body, at: 0, first: this.first }
     const start = this.startOfChunk(number)
-    return itemRangeOfChunk(requireStoredListPart(this.#part(chunkKeySuffix(start))), start)
+    return encodedItemsOfChunk(requireStoredListPart(this.#part(chunkKeySuffix(start))), start)
   }
 
   largeItem(number: number): Uint8Array {
@@ -143,7 +143,7 @@ export class ListItemStorage {
 
   /** Encodes `items` between those of `old` that exist (from `low` to `high`) and are not overwritten. */
   #merged(
-    old: EncodedItemRange | null,
+    old: EncodedListItems | null,
     [low, high]: readonly [number, number],
     from: number,
     items: readonly Uint8Array[],
@@ -192,7 +192,7 @@ export class ListItemStorage {
     const chunk = low < high ? null : this.#part(chunkKeySuffix(start))
     if (chunk === null) return 0
     const end = this.endOfChunk(start)
-    this.#deleteLarge(itemRangeOfChunk(chunk, start), start, end)
+    this.#deleteLarge(encodedItemsOfChunk(chunk, start), start, end)
     this.#space.deleteItem(this.#keyOf(chunkKeySuffix(start)))
     for (let number = start; number < end; number++)
       if (number < reused[0] || number >= reused[1]) this.note(number, null, true)
@@ -229,7 +229,7 @@ export class ListItemStorage {
     return [Math.max(this.first, start), Math.min(this.end, start + this.#chunkItems)]
   }
 
-  #deleteLarge(run: EncodedItemRange, from: number, to: number): void {
+  #deleteLarge(run: EncodedListItems, from: number, to: number): void {
     if (from >= to) return
     for (
       let number = from, at = itemOffset(run, from);
@@ -250,7 +250,7 @@ export class ListItemStorage {
   }
 }
 
-function encodedBetween(run: EncodedItemRange, from: number, to: number): Uint8Array {
+function encodedBetween(run: EncodedListItems, from: number, to: number): Uint8Array {
   if (from >= to) return EMPTY_MEMBER_VALUE
   const { bytes } = run
   const at = itemOffset(run, from)

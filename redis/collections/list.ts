@@ -12,7 +12,7 @@ import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { ListItemStorage } from './list-items.ts'
 import { findCollectionRoot } from './parts.ts'
-import { scheduleTrimCleanup, type TrimmedItemsDeleter } from './trims.ts'
+import { scheduleTrimCleanup, type TrimmedPartsDeleter } from './trims.ts'
 
 export type ListEnd = 'left' | 'right'
 
@@ -194,19 +194,19 @@ export class RedisList {
 /**
  * Opens the list at a key, or returns null if the key is absent. @throws {ReplyError} it has another type.
  */
-export function findList(space: ProgramKeyspace, key: Key): RedisList | null {
+export function openList(space: ProgramKeyspace, key: Key): RedisList | null {
   const root = findCollectionRoot(space, key, 'list')
   return root === null ? null : new RedisList(space, key, root)
 }
 
 /** Opens the list at a key, or creates one. @throws {ReplyError} the key has another type. */
-export const findOrCreateList = (space: ProgramKeyspace, key: Key): RedisList =>
-  findList(space, key) ?? new RedisList(space, key, { type: 'list', born: space.seq, counts: [] })
+export const openOrCreateList = (space: ProgramKeyspace, key: Key): RedisList =>
+  openList(space, key) ?? new RedisList(space, key, { type: 'list', born: space.seq, counts: [] })
 
 /** Replaces whatever a key holds by a list of these items. */
 export function replaceKeyWithList(space: ProgramKeyspace, key: Key, items: readonly Uint8Array[]): void {
   space.delete(key)
-  const list = findOrCreateList(space, key)
+  const list = openOrCreateList(space, key)
   list.push('right', items)
   list.close()
 }
@@ -214,7 +214,7 @@ export function replaceKeyWithList(space: ProgramKeyspace, key: Key, items: read
 /** Encodes the job of a large trim: the range of numbers that its chunks cover. */
 const jobOf = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
 
-export const deleteTrimmedListItems: TrimmedItemsDeleter = (space, key, root, job, budget) => {
+export const deleteTrimmedListItems: TrimmedPartsDeleter = (space, key, root, job, budget) => {
   const items = new ListItemStorage(space, key, root)
   let [from = 0, to = 0] = decodeLatin1(job).split(' ').map(Number)
   do {

@@ -6,16 +6,16 @@ import type { Key } from '../../protocol/ids.ts'
 import { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { deleteTrimmedListItems } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
-import { runTrimCleanupStep, type TrimmedItemsDeleter } from './trims.ts'
+import { runTrimCleanupStep, type TrimmedPartsDeleter } from './trims.ts'
 
 /** The types whose trims leave jobs for the background. */
-const CLEANERS: Readonly<Partial<Record<CollectionType, TrimmedItemsDeleter>>> = {
+const CLEANERS: Readonly<Partial<Record<CollectionType, TrimmedPartsDeleter>>> = {
   list: deleteTrimmedListItems,
   zset: (space, key, root, job, budget) => new SortedSet(space, key, root).cleanUp(job, budget),
 }
 
 /** Returns the changes of one background step for a trimmed collection. The step has no time limit. */
-export function runBackgroundTrimCleanup(
+export function computeTrimCleanupMutations(
   keys: readonly Key[],
   state: ProgramStoreView,
   budget: BackgroundStepBudget,

@@ -23,7 +23,7 @@ import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
  *
  * @returns the rest of the job, or null if the job is done.
  */
-export type TrimmedItemsDeleter = (
+export type TrimmedPartsDeleter = (
   space: ProgramKeyspace,
   key: Key,
   root: CollectionRoot,
@@ -50,7 +50,7 @@ function setJobCount(space: ProgramKeyspace, key: Key, born: Seq, count: number)
 export const hasPendingTrimCleanup = (space: ProgramKeyspace, key: Key, born: Seq): boolean =>
   jobCount(space, key, born) > 0
 
-/** Adds a job for the `TrimmedItemsDeleter` of the collection's type. */
+/** Adds a job for the `TrimmedPartsDeleter` of the collection's type. */
 export function scheduleTrimCleanup(space: ProgramKeyspace, key: Key, born: Seq, job: Uint8Array): void {
   const count = jobCount(space, key, born)
   space.putItem(jobKey(key, born, count), job)
@@ -62,7 +62,7 @@ export function runTrimCleanupStep(
   space: ProgramKeyspace,
   key: Key,
   root: CollectionRoot,
-  clean: TrimmedItemsDeleter,
+  clean: TrimmedPartsDeleter,
   budget: BackgroundStepBudget,
 ): void {
   const count = jobCount(space, key, root.born)

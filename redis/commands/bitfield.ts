@@ -1,8 +1,8 @@
 /** BITFIELD: integers of 1 to 64 bits at any bit offset in a value. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import {
-  type CommandHandler,
   KEY_SPEC_FIRST_ARGUMENT,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
@@ -105,7 +105,7 @@ function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): 
 const BITS_PER_UNIT = 6
 
 /** Executes the operations in order. Each one sees the changes of the earlier ones. */
-const bitField: CommandHandler = (space, args, reply) => {
+const bitField: KeyspaceCommandHandler = (space, args, reply) => {
   const steps = stepsOf(args)
   for (const { field } of steps) space.spend(1 + field.bits / BITS_PER_UNIT)
   const key = readKeyArgument(args, 1)

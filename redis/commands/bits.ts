@@ -1,8 +1,8 @@
 /** Commands on the bits of a value. The first bit is the highest of the first byte, as in Redis. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import {
-  type CommandHandler,
   KEY_SPEC_FIRST_ARGUMENT,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
@@ -23,7 +23,7 @@ function offsetAt(args: RespRequestArguments, most: number): number {
   throw new ReplyError('ERR bit offset is not an integer or out of range')
 }
 
-const setBit: CommandHandler = (space, args, reply) => {
+const setBit: KeyspaceCommandHandler = (space, args, reply) => {
   const offset = offsetAt(args, VALUE_BYTES_MAX * 8 - 1)
   const wanted = args.text(3)
   if (wanted !== '0' && wanted !== '1') throw new ReplyError('ERR bit is not an integer or out of range')
@@ -63,7 +63,7 @@ function rangeOf(args: RespRequestArguments, index: number, bytes: number): Rang
 /** Number of set bits for each value of a byte. */
 const COUNTS = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
 
-const bitCount: CommandHandler = (space, args, reply) => {
+const bitCount: KeyspaceCommandHandler = (space, args, reply) => {
   const value = space.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(0)
   if (args.count === 3 || args.count > 5) throwSyntaxError()
@@ -79,7 +79,7 @@ const bitCount: CommandHandler = (space, args, reply) => {
   reply.integer(count)
 }
 
-const bitPosition: CommandHandler = (space, args, reply) => {
+const bitPosition: KeyspaceCommandHandler = (space, args, reply) => {
   const wanted = parseIntegerArgument(args, 2)
   if (wanted !== 0 && wanted !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
   const value = space.get(readKeyArgument(args, 1))?.value ?? null
@@ -103,7 +103,7 @@ const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
   XOR: (a, b) => a ^ b,
 }
 
-const bitOperation: CommandHandler = (space, args, reply) => {
+const bitOperation: KeyspaceCommandHandler = (space, args, reply) => {
   const name = args.upper(1)
   const operation = OPERATIONS[name]
   if (operation === undefined && name !== 'NOT') throwSyntaxError()

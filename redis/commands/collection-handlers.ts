@@ -1,9 +1,9 @@
 /** Commands that hashes, sets and sorted sets have in common. */
 import type { Key } from '../../protocol/ids.ts'
-import { findHashOrSet, type HashOrSetCollection, type HashOrSetType } from '../collections/hash-or-set.ts'
+import { type HashOrSetCollection, type HashOrSetType, openHashOrSet } from '../collections/hash-or-set.ts'
 import type { ScannedMember } from '../collections/sorted/sorted-set.ts'
-import { type CommandHandler, readKeyArgument } from '../command.ts'
-import { matchesGlob, readPatternArgument } from '../keys/glob.ts'
+import { type KeyspaceCommandHandler, readKeyArgument } from '../command.ts'
+import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -19,7 +19,7 @@ interface Members extends Pick<HashOrSetCollection, 'draw'> {
  * Describes how the commands of one collection type put a member's value into a reply. That value is a
  * field's value in a hash, and a score in a sorted set.
  */
-export interface MemberReplyFormat {
+export interface CollectionTypeAdapter {
   /** Opens the collection at a key, or returns null. @throws {ReplyError} the key holds another type. */
   readonly open: (space: ProgramKeyspace, key: Key) => Members | null
   /**
@@ -45,21 +45,21 @@ export function parseCountArgument(
 
 /** Implements HLEN or SCARD. */
 export const memberCountHandler =
-  (type: HashOrSetType): CommandHandler =>
+  (type: HashOrSetType): KeyspaceCommandHandler =>
   (space, args, reply) =>
-    reply.integer(findHashOrSet(space, readKeyArgument(args, 1), type)?.size ?? 0)
+    reply.integer(openHashOrSet(space, readKeyArgument(args, 1), type)?.size ?? 0)
 
 /** Implements HEXISTS or SISMEMBER. */
 export const memberExistsHandler =
-  (type: HashOrSetType): CommandHandler =>
+  (type: HashOrSetType): KeyspaceCommandHandler =>
   (space, args, reply) =>
-    reply.integer(findHashOrSet(space, readKeyArgument(args, 1), type)?.get(args.text(2)) ? 1 : 0)
+    reply.integer(openHashOrSet(space, readKeyArgument(args, 1), type)?.get(args.text(2)) ? 1 : 0)
 
 /** Implements HDEL or SREM. */
 export const removeMembersHandler =
-  (type: HashOrSetType): CommandHandler =>
+  (type: HashOrSetType): KeyspaceCommandHandler =>
   (space, args, reply) => {
-    const collection = findHashOrSet(space, readKeyArgument(args, 1), type)
+    const collection = openHashOrSet(space, readKeyArgument(args, 1), type)
     const count = collection === null ? 0 : args.texts(2).filter((name) => collection.delete(name)).length
     if (count > 0) collection?.close()
     reply.integer(count)
@@ -73,7 +73,7 @@ const REPEATED_MAX = 10_000
  * may be returned several times.
  */
 export const randomMembersHandler =
-  ({ open, option, show }: MemberReplyFormat): CommandHandler =>
+  ({ open, option, show }: CollectionTypeAdapter): KeyspaceCommandHandler =>
   (space, args, reply) => {
     const draw = (count: number, repeats = false) =>
       open(space, readKeyArgument(args, 1))?.draw(count, () => space.random(), repeats) ?? []
@@ -107,7 +107,7 @@ const SCANNED_BYTES = 1024 * 1024
  * next member.
  */
 export const scanMembersHandler =
-  ({ open, bytes }: MemberReplyFormat): CommandHandler =>
+  ({ open, bytes }: CollectionTypeAdapter): KeyspaceCommandHandler =>
   (space, args, reply) => {
     const cursor = args.text(2)
     if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
@@ -117,7 +117,7 @@ export const scanMembersHandler =
     for (let i = 3; i < args.count && collection !== null; i += 2) {
       const option = args.upper(i)
       if (i + 1 >= args.count) throwSyntaxError()
-      if (option === 'MATCH') pattern = readPatternArgument(args, i + 1)
+      if (option === 'MATCH') pattern = readGlobPatternArgument(args, i + 1)
       else if (option === 'COUNT') count = parseIntegerArgument(args, i + 1)
       else throwSyntaxError()
     }

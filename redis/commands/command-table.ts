@@ -6,7 +6,7 @@ import type {
   SessionCommand,
   SessionCommandHandler,
 } from '../connection/session.ts'
-import { matchesGlob, readPatternArgument } from '../keys/glob.ts'
+import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
@@ -74,7 +74,7 @@ const list: SessionCommandHandler = ({ listener }, args, reply) => {
   if (args.count > 2) {
     const filter = args.count === 5 && args.lower(2) === 'filterby' ? filters[args.lower(3)] : undefined
     if (filter === undefined) throwSyntaxError()
-    const value = readPatternArgument(args, 4).toLowerCase()
+    const value = readGlobPatternArgument(args, 4).toLowerCase()
     shown = shown.filter((command) => filter(command, value))
   }
   reply.texts(shown.map(({ name }) => name))

@@ -1,8 +1,8 @@
 /** Commands on values that are numbers. */
 
 import {
-  type CommandHandler,
   KEY_SPEC_FIRST_ARGUMENT,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
@@ -46,7 +46,7 @@ function negated(args: RespRequestArguments): bigint {
   return -by
 }
 
-const addFloat: CommandHandler = (space, args, reply) => {
+const addFloat: KeyspaceCommandHandler = (space, args, reply) => {
   const key = readKeyArgument(args, 1)
   const sum = addToStoredDecimal(space.get(key)?.value ?? null, args.text(2))
   space.put(key, encodeLatin1(sum), EXPIRY_UNCHANGED)

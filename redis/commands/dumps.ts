@@ -5,13 +5,13 @@ import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { MULTI_GET_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import type { ScoredMember } from '../../protocol/sorted-set-layout.ts'
-import { findOrCreateHashOrSet, type HashOrSetCollection } from '../collections/hash-or-set.ts'
+import { type HashOrSetCollection, openOrCreateHashOrSet } from '../collections/hash-or-set.ts'
 import { RedisList, replaceKeyWithList } from '../collections/list.ts'
 import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
 import { parseStoredScore, replaceKeyWithSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
 import {
-  type CommandHandler,
   KEY_SPEC_FIRST_ARGUMENT,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
@@ -43,7 +43,7 @@ const COST_OF_DUMPED = 2
 /** The same for an item of a list, which is copied without a conversion. */
 const COST_OF_DUMPED_ITEM = 0.5
 
-const dump: CommandHandler = (space, args, reply) => {
+const dump: KeyspaceCommandHandler = (space, args, reply) => {
   const key = readKeyArgument(args, 1)
   const found = space.item(key)
   if (found === null) return reply.null()
@@ -53,7 +53,7 @@ const dump: CommandHandler = (space, args, reply) => {
   if (root === null) writer.string(found.value)
   else if (root.type === 'list') writeItems(new RedisList(space, key, root), writer)
   else if (root.type === 'zset') writeScored(new SortedSet(space, key, root), writer)
-  else writeMembers(findOrCreateHashOrSet(space, key, root.type), writer)
+  else writeMembers(openOrCreateHashOrSet(space, key, root.type), writer)
   space.spendOnEachByte(writer.length) // the checksum
   reply.bulk(writer.end())
 }
@@ -117,7 +117,7 @@ function restoreOptions(args: RespRequestArguments): RestoreOptions {
 }
 
 /** Runs RESTORE key ttl payload [options]. */
-const restore: CommandHandler = (space, args, reply) => {
+const restore: KeyspaceCommandHandler = (space, args, reply) => {
   const { replaces, isAbsolute } = restoreOptions(args)
   const key = readKeyArgument(args, 1)
   if (!replaces && space.item(key) !== null) throw new ReplyError('BUSYKEY Target key name already exists.')
@@ -150,7 +150,7 @@ function putValue(space: ProgramKeyspace, key: Key, value: RdbValue | null): voi
   if (value.type === 'list') return replaceKeyWithList(space, key, itemsIn(value.members))
   if (value.type === 'zset') return putScored(space, key, value.members)
   space.delete(key)
-  const collection = findOrCreateHashOrSet(space, key, value.type)
+  const collection = openOrCreateHashOrSet(space, key, value.type)
   for (const [name, bytes, expiresAt] of value.members) {
     if (expiresAt !== undefined) throw new ReplyError(`ERR ${HASH_FIELD_EXPIRY_ERROR_TEXT}`)
     if (collection.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)

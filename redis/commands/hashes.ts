@@ -1,15 +1,15 @@
 /** Commands on hashes. */
 import {
-  findHashOrSet,
-  findOrCreateHashOrSet,
   type HashOrSetCollection,
-  type MemberPartsInReply,
+  type MemberReplyContent,
+  openHashOrSet,
+  openOrCreateHashOrSet,
 } from '../collections/hash-or-set.ts'
 import {
-  type CommandHandler,
   definePausableCommand,
   FINISHED_COMMAND_ITERATOR,
   KEY_SPEC_FIRST_ARGUMENT,
+  type KeyspaceCommandHandler,
   type PausableCommandHandler,
   type RedisCommand,
   readKeyArgument,
@@ -25,7 +25,7 @@ import {
 import { ERR_NOT_FLOAT, ReplyError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import {
-  type MemberReplyFormat,
+  type CollectionTypeAdapter,
   memberCountHandler,
   memberExistsHandler,
   randomMembersHandler,
@@ -39,9 +39,9 @@ const READ_ALL = { ...HASH, flags: ['readonly'] } as const
 const WRITE = { ...HASH, flags: ['write', 'denyoom', 'fast'] } as const
 
 const stored = (space: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
-  findHashOrSet(space, readKeyArgument(args, 1), 'hash')
+  openHashOrSet(space, readKeyArgument(args, 1), 'hash')
 const opened = (space: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection =>
-  findOrCreateHashOrSet(space, readKeyArgument(args, 1), 'hash')
+  openOrCreateHashOrSet(space, readKeyArgument(args, 1), 'hash')
 
 /** Sets the fields of HSET and HMSET. @returns how many are new. */
 function setFields(space: ProgramKeyspace, args: RespRequestArguments, name: string): number {
@@ -53,7 +53,7 @@ function setFields(space: ProgramKeyspace, args: RespRequestArguments, name: str
   return added
 }
 
-const setIfAbsent: CommandHandler = (space, args, reply) => {
+const setIfAbsent: KeyspaceCommandHandler = (space, args, reply) => {
   const hash = opened(space, args)
   if (hash.get(args.text(2)) !== null) return reply.integer(0)
   hash.set(args.text(2), args.bytes(3))
@@ -61,7 +61,7 @@ const setIfAbsent: CommandHandler = (space, args, reply) => {
   reply.integer(1)
 }
 
-const increment: CommandHandler = (space, args, reply) => {
+const increment: KeyspaceCommandHandler = (space, args, reply) => {
   const by = parseInt64Argument(args, 3)
   const hash = opened(space, args)
   const sum = addToStoredInteger(hash.get(args.text(2)), by, 'ERR hash value is not an integer')
@@ -70,7 +70,7 @@ const increment: CommandHandler = (space, args, reply) => {
   reply.integer(sum)
 }
 
-const incrementFloat: CommandHandler = (space, args, reply) => {
+const incrementFloat: KeyspaceCommandHandler = (space, args, reply) => {
   const by = args.text(3)
   if (Number.isNaN(parseFloatOrNaN(by))) throw new ReplyError(ERR_NOT_FLOAT)
   if (/inf/i.test(by)) throw new ReplyError('ERR value is NaN or Infinity')
@@ -81,13 +81,13 @@ const incrementFloat: CommandHandler = (space, args, reply) => {
   reply.text(sum)
 }
 
-const getField: CommandHandler = (space, args, reply) => {
+const getField: KeyspaceCommandHandler = (space, args, reply) => {
   const hash = stored(space, args)
   if (hash === null) reply.null()
   else hash.replyValue(args.text(2), reply)
 }
 
-const getFields: CommandHandler = (space, args, reply) => {
+const getFields: KeyspaceCommandHandler = (space, args, reply) => {
   const hash = stored(space, args)
   reply.array(args.count - 2)
   for (let i = 2; i < args.count; i++)
@@ -96,7 +96,7 @@ const getFields: CommandHandler = (space, args, reply) => {
 }
 
 const listAll =
-  (listed: MemberPartsInReply): PausableCommandHandler =>
+  (listed: MemberReplyContent): PausableCommandHandler =>
   (space, args, reply) => {
     const hash = stored(space, args)
     if (listed === 'both') reply.map(hash?.size ?? 0)
@@ -104,8 +104,8 @@ const listAll =
     return hash?.list(listed, reply) ?? FINISHED_COMMAND_ITERATOR
   }
 
-const LOOK: MemberReplyFormat = {
-  open: (space, key) => findHashOrSet(space, key, 'hash'),
+const LOOK: CollectionTypeAdapter = {
+  open: (space, key) => openHashOrSet(space, key, 'hash'),
   option: 'WITHVALUES',
   show: (value, reply) => reply.bulk(value),
   bytes: (value) => value,

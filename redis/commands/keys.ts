@@ -6,10 +6,10 @@ import { copyKey } from '../collections/copy-key.ts'
 import { redisEncodingName } from '../collections/encodings.ts'
 import { estimateKeyMemoryBytes } from '../collections/memory-usage.ts'
 import {
-  type CommandHandler,
   KEY_SPEC_ALL_ARGUMENTS,
   KEY_SPEC_FIRST_ARGUMENT,
   KEY_SPEC_FIRST_TWO_ARGUMENTS,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
   readKeyArguments,
@@ -24,7 +24,7 @@ import { parseExpiryArgument } from './set-options.ts'
 const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const
 const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
 
-const remove: CommandHandler = (space, args, reply) => {
+const remove: KeyspaceCommandHandler = (space, args, reply) => {
   const found = [...new Set(readKeyArguments(args, 1))].filter((key) => space.item(key) !== null)
   for (const key of found) space.delete(key)
   reply.integer(found.length)
@@ -99,7 +99,7 @@ function rename(space: ProgramKeyspace, args: RespRequestArguments, onlyIfFree: 
   return true
 }
 
-const copy: CommandHandler = (space, args, reply) => {
+const copy: KeyspaceCommandHandler = (space, args, reply) => {
   let replace = false
   for (let i = 3; i < args.count; i++) {
     const option = args.upper(i)
@@ -135,7 +135,7 @@ const OBJECT_HELP = [
   '    Prints this help.',
 ]
 
-const object: CommandHandler = (space, args, reply) => {
+const object: KeyspaceCommandHandler = (space, args, reply) => {
   const subcommand = args.upper(1)
   if (subcommand === 'HELP' && args.count === 2) return reply.lines(OBJECT_HELP)
   const known = ['ENCODING', 'FREQ', 'IDLETIME', 'REFCOUNT'].includes(subcommand)
@@ -154,7 +154,7 @@ const object: CommandHandler = (space, args, reply) => {
 /** The number of members that MEMORY USAGE looks at by default, as in Redis. */
 const SAMPLES = 5
 
-const memory: CommandHandler = (space, args, reply) => {
+const memory: KeyspaceCommandHandler = (space, args, reply) => {
   if (args.upper(1) !== 'USAGE')
     throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try MEMORY HELP.`)
   if (args.count < 3) throw new ReplyError(wrongArityMessage('memory|usage'))
@@ -167,7 +167,7 @@ const memory: CommandHandler = (space, args, reply) => {
   else reply.integer(bytes)
 }
 
-const type: CommandHandler = (space, args, reply) => {
+const type: KeyspaceCommandHandler = (space, args, reply) => {
   const found = space.item(readKeyArgument(args, 1))
   reply.simple(found === null ? 'none' : (decodeCollectionRoot(found.value)?.type ?? 'string'))
 }

@@ -1,8 +1,8 @@
 /** The longest common subsequence of two values. */
 import { isCollectionRoot } from '../../protocol/collections.ts'
 import {
-  type CommandHandler,
   KEY_SPEC_FIRST_TWO_ARGUMENTS,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
@@ -86,7 +86,7 @@ function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
   return { found, matches }
 }
 
-const run: CommandHandler = (space, args, reply) => {
+const run: KeyspaceCommandHandler = (space, args, reply) => {
   const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => space.item(readKeyArgument(args, i))?.value ?? EMPTY)
   if (isCollectionRoot(a) || isCollectionRoot(b))
     throw new ReplyError('ERR The specified keys must contain string values')

@@ -1,11 +1,11 @@
 /** Commands on lists. None of them blocks to wait for an item. */
 
-import { findList, findOrCreateList, type ListEnd, type RedisList } from '../collections/list.ts'
+import { type ListEnd, openList, openOrCreateList, type RedisList } from '../collections/list.ts'
 import {
-  type CommandHandler,
   definePausableCommand,
   KEY_SPEC_FIRST_ARGUMENT,
   KEY_SPEC_FIRST_TWO_ARGUMENTS,
+  type KeyspaceCommandHandler,
   type PausableCommandHandler,
   type RedisCommand,
   readKeyArgument,
@@ -23,7 +23,7 @@ const ADD = { ...LIST, flags: ['write', 'denyoom', 'fast'] } as const
 const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
 const stored = (space: ProgramKeyspace, args: RespRequestArguments): RedisList | null =>
-  findList(space, readKeyArgument(args, 1))
+  openList(space, readKeyArgument(args, 1))
 
 /** Implements LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
 const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand => ({
@@ -33,7 +33,7 @@ const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand 
   summary: 'Adds items at an end.',
   run: (space, args, reply) => {
     const key = readKeyArgument(args, 1)
-    const list = onlyIfThere ? findList(space, key) : findOrCreateList(space, key)
+    const list = onlyIfThere ? openList(space, key) : openOrCreateList(space, key)
     if (list === null) return reply.integer(0)
     const items: Uint8Array[] = []
     for (let i = 2; i < args.count; i++) items.push(args.bytes(i))
@@ -89,7 +89,7 @@ const range: PausableCommandHandler = function* (space, args, reply) {
   }
 }
 
-const trim: CommandHandler = (space, args, reply) => {
+const trim: KeyspaceCommandHandler = (space, args, reply) => {
   const [start, stop] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
   const list = stored(space, args)
   if (list !== null) {
@@ -104,7 +104,7 @@ const trim: CommandHandler = (space, args, reply) => {
   reply.ok()
 }
 
-const get: CommandHandler = (space, args, reply) => {
+const get: KeyspaceCommandHandler = (space, args, reply) => {
   const list = stored(space, args)
   if (list === null) return reply.null()
   const index = fromStart(parseIntegerArgument(args, 2), list)
@@ -112,7 +112,7 @@ const get: CommandHandler = (space, args, reply) => {
   else list.replySome(index, index + 1, reply)
 }
 
-const set: CommandHandler = (space, args, reply) => {
+const set: KeyspaceCommandHandler = (space, args, reply) => {
   const list = stored(space, args)
   if (list === null) throw new ReplyError(ERR_NO_SUCH_KEY)
   const index = fromStart(parseIntegerArgument(args, 2), list)
@@ -123,7 +123,7 @@ const set: CommandHandler = (space, args, reply) => {
 }
 
 /** Runs LINSERT key BEFORE|AFTER pivot item. */
-const insert: CommandHandler = (space, args, reply) => {
+const insert: KeyspaceCommandHandler = (space, args, reply) => {
   const where = args.upper(2)
   if (where !== 'BEFORE' && where !== 'AFTER') throwSyntaxError()
   const list = stored(space, args)
@@ -144,7 +144,7 @@ function some(indices: Iterable<number>, { skipped, count }: { skipped: number; 
 }
 
 /** Runs LREM key count item. A negative count begins at the end. */
-const remove: CommandHandler = (space, args, reply) => {
+const remove: KeyspaceCommandHandler = (space, args, reply) => {
   const count = parseIntegerArgument(args, 2)
   const list = stored(space, args)
   if (list === null) return reply.integer(0)
@@ -161,7 +161,7 @@ const RANK_ZERO =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
 
 /** Runs LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
-const position: CommandHandler = (space, args, reply) => {
+const position: KeyspaceCommandHandler = (space, args, reply) => {
   let [rank, itemsMax]: [number, number] = [1, 0]
   let count: number | null = null
   for (let i = 3; i < args.count; i += 2) {
@@ -198,7 +198,7 @@ function move(
   const source = stored(space, args)
   if (source === null) return reply.null()
   const isSame = readKeyArgument(args, 1) === readKeyArgument(args, 2)
-  const target = isSame ? source : findOrCreateList(space, readKeyArgument(args, 2))
+  const target = isSame ? source : openOrCreateList(space, readKeyArgument(args, 2))
   const items = source.pop(from, 1)
   target.push(to, items)
   if (!isSame) source.close()

@@ -1,12 +1,12 @@
 /** PUBLISH, SUBSCRIBE and related commands. */
 import { asKey } from '../../protocol/ids.ts'
 import { mayPublish, mayStaySubscribed, maySubscribe } from '../access/permissions.ts'
-import type { CommandHandler } from '../command.ts'
+import type { KeyspaceCommandHandler } from '../command.ts'
 import type { SubscriptionKind } from '../connection/client-state.ts'
 import type { RedisListenerServices, RedisSession, SessionCommand } from '../connection/session.ts'
-import { matchesGlob, readPatternArgument } from '../keys/glob.ts'
+import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
 import { TimeSliceClock } from '../programs/time-slice-clock.ts'
-import { encodePubSubMessage, mayReceiveKeyspaceEvents } from '../pubsub/channels.ts'
+import { canMatchKeyspaceEventChannel, encodePubSubMessageForServers } from '../pubsub/channels.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
@@ -61,7 +61,7 @@ function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
     // change just after the confirmation could produce no event.
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
-      const hearsEvents = args.texts(1).some((channel) => mayReceiveKeyspaceEvents(kind, channel))
+      const hearsEvents = args.texts(1).some((channel) => canMatchKeyspaceEventChannel(kind, channel))
       const begun = mayWait && hearsEvents ? listener.changes.untilBegun() : null
       if (begun === null) return subscribeAll(session, args, reply)
       return begun.then(() => (later) => {
@@ -116,7 +116,7 @@ function heardBy(session: RedisSession, kind: SubscriptionKind, pattern = '*'): 
 const listed = (kind: SubscriptionKind): Subcommand => ({
   arity: -2,
   serve: (session, args, reply) => {
-    const pattern = args.count > 2 ? readPatternArgument(args, 2) : '*'
+    const pattern = args.count > 2 ? readGlobPatternArgument(args, 2) : '*'
     reply.texts(heardBy(session, kind, pattern))
   },
 })
@@ -148,7 +148,7 @@ const PUBSUB: SubcommandTable = {
  * reports 0 receivers.
  */
 const publishLater =
-  (kind: 'channels' | 'shardChannels'): CommandHandler =>
+  (kind: 'channels' | 'shardChannels'): KeyspaceCommandHandler =>
   (space, args, reply) => {
     const channel = args.text(1)
     if (space.user === null) throw new ReplyError('ERR only a client of Redis can publish in a script')
@@ -156,14 +156,14 @@ const publishLater =
       throw new ReplyError(
         "ERR The user executing the script can't publish to the channel mentioned in the command",
       )
-    space.publish(encodePubSubMessage(kind, channel, args.bytes(2)))
+    space.publish(encodePubSubMessageForServers(kind, channel, args.bytes(2)))
     reply.integer(0)
   }
 
 const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'serve' | 'run'> => ({
   serve: ({ listener }, args, reply, mayWait) => {
     if (kind === 'shardChannels') checkShard(listener, args.text(1))
-    const payload = encodePubSubMessage(kind, args.text(1), args.bytes(2))
+    const payload = encodePubSubMessageForServers(kind, args.text(1), args.bytes(2))
     const delivered = mayWait ? listener.channels.publishSlowly(payload) : null
     if (delivered === null) return reply.integer(listener.channels.publish(payload))
     return delivered.then((count) => (later: ReplyWriter) => later.integer(count))

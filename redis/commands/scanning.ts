@@ -1,7 +1,7 @@
 /**
  * Commands on the whole keyspace, such as KEYS and SCAN. keyspace.ts decides which keys a connection sees.
  */
-import type { ScannedItem } from '../../client/scan.ts'
+import type { RawChainScanItem } from '../../client/scan.ts'
 import { sleep } from '../../client/sleep.ts'
 import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
@@ -15,7 +15,7 @@ import {
   reportsRedisReplicaRole,
   type SessionCommand,
 } from '../connection/session.ts'
-import { globLiteralPrefix, matchesGlob, readPatternArgument } from '../keys/glob.ts'
+import { globLiteralPrefix, matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
 import {
   chainRoutesVisibleToSession,
   fetchKeyCount,
@@ -30,7 +30,7 @@ import {
 import {
   hashScanResumeKey,
   resumeKeyHashInCursor,
-  type ScanCursors,
+  type ScanCursorTable,
   type ScanPosition,
 } from '../keys/scan-cursors.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
@@ -54,17 +54,17 @@ const KEYS_BYTES_MAX = REDIS_LISTENER_LIMITS.outputBytesMax / 2
 const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
 
 /** A key and its chain, without the value, which may be large. */
-type Found = Pick<ScannedItem, 'chain' | 'key'>
+type Found = Pick<RawChainScanItem, 'chain' | 'key'>
 
 /** Takes the first keys of a scan. */
-async function firstOf(scan: AsyncIterable<ScannedItem>, count: number): Promise<Found[]> {
+async function firstOf(scan: AsyncIterable<RawChainScanItem>, count: number): Promise<Found[]> {
   const found: Found[] = []
   if (count > 0) for await (const { chain, key } of scan) if (found.push({ chain, key }) >= count) break
   return found
 }
 
 async function keys(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
-  const pattern = readPatternArgument(args, 1)
+  const pattern = readGlobPatternArgument(args, 1)
   // The reply is written incrementally, because a million keys would block the event loop for too long.
   const found = new ReplyWriter(256)
   let [count, bytes] = [0, 0]
@@ -99,7 +99,7 @@ function scanOptions(args: RespRequestArguments): ScanOptions {
     if (option === 'COUNT') {
       count = parseIntegerArgument(args, i + 1)
       if (count < 1) throwSyntaxError()
-    } else if (option === 'MATCH') pattern = readPatternArgument(args, i + 1)
+    } else if (option === 'MATCH') pattern = readGlobPatternArgument(args, i + 1)
     else if (option === 'TYPE') type = args.lower(i + 1)
     else throwSyntaxError()
   }
@@ -135,7 +135,7 @@ async function findAnchor(
 async function positionOf(
   session: RedisSession,
   cursor: string,
-  cursors: ScanCursors,
+  cursors: ScanCursorTable,
 ): Promise<ScanPosition> {
   const shown = slotsVisibleToSession(session)
   if (cursor === '0') return { slots: shown, after: null }

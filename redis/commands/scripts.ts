@@ -16,8 +16,8 @@ import type { SessionCommand } from '../connection/session.ts'
 import { parseScriptFlags } from '../lua/shebang.ts'
 import { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { runCommandInBatch } from '../programs/run-command.ts'
-import type { ScriptEngine } from '../programs/script-cache.ts'
+import { runCommandInProgram } from '../programs/run-command.ts'
+import type { ScriptCacheAndInterpreter } from '../programs/script-cache.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
@@ -75,7 +75,7 @@ function run(
     inner.rewind(0)
     inner.protocol = protocol
     try {
-      runCommandInBatch(
+      runCommandInProgram(
         space,
         { command: checked(find(request), request, allowed, writes), args: request },
         inner,
@@ -147,10 +147,11 @@ function evaluation(name: string, find: Find): RedisCommand {
     summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
     keysOf: keysDeclared,
     ...(!isHash && {
-      remember: (args: RespRequestArguments, scripts: ScriptEngine) => scripts.remember(args.text(1)),
+      remember: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) =>
+        scripts.remember(args.text(1)),
     }),
     ...(isHash && {
-      complete: (args: RespRequestArguments, scripts: ScriptEngine) =>
+      complete: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) =>
         asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),
     run: (space, args, reply) => {

@@ -4,7 +4,7 @@ import {
   type SessionCommand,
   type SessionCommandHandler,
 } from '../connection/session.ts'
-import { matchesGlob, readPatternArgument } from '../keys/glob.ts'
+import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
 import { REDIS_VERSION } from '../listener/settings.ts'
 import { normalizeKeyspaceEventFlags } from '../pubsub/keyspace-events.ts'
 import { parseFloatOrNaN } from '../resp/numbers.ts'
@@ -39,7 +39,7 @@ const CONFIG: SubcommandTable = {
     serve: ({ listener }, args, reply) => {
       if (args.count - 2 > PATTERNS_MAX)
         throw new ReplyError(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`)
-      const patterns = args.texts(2).map((_, i) => readPatternArgument(args, 2 + i).toLowerCase())
+      const patterns = args.texts(2).map((_, i) => readGlobPatternArgument(args, 2 + i).toLowerCase())
       const isWanted = (name: string) => patterns.some((pattern) => matchesGlob(pattern, name))
       reply.fields(Object.fromEntries([...listener.settings].filter(([name]) => isWanted(name))))
     },

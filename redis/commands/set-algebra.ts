@@ -4,12 +4,12 @@ import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { PackedCollectionMember } from '../../protocol/packed-members.ts'
 import type { ScoredMember } from '../../protocol/sorted-set-layout.ts'
-import { findHashOrSet, findOrCreateHashOrSet } from '../collections/hash-or-set.ts'
+import { openHashOrSet, openOrCreateHashOrSet } from '../collections/hash-or-set.ts'
 import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
 import { compareByScore, replaceKeyWithSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
 import {
-  type CommandHandler,
   KEY_SPEC_ALL_ARGUMENTS,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
   readKeyArguments,
@@ -47,7 +47,7 @@ const weighted = ({ weight }: Source, score: number): number => orZero(weight * 
 
 /** Opens a plain set, whose members all have the score 1. @throws {ReplyError} the key holds another type. */
 function plainAt(space: ProgramKeyspace, key: Key): Operand | null {
-  const set = findHashOrSet(space, key, 'set')
+  const set = openHashOrSet(space, key, 'set')
   return (
     set && {
       size: set.size,
@@ -243,7 +243,7 @@ const sortedStore = (operation: Operation): RedisCommand => ({
   },
 })
 
-const countSorted: CommandHandler = (space, args, reply) => {
+const countSorted: KeyspaceCommandHandler = (space, args, reply) => {
   const { sources, options } = sortedSources(space, args, { at: 1, allowed: ['LIMIT'] })
   reply.integer(countCommon(sources, options.limit))
 }
@@ -281,7 +281,7 @@ const plainStore = (operation: Operation): RedisCommand => ({
     const found = combinePlain(space, operation, readKeyArguments(args, 2))
     const key = readKeyArgument(args, 1)
     space.delete(key)
-    const set = findOrCreateHashOrSet(space, key, 'set')
+    const set = openOrCreateHashOrSet(space, key, 'set')
     for (const name of found.keys()) set.set(name, EMPTY_MEMBER_VALUE)
     if (found.size > 0) set.close()
     reply.integer(found.size)
@@ -296,7 +296,7 @@ function keysOfCount(args: RespRequestArguments): Key[] {
   return readKeyArguments(args, 2, count)
 }
 
-const countPlain: CommandHandler = (space, args, reply) => {
+const countPlain: KeyspaceCommandHandler = (space, args, reply) => {
   const keys = keysOfCount(args)
   const { limit } = optionsIn(args, 2 + keys.length, 0, ['LIMIT'])
   reply.integer(countCommon(plainSources(space, keys), limit))

@@ -16,12 +16,12 @@ interface SetOptions {
 const PLAIN: SetOptions = { condition: null, expiry: EXPIRY_NEVER, get: false }
 
 /** How a time to live is given: in seconds or milliseconds, from now or since 1970. */
-export interface ExpiryUnit {
+export interface ExpiryArgumentFormat {
   readonly unitMs: number
   readonly relative: boolean
 }
 
-const TIMES: Readonly<Record<string, ExpiryUnit>> = {
+const TIMES: Readonly<Record<string, ExpiryArgumentFormat>> = {
   EX: { unitMs: 1000, relative: true },
   PX: { unitMs: 1, relative: true },
   EXAT: { unitMs: 1000, relative: false },
@@ -60,7 +60,7 @@ export function parseSetCommandOptions(
 export function parsePositiveExpiry(
   args: RespRequestArguments,
   index: number,
-  unit: ExpiryUnit,
+  unit: ExpiryArgumentFormat,
   call: { readonly wallMs: number; readonly name: string },
 ): Exclude<Expiry, { type: 'keep' }> {
   if (parseInt64Argument(args, index) <= 0n)
@@ -78,7 +78,7 @@ export function parsePositiveExpiry(
 export function parseExpiryArgument(
   args: RespRequestArguments,
   index: number,
-  { unitMs, relative }: ExpiryUnit,
+  { unitMs, relative }: ExpiryArgumentFormat,
   { wallMs, name }: { readonly wallMs: number; readonly name: string },
 ): Exclude<Expiry, { type: 'keep' }> {
   const ms = parseInt64Argument(args, index) * BigInt(unitMs)

@@ -1,13 +1,13 @@
 /** Commands on sets. Commands that combine several sets are in `set-algebra.ts`. */
 
-import { findHashOrSet, findOrCreateHashOrSet, type HashOrSetCollection } from '../collections/hash-or-set.ts'
+import { type HashOrSetCollection, openHashOrSet, openOrCreateHashOrSet } from '../collections/hash-or-set.ts'
 import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
 import {
-  type CommandHandler,
   definePausableCommand,
   FINISHED_COMMAND_ITERATOR,
   KEY_SPEC_FIRST_ARGUMENT,
   KEY_SPEC_FIRST_TWO_ARGUMENTS,
+  type KeyspaceCommandHandler,
   type PausableCommandHandler,
   type RedisCommand,
   readKeyArgument,
@@ -16,7 +16,7 @@ import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { throwSyntaxError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import {
-  type MemberReplyFormat,
+  type CollectionTypeAdapter,
   memberCountHandler,
   memberExistsHandler,
   parseCountArgument,
@@ -32,17 +32,17 @@ const ADD = { ...SET, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SET, flags: ['write', 'fast'] } as const
 
 const stored = (space: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
-  findHashOrSet(space, readKeyArgument(args, 1), 'set')
+  openHashOrSet(space, readKeyArgument(args, 1), 'set')
 
-const add: CommandHandler = (space, args, reply) => {
-  const set = findOrCreateHashOrSet(space, readKeyArgument(args, 1), 'set')
+const add: KeyspaceCommandHandler = (space, args, reply) => {
+  const set = openOrCreateHashOrSet(space, readKeyArgument(args, 1), 'set')
   let added = 0
   for (const name of args.texts(2)) if (set.get(name) === null && set.set(name, EMPTY_MEMBER_VALUE)) added++
   if (added > 0) set.close()
   reply.integer(added)
 }
 
-const haveMembers: CommandHandler = (space, args, reply) => {
+const haveMembers: KeyspaceCommandHandler = (space, args, reply) => {
   const set = stored(space, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) reply.integer(set?.get(name) ? 1 : 0)
@@ -55,7 +55,7 @@ const listAll: PausableCommandHandler = (space, args, reply) => {
 }
 
 /** Runs SPOP key [count]. */
-const pop: CommandHandler = (space, args, reply) => {
+const pop: KeyspaceCommandHandler = (space, args, reply) => {
   if (args.count > 3) throwSyntaxError()
   const count = args.count === 3 ? parseCountArgument(args, 2) : 1
   const set = stored(space, args)
@@ -66,12 +66,12 @@ const pop: CommandHandler = (space, args, reply) => {
 }
 
 /** Runs SMOVE source destination member. */
-const move: CommandHandler = (space, args, reply) => {
+const move: KeyspaceCommandHandler = (space, args, reply) => {
   const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
   const name = args.text(3)
-  const source = findHashOrSet(space, from, 'set')
+  const source = openHashOrSet(space, from, 'set')
   if (source === null) return reply.integer(0)
-  const target = findOrCreateHashOrSet(space, to, 'set')
+  const target = openOrCreateHashOrSet(space, to, 'set')
   const isThere = source.get(name) !== null
   if (isThere && from !== to) {
     source.delete(name)
@@ -82,7 +82,7 @@ const move: CommandHandler = (space, args, reply) => {
   reply.integer(isThere ? 1 : 0)
 }
 
-const LOOK: MemberReplyFormat = { open: (space, key) => findHashOrSet(space, key, 'set') }
+const LOOK: CollectionTypeAdapter = { open: (space, key) => openHashOrSet(space, key, 'set') }
 
 export const SET_COMMANDS: readonly RedisCommand[] = [
   {

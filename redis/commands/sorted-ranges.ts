@@ -4,16 +4,16 @@ import {
   LINEAR_SEARCH_MEMBERS_MAX,
   parseRangeArguments,
   type RangeDirectionAndLimit,
+  readSelectedMembers,
   type SortedSetRange,
   type SortedSetRangeType,
-  selectedMembers,
   selectSortedSetRange,
 } from '../collections/sorted/sorted-range.ts'
-import { findSortedSet, replaceKeyWithSortedSet } from '../collections/sorted/sorted-set.ts'
+import { openSortedSet, replaceKeyWithSortedSet } from '../collections/sorted/sorted-set.ts'
 import {
-  type CommandHandler,
   KEY_SPEC_FIRST_ARGUMENT,
   KEY_SPEC_FIRST_TWO_ARGUMENTS,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
@@ -73,13 +73,13 @@ function queryIn(args: RespRequestArguments, form: Form): Query {
   return { range, isReverse, withScores, offset, count }
 }
 
-const store: CommandHandler = (space, args, reply) => {
+const store: KeyspaceCommandHandler = (space, args, reply) => {
   const query = queryIn(args, { source: 2 })
-  const zset = findSortedSet(space, readKeyArgument(args, 2))
+  const zset = openSortedSet(space, readKeyArgument(args, 2))
   const found =
     zset === null
       ? []
-      : selectedMembers(zset, selectSortedSetRange(zset, query.range, query), query.isReverse)
+      : readSelectedMembers(zset, selectSortedSetRange(zset, query.range, query), query.isReverse)
   replaceKeyWithSortedSet(space, readKeyArgument(args, 1), found)
   reply.integer(found.length)
 }
@@ -97,12 +97,12 @@ function reading(name: string, implied: Omit<Form, 'source'> = {}): RedisCommand
     summary: 'Reads a range of members.',
     run: (space, args, reply) => {
       const query = queryIn(args, form)
-      const zset = findSortedSet(space, readKeyArgument(args, 1))
+      const zset = openSortedSet(space, readKeyArgument(args, 1))
       if (zset === null) return reply.array(0)
       const selection = selectSortedSetRange(zset, query.range, query)
       if (query.withScores) space.spend((selection.to - selection.from) * COST_OF_SCORE)
       if (selection.admits === undefined) replyWithRankRange(zset, selection, reply, query)
-      else replyWithScoredMembers(selectedMembers(zset, selection, query.isReverse), reply, query)
+      else replyWithScoredMembers(readSelectedMembers(zset, selection, query.isReverse), reply, query)
     },
   }
 }
@@ -115,11 +115,11 @@ const counting = (name: string, type: SortedSetRangeType): RedisCommand => ({
   summary: 'Counts the members in a range.',
   run: (space, args, reply) => {
     const range = parseRangeArguments(args, type, { min: 2, max: 3 })
-    const zset = findSortedSet(space, readKeyArgument(args, 1))
+    const zset = openSortedSet(space, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
     const selection = selectSortedSetRange(zset, range)
     const isChecked = selection.admits !== undefined && zset.size <= LINEAR_SEARCH_MEMBERS_MAX
-    reply.integer(isChecked ? selectedMembers(zset, selection).length : selection.to - selection.from)
+    reply.integer(isChecked ? readSelectedMembers(zset, selection).length : selection.to - selection.from)
   },
 })
 
@@ -131,11 +131,11 @@ const removing = (name: string, type: SortedSetRangeType): RedisCommand => ({
   summary: 'Deletes a range of members.',
   run: (space, args, reply) => {
     const range = parseRangeArguments(args, type, { min: 2, max: 3 })
-    const zset = findSortedSet(space, readKeyArgument(args, 1))
+    const zset = openSortedSet(space, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
     const selection = selectSortedSetRange(zset, range)
     const ranked = selection.to - selection.from
-    const admitted = selection.admits === undefined ? null : selectedMembers(zset, selection)
+    const admitted = selection.admits === undefined ? null : readSelectedMembers(zset, selection)
     if (admitted === null || admitted.length === ranked) zset.removeRanks(selection)
     else if (admitted.filter(({ name }) => zset.delete(name)).length > 0) zset.close()
     reply.integer(admitted?.length ?? ranked)

@@ -2,15 +2,15 @@
 
 import type { ScoredMember } from '../../protocol/sorted-set-layout.ts'
 import {
-  findSortedSet,
   newSortedSet,
+  openSortedSet,
   parseStoredScore,
   type RankRange,
   type SortedSet,
 } from '../collections/sorted/sorted-set.ts'
 import {
-  type CommandHandler,
   KEY_SPEC_FIRST_ARGUMENT,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
@@ -20,7 +20,7 @@ import { ERR_NOT_FLOAT, ReplyError, throwSyntaxError } from '../resp/reply-error
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import {
-  type MemberReplyFormat,
+  type CollectionTypeAdapter,
   parseCountArgument,
   randomMembersHandler,
   scanMembersHandler,
@@ -33,7 +33,7 @@ const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SORTED, flags: ['write', 'fast'] } as const
 
 const stored = (space: ProgramKeyspace, args: RespRequestArguments): SortedSet | null =>
-  findSortedSet(space, readKeyArgument(args, 1))
+  openSortedSet(space, readKeyArgument(args, 1))
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
 type Option = (typeof OPTIONS)[number]
@@ -81,7 +81,7 @@ function scoreAfter(old: number | null, score: number, options: ReadonlySet<Opti
 
 /** Implements ZADD and, with INCR as a given option, ZINCRBY. */
 const add =
-  (...given: readonly Option[]): CommandHandler =>
+  (...given: readonly Option[]): KeyspaceCommandHandler =>
   (space, args, reply) => {
     const { options, pairs } = additionIn(args, given)
     const zset = stored(space, args) ?? newSortedSet(space, readKeyArgument(args, 1))
@@ -105,23 +105,23 @@ const add =
 const showScore = (score: number | null, reply: ReplyWriter): void =>
   score === null ? reply.null() : reply.double(score)
 
-const getScores: CommandHandler = (space, args, reply) => {
+const getScores: KeyspaceCommandHandler = (space, args, reply) => {
   const zset = stored(space, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) showScore(zset?.score(name) ?? null, reply)
 }
 
-const remove: CommandHandler = (space, args, reply) => {
+const remove: KeyspaceCommandHandler = (space, args, reply) => {
   const zset = stored(space, args)
   const count = zset === null ? 0 : args.texts(2).filter((name) => zset.delete(name)).length
   if (count > 0) zset?.close()
   reply.integer(count)
 }
 
-const size: CommandHandler = (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0)
+const size: KeyspaceCommandHandler = (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0)
 
 const rank =
-  (isReverse: boolean): CommandHandler =>
+  (isReverse: boolean): KeyspaceCommandHandler =>
   (space, args, reply) => {
     const zset = stored(space, args)
     const name = args.text(2)
@@ -133,7 +133,7 @@ const rank =
 
 /** Implements ZPOPMIN and ZPOPMAX: key [count]. */
 const pop =
-  (isReverse: boolean): CommandHandler =>
+  (isReverse: boolean): KeyspaceCommandHandler =>
   (space, args, reply) => {
     if (args.count > 3) throwSyntaxError()
     const hasCount = args.count === 3
@@ -180,8 +180,8 @@ export function replyWithRankRange(
   })
 }
 
-const LOOK: MemberReplyFormat = {
-  open: findSortedSet,
+const LOOK: CollectionTypeAdapter = {
+  open: openSortedSet,
   option: 'WITHSCORES',
   show: (value, reply) => reply.double(parseStoredScore(value)),
   bytes: (value) => encodeLatin1(formatDouble(parseStoredScore(value))),

@@ -5,10 +5,10 @@ import type { Expiry, VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import {
-  type CommandHandler,
   KEY_SPEC_ALL_ARGUMENTS,
   KEY_SPEC_FIRST_ARGUMENT,
   KEY_SPEC_KEY_VALUE_PAIRS,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
@@ -33,12 +33,13 @@ export const replyWithValue = (found: VersionedValue | null, reply: ReplyWriter)
 
 const bytesOf = (space: ProgramKeyspace, key: Key): Uint8Array => space.get(key)?.value ?? EMPTY
 
-const get: CommandHandler = (space, args, reply) => replyWithValue(space.get(readKeyArgument(args, 1)), reply)
+const get: KeyspaceCommandHandler = (space, args, reply) =>
+  replyWithValue(space.get(readKeyArgument(args, 1)), reply)
 
-const length: CommandHandler = (space, args, reply) =>
+const length: KeyspaceCommandHandler = (space, args, reply) =>
   reply.integer(bytesOf(space, readKeyArgument(args, 1)).length)
 
-const set: CommandHandler = (space, args, reply) => {
+const set: KeyspaceCommandHandler = (space, args, reply) => {
   const { condition, expiry, get } = parseSetCommandOptions(args, 3, space.wallMs)
   const key = readKeyArgument(args, 1)
   const old = get ? space.get(key) : space.item(key)
@@ -62,12 +63,12 @@ const setWithTime = (name: string, unitMs: number): RedisCommand => ({
   },
 })
 
-const getAndSet: CommandHandler = (space, args, reply) => {
+const getAndSet: KeyspaceCommandHandler = (space, args, reply) => {
   get(space, args, reply)
   space.put(readKeyArgument(args, 1), args.bytes(2), EXPIRY_NEVER)
 }
 
-const getAndDelete: CommandHandler = (space, args, reply) => {
+const getAndDelete: KeyspaceCommandHandler = (space, args, reply) => {
   get(space, args, reply)
   space.delete(readKeyArgument(args, 1))
 }
@@ -82,18 +83,18 @@ function putAll(space: ProgramKeyspace, args: RespRequestArguments): void {
   for (const i of pairsIn(args)) space.put(readKeyArgument(args, i), args.bytes(i + 1), EXPIRY_NEVER)
 }
 
-const setAll: CommandHandler = (space, args, reply) => {
+const setAll: KeyspaceCommandHandler = (space, args, reply) => {
   putAll(space, args)
   reply.ok()
 }
 
-const setAllIfAbsent: CommandHandler = (space, args, reply) => {
+const setAllIfAbsent: KeyspaceCommandHandler = (space, args, reply) => {
   const applies = pairsIn(args).every((i) => space.item(readKeyArgument(args, i)) === null)
   if (applies) putAll(space, args)
   reply.integer(applies ? 1 : 0)
 }
 
-const append: CommandHandler = (space, args, reply) => {
+const append: KeyspaceCommandHandler = (space, args, reply) => {
   const key = readKeyArgument(args, 1)
   const before = bytesOf(space, key)
   reply.integer(overwrite(space, key, before, before.length, args.bytes(2)))
@@ -115,7 +116,7 @@ function overwrite(
   return value.length
 }
 
-const setRange: CommandHandler = (space, args, reply) => {
+const setRange: KeyspaceCommandHandler = (space, args, reply) => {
   const offset = parseIntegerArgument(args, 2)
   if (offset < 0) throw new ReplyError('ERR offset is out of range')
   const key = readKeyArgument(args, 1)
@@ -124,7 +125,7 @@ const setRange: CommandHandler = (space, args, reply) => {
   reply.integer(part.length === 0 ? before.length : overwrite(space, key, before, offset, part))
 }
 
-const getWithExpiry: CommandHandler = (space, args, reply) => {
+const getWithExpiry: KeyspaceCommandHandler = (space, args, reply) => {
   const key = readKeyArgument(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
   const persists = option === 'PERSIST' && args.count === 3
@@ -139,7 +140,7 @@ const getWithExpiry: CommandHandler = (space, args, reply) => {
   if (expiry !== null && !isTheSame) space.put(key, old.value, expiry)
 }
 
-const getRange: CommandHandler = (space, args, reply) => {
+const getRange: KeyspaceCommandHandler = (space, args, reply) => {
   const [first, last] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
   const value = bytesOf(space, readKeyArgument(args, 1))
   const { length } = value
@@ -149,7 +150,7 @@ const getRange: CommandHandler = (space, args, reply) => {
   reply.bulk(start > end || length === 0 ? EMPTY : value.subarray(start, end + 1))
 }
 
-const getAll: CommandHandler = (space, args, reply) => {
+const getAll: KeyspaceCommandHandler = (space, args, reply) => {
   reply.array(args.count - 1)
   for (let i = 1; i < args.count; i++) {
     const value = space.item(readKeyArgument(args, i))?.value ?? null

@@ -2,11 +2,11 @@ import { asSeq, type Key } from '../../protocol/ids.ts'
 import { COMMAND_KEY_BYTES_MAX, totalKeyCostBytes } from '../../protocol/limits.ts'
 import { findPermissionRefusal } from '../access/permissions.ts'
 import {
-  type CommandHandler,
   extractCommandKeys,
   fullCommandName,
   isWriteCommand,
   KEY_SPEC_ALL_ARGUMENTS,
+  type KeyspaceCommandHandler,
   type RedisCommand,
   type RedisRequest,
   readKeyArguments,
@@ -27,7 +27,7 @@ const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
  * Reads the version of each key for WATCH, or 0 for an absent key. Only the function `watch` sees this reply;
  * it is not sent to the client.
  */
-const readVersions: CommandHandler = (space, args, reply) =>
+const readVersions: KeyspaceCommandHandler = (space, args, reply) =>
   reply.simple(
     readKeyArguments(args, 1)
       .map((key) => space.item(key)?.version ?? 0)
@@ -83,7 +83,7 @@ export const watchedKeysThatWereAbsent = (
  *
  * The pipeline must be empty.
  */
-export function readAndRecheckAbsentKeys(
+export function submitReadWithAbsentKeyCheck(
   session: RedisSession,
   read: RedisRequest,
   absent: readonly Key[],

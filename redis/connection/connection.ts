@@ -7,19 +7,19 @@ import type { Principal } from '../../protocol/access.ts'
 import { formatRemoteAddress } from '../../protocol/address.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'
 import type { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
-import { detectUnexpectedTls } from '../../transport/tls-mistakes.ts'
+import { adviceIfPeerUsesTls } from '../../transport/tls-mistakes.ts'
 import { extractCommandKeys, type RedisCommand } from '../command.ts'
-import { readAndRecheckAbsentKeys, watchedKeysThatWereAbsent } from '../commands/transactions.ts'
+import { submitReadWithAbsentKeyCheck, watchedKeysThatWereAbsent } from '../commands/transactions.ts'
 import { databaseKeyPrefix } from '../keys/databases.ts'
 import type { ClientSocket } from '../listener/ports.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import type { UnauthenticatedClients } from '../listener/unauthenticated-clients.ts'
+import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-clients.ts'
 import { lookUpCommand } from '../registry.ts'
 import { ReplyError, RespProtocolError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { isHttpRequest, type RespRequestArguments, RespRequestReader } from '../resp/request-reader.ts'
 import { RedisClientState } from './client-state.ts'
-import { TransactionState } from './multi-state.ts'
+import { MultiExecState } from './multi-state.ts'
 import { CommandPipeline } from './pipeline.ts'
 import type {
   DeferredReply,
@@ -28,7 +28,7 @@ import type {
   SessionCommand,
   SessionCommandHandler,
 } from './session.ts'
-import { refuseWhileSubscribed } from './session.ts'
+import { checkCommandAllowedWhileSubscribed } from './session.ts'
 
 const QUIT_GRACE_MS = 500
 /** While reads are gathered into a batch, the time slice is checked after this many bytes of them. */
@@ -36,12 +36,12 @@ const UNCHECKED_BYTES = 4096
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
-export interface ConnectionServices extends RedisListenerServices {
+export interface RedisConnectionServices extends RedisListenerServices {
   /**
    * The reply buffer that all connections share. One connection sends its replies before the next one writes.
    */
   readonly reply: ReplyWriter
-  readonly unauthenticated: UnauthenticatedClients
+  readonly unauthenticated: UnauthenticatedClientLimiter
   /** Counts the replies that clients have not read yet. */
   readonly unread: BufferMemoryLimit
   /** Bytes that have arrived in all connections and wait to be handled. */
@@ -54,14 +54,14 @@ export interface ConnectionServices extends RedisListenerServices {
 
 export class RedisClientConnection extends RedisClientState implements RedisSession {
   readonly id: number
-  readonly listener: ConnectionServices
+  readonly listener: RedisConnectionServices
   readonly remote: string
   readonly local: string
   readonly follows: boolean
   readonly openedMs: number
   lastCommand = 'NULL'
   lastActiveMs: number
-  readonly multi = new TransactionState<SessionCommand>()
+  readonly multi = new MultiExecState<SessionCommand>()
   readonly pipeline: CommandPipeline
   readonly queue: WorkQueue
   readonly #socket: ClientSocket
@@ -90,7 +90,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
 
   constructor(
-    listener: ConnectionServices,
+    listener: RedisConnectionServices,
     socket: ClientSocket,
     { id, follows }: { id: number; follows: boolean },
   ) {
@@ -174,7 +174,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #onData(chunk: Buffer): void {
     if (this.#closed || this.#ending || this.#broken !== null) return
     this.lastActiveMs = this.listener.ports.timers.nowMs()
-    const mistake = this.lastCommand === 'NULL' ? detectUnexpectedTls(chunk) : null
+    const mistake = this.lastCommand === 'NULL' ? adviceIfPeerUsesTls(chunk) : null
     if (mistake !== null) return this.giveUp(mistake)
     this.listener.statistics.inputBytes += chunk.length
     this.#reader.push(chunk)
@@ -353,9 +353,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     try {
       const command = lookUpCommand(args)
       this.listener.admit(this, command, args)
-      refuseWhileSubscribed(this, command, args)
+      checkCommandAllowedWhileSubscribed(this, command, args)
       admitted = command
-      if (this.multi.isOpen && !TransactionState.isAtOnce(command))
+      if (this.multi.isOpen && !MultiExecState.isAtOnce(command))
         return this.#isIdle && this.#queue(command, args, reply)
       const done =
         command.serve === undefined
@@ -374,7 +374,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
         this.kill()
         return true
       }
-      const atOnce = admitted !== null && TransactionState.isAtOnce(admitted)
+      const atOnce = admitted !== null && MultiExecState.isAtOnce(admitted)
       this.listener.refuse(reply, atOnce ? message : this.multi.refuse(args, message))
       return this.#taken(false)
     }
@@ -395,7 +395,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     const absent = this.multi.watched.size === 0 ? null : watchedKeysThatWereAbsent(this, command, args)
     if (absent === null || absent.length === 0) return this.pipeline.add(command, args)
     if (!this.#isIdle) return false
-    readAndRecheckAbsentKeys(this, { command, args: args.keep() }, absent)
+    submitReadWithAbsentKeyCheck(this, { command, args: args.keep() }, absent)
     return true
   }
 

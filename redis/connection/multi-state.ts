@@ -16,7 +16,7 @@ const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
 /** A version that no key has. A key that is watched with it counts as changed. */
 const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
 
-export class TransactionState<Known extends RedisCommand> {
+export class MultiExecState<Known extends RedisCommand> {
   isOpen = false
   /** The time budget that all SCRIPT LOAD commands of the current EXEC share. Null outside EXEC. */
   loadTime: ScriptCpuTimeBudget | null = null

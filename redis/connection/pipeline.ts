@@ -28,7 +28,7 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { OrderedWriteQueue } from '../routing/redis-store.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
 import { type ConnectionInputOffsets, PipelinedWriteOrderGuard } from './refused-writes.ts'
-import type { ExecutedBatchResult, RedisListenerServices, RedisSession, Transaction } from './session.ts'
+import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
 import { failureToRedisError } from './store-errors.ts'
 
 interface GrowingWork extends AtomicRequestBatch {
@@ -42,7 +42,7 @@ interface Batch extends GrowingWork {
   readonly chain: ChainId | null
   /** If true, the batch is ordered among the writes at the head. Otherwise any replica can answer it. */
   readonly isAtHead: boolean
-  readonly transaction: Transaction | null
+  readonly transaction: RedisTransaction | null
   isSent: boolean
   outcome: BatchOutcome | null
   /**
@@ -146,7 +146,7 @@ export class CommandPipeline {
   }
 
   /** Adds a transaction. The pipeline must be empty. @throws {ReplyError} see `add`. */
-  addTransaction(transaction: Transaction): void {
+  addTransaction(transaction: RedisTransaction): void {
     const { watched, isTracked } = transaction
     const requests = transaction.requests.map(({ command, args }) => ({
       command,
@@ -248,7 +248,7 @@ export class CommandPipeline {
    * Sends requests to their chain as a batch of their own. The pipeline must be empty. Requests without keys
    * run at this server.
    */
-  #startAlone(work: GrowingWork, transaction: Transaction | null): true {
+  #startAlone(work: GrowingWork, transaction: RedisTransaction | null): true {
     if (work.keys.length > 0) {
       // If any request writes, route all of them like that write, to the head. The head can answer the reads
       // too.
@@ -423,7 +423,7 @@ function batchOf(
   { requests, keys, watched, isTracked }: GrowingWork,
   chain: ChainId | null,
   isAtHead = false,
-  transaction: Transaction | null = null,
+  transaction: RedisTransaction | null = null,
 ): Batch {
   const isSent = chain === null
   return {

@@ -8,14 +8,14 @@ import type { ProgramSideEffects, WatchedKeyVersions } from '../../protocol/prog
 import type { WorkQueue } from '../../server/scheduler.ts'
 import type { RedisAuthenticator } from '../access/logins.ts'
 import { fullCommandName, type RedisCommand, type RedisRequest } from '../command.ts'
-import type { ScanCursors } from '../keys/scan-cursors.ts'
+import type { ScanCursorTable } from '../keys/scan-cursors.ts'
 import type { RedisListenerRuntime } from '../listener/ports.ts'
 import type { PendingReplyMemory } from '../listener/reply-memory.ts'
 import type { RedisConfigValues } from '../listener/settings.ts'
 import type { RedisInfoCounters } from '../listener/statistics.ts'
-import type { ProgramHost } from '../programs/program-host.ts'
+import type { SharedProgramServices } from '../programs/program-host.ts'
 import type { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
-import type { PubSubChannels } from '../pubsub/channels.ts'
+import type { PubSubBroker } from '../pubsub/channels.ts'
 import type { ClientCacheTracking } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -23,7 +23,7 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
 import type { RedisChainRoute, RedisClusterTopology } from '../routing/topology.ts'
 import type { RedisClientState } from './client-state.ts'
-import type { TransactionState } from './multi-state.ts'
+import type { MultiExecState } from './multi-state.ts'
 import type { InFlightWriteCounter } from './writes-in-flight.ts'
 
 /** Writes the reply of an asynchronous command that has ended. */
@@ -73,7 +73,7 @@ export interface ExecutedBatchResult extends ProgramSideEffects {
  * Commands on keys that run atomically and have one combined reply: the queued commands of an EXEC, or a
  * WATCH.
  */
-export interface Transaction {
+export interface RedisTransaction {
   readonly requests: readonly RedisRequest[]
   readonly watched: WatchedKeyVersions
   /** True if the client may cache what these commands read. */
@@ -92,8 +92,8 @@ export interface RedisSession extends RedisClientState {
   readonly inputBytes: number
   /** Bytes of replies that the client has not read. */
   readonly heldBytes: number
-  readonly multi: TransactionState<SessionCommand>
-  readonly pipeline: { addTransaction(transaction: Transaction): void }
+  readonly multi: MultiExecState<SessionCommand>
+  readonly pipeline: { addTransaction(transaction: RedisTransaction): void }
   readonly listener: RedisListenerServices
   /** Gives this connection its share of the server's time. */
   readonly queue: WorkQueue
@@ -111,7 +111,7 @@ export interface RedisSession extends RedisClientState {
 
 export interface RedisListenerServices {
   readonly ports: RedisListenerRuntime
-  readonly host: ProgramHost
+  readonly host: SharedProgramServices
   readonly store: RedisStore
   readonly topology: RedisClusterTopology
   readonly access: RedisAuthenticator
@@ -127,9 +127,9 @@ export interface RedisListenerServices {
    * Returns a user's SCAN cursors. They are kept per user, so that one user's scans cannot evict those of
    * another.
    */
-  cursorsOf(principal: Principal): ScanCursors
+  cursorsOf(principal: Principal): ScanCursorTable
   readonly commands: ReadonlyMap<string, SessionCommand>
-  readonly channels: PubSubChannels
+  readonly channels: PubSubBroker
   readonly heldReplies: PendingReplyMemory
   readonly writesOnWay: InFlightWriteCounter
   readonly events: { classes: string }
@@ -176,7 +176,7 @@ export function requireClusterMode({ proxies }: RedisListenerServices): void {
  * Refuses most commands while a RESP2 client is subscribed, because it cannot distinguish a reply from a
  * message.
  */
-export function refuseWhileSubscribed(
+export function checkCommandAllowedWhileSubscribed(
   session: RedisSession,
   command: RedisCommand,
   args: RespRequestArguments,

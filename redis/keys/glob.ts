@@ -133,7 +133,7 @@ export function globLiteralPrefix(pattern: string): string {
 }
 
 /** Reads an argument that is a pattern. @throws {ReplyError} it is too long. */
-export function readPatternArgument(args: RespRequestArguments, index: number): string {
+export function readGlobPatternArgument(args: RespRequestArguments, index: number): string {
   if (args.length(index) <= GLOB_PATTERN_BYTES_MAX) return args.text(index)
   throw new ReplyError(`ERR the pattern has more than ${GLOB_PATTERN_BYTES_MAX} bytes`)
 }

@@ -3,7 +3,7 @@
  * sees only the keys of some of this server's chains. The keys are read with the client library's scan, which
  * continues correctly when slots move.
  */
-import { nextPageCursor, type ScannedItem, scanAllChains } from '../../client/scan.ts'
+import { nextPageCursor, type RawChainScanItem, scanAllChains } from '../../client/scan.ts'
 import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ReadCommand, ReadResult } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
@@ -12,7 +12,7 @@ import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   ALL_SLOTS,
   intersectRanges,
-  rangesContainAllSlots,
+  rangesContainRanges,
   rangesContainSlot,
   type SlotRange,
   slotOfKey,
@@ -84,7 +84,7 @@ function chainsOf(
   { slots, hasCursor = false }: KeyScanRange,
 ): ChainConfig[] {
   const owners = store.chains.filter((config) => intersectRanges(config.slots, slots).length > 0)
-  if (!rangesContainAllSlots(ownedSlotRanges(owners), slots)) throw new ReplyError(ERR_SLOT_NOT_SERVED)
+  if (!rangesContainRanges(ownedSlotRanges(owners), slots)) throw new ReplyError(ERR_SLOT_NOT_SERVED)
   if (proxies || owners.every(({ members }) => members.some(({ server }) => server === store.id)))
     return owners
   if (hasCursor) throw new ReplyError('ERR some slots have left this server during the scan; begin it again')
@@ -112,7 +112,7 @@ export function readErrorToReplyError({ topology }: RedisListenerServices, error
 export async function* scanKeysOfAllDatabases(
   session: RedisSession,
   range: KeyScanRange,
-): AsyncGenerator<ScannedItem> {
+): AsyncGenerator<RawChainScanItem> {
   const { listener, queue } = session
   const { slots, after: from = null, count = KEYS_PER_SCAN_PAGE } = range
   const prefix = asKey(range.prefix ?? '')
@@ -142,7 +142,7 @@ export async function* scanKeysOfAllDatabases(
 export async function* scanKeysOfSelectedDatabase(
   session: RedisSession,
   range: KeyScanRange,
-): AsyncGenerator<ScannedItem> {
+): AsyncGenerator<RawChainScanItem> {
   const skipsOthers = session.listener.proxies && session.area === ''
   let after = range.after ?? null
   for (const prefix of permittedReadPrefixesUnder(

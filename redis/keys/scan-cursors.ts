@@ -8,7 +8,7 @@
  *   finish;
  * - the number of the scan, under which a server remembers its last position.
  */
-import type { Rng } from '../../client/core/events.ts'
+import type { ClientRng } from '../../client/core/events.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { formatSlotRanges, type SlotRange } from '../../protocol/slots.ts'
 import { sha1 } from '../programs/sha1.ts'
@@ -32,13 +32,13 @@ const ANCHORS = 2 ** 33
 const hashOf = (text: string, bound: number): number =>
   Number.parseInt(sha1(Buffer.from(text, 'latin1')).slice(0, 12), 16) % bound
 
-export class ScanCursors {
+export class ScanCursorTable {
   readonly #owner: string
-  readonly #rng: Rng
+  readonly #rng: ClientRng
   readonly #scans = new Map<number, { readonly cursor: string; readonly position: ScanPosition }>()
 
   /** `owner` is the name of the user to whom the cursors belong. */
-  constructor(owner: string, rng: Rng) {
+  constructor(owner: string, rng: ClientRng) {
     this.#rng = rng
     this.#owner = owner
   }

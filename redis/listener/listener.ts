@@ -8,15 +8,15 @@ import type { Key } from '../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { UserQuotas } from '../../transport/user-quotas.ts'
-import { NO_LOGIN_AUTHENTICATOR, type RedisAuthenticator } from '../access/logins.ts'
+import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from '../access/logins.ts'
 import { findPermissionRefusal, mayStaySubscribed } from '../access/permissions.ts'
 import { isWriteCommand, type RedisCommand } from '../command.ts'
-import { type ConnectionServices, RedisClientConnection } from '../connection/connection.ts'
+import { RedisClientConnection, type RedisConnectionServices } from '../connection/connection.ts'
 import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
-import { ScanCursors } from '../keys/scan-cursors.ts'
-import type { ProgramHost } from '../programs/program-host.ts'
+import { ScanCursorTable } from '../keys/scan-cursors.ts'
+import type { SharedProgramServices } from '../programs/program-host.ts'
 import { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
-import { PubSubChannels } from '../pubsub/channels.ts'
+import { PubSubBroker } from '../pubsub/channels.ts'
 import { KeyspaceEventPublisher } from '../pubsub/keyspace-events.ts'
 import { ClientCacheTracking } from '../pubsub/tracking.ts'
 import { REDIS_COMMANDS_BY_NAME } from '../registry.ts'
@@ -29,7 +29,7 @@ import type { ClientSocket, RedisListenerRuntime } from './ports.ts'
 import { PendingReplyMemory } from './reply-memory.ts'
 import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues } from './settings.ts'
 import { RedisInfoCounters } from './statistics.ts'
-import { type UnauthenticatedClientLimits, UnauthenticatedClients } from './unauthenticated-clients.ts'
+import { UnauthenticatedClientLimiter, type UnauthenticatedClientLimits } from './unauthenticated-clients.ts'
 
 export interface RedisListenerCoreOptions {
   readonly store: RedisStore
@@ -38,7 +38,7 @@ export interface RedisListenerCoreOptions {
    * The state for running batches of Redis commands (programs), such as the script cache. The listener shares
    * it with this server's replicas.
    */
-  readonly programs: ProgramHost
+  readonly programs: SharedProgramServices
   /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
   readonly proxies?: boolean
   readonly access?: RedisAuthenticator
@@ -65,9 +65,9 @@ export interface RedisListenerCoreOptions {
  * The Redis listener, independent of real sockets. node-listener.ts or the simulator passes sockets to
  * `accept`.
  */
-export class RedisListenerCore implements ConnectionServices {
+export class RedisListenerCore implements RedisConnectionServices {
   readonly ports: RedisListenerRuntime
-  readonly host: ProgramHost
+  readonly host: SharedProgramServices
   /** The port that clients use. The code that opens the socket sets it. */
   port = 0
   readonly store: RedisStore
@@ -84,13 +84,13 @@ export class RedisListenerCore implements ConnectionServices {
   readonly onBug: (error: unknown) => void
   /** True if the cluster has no users. Every request is then allowed without a check. */
   readonly #isOpen: boolean
-  readonly #cursors = new WeakMap<Principal, ScanCursors>()
-  readonly channels: PubSubChannels
+  readonly #cursors = new WeakMap<Principal, ScanCursorTable>()
+  readonly channels: PubSubBroker
   readonly changes: KeyChangeFeedFollower
   readonly events: KeyspaceEventPublisher
   readonly tracking: ClientCacheTracking
   readonly unread: BufferMemoryLimit
-  readonly unauthenticated: UnauthenticatedClients
+  readonly unauthenticated: UnauthenticatedClientLimiter
   readonly heldReplies: PendingReplyMemory
   readonly #connectionSlots: UserQuotas
   /** For each logged-in connection, the user whose quota it counts against. */
@@ -111,17 +111,14 @@ export class RedisListenerCore implements ConnectionServices {
     )
     this.#connectionSlots = new UserQuotas(options.connectionsMax ?? REDIS_LISTENER_LIMITS.connectionsMax)
     const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = REDIS_LISTENER_LIMITS
-    this.unauthenticated = new UnauthenticatedClients(
+    this.unauthenticated = new UnauthenticatedClientLimiter(
       options.unauthenticated ?? { countMax, timeoutMs },
       this.ports.timers,
     )
     this.store = options.store
     this.topology = new RedisClusterTopology(options.store)
-    this.access = options.access ?? NO_LOGIN_AUTHENTICATOR
-    this.channels = new PubSubChannels(
-      (payload) => options.store.tellOthers(payload),
-      options.store.scheduler,
-    )
+    this.access = options.access ?? UNRESTRICTED_AUTHENTICATOR
+    this.channels = new PubSubBroker((payload) => options.store.tellOthers(payload), options.store.scheduler)
     this.proxies = options.proxies ?? false
     this.changes = new KeyChangeFeedFollower(this)
     this.events = new KeyspaceEventPublisher(this)
@@ -132,7 +129,7 @@ export class RedisListenerCore implements ConnectionServices {
     })
     this.changes.listeners.push(this.events, this.tracking)
     options.store.onTold = (payload) => this.channels.onTold(payload)
-    this.#isOpen = this.access === NO_LOGIN_AUTHENTICATOR
+    this.#isOpen = this.access === UNRESTRICTED_AUTHENTICATOR
     this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
     this.version = options.version
     this.onProtocolError = options.onProtocolError
@@ -152,8 +149,8 @@ export class RedisListenerCore implements ConnectionServices {
     return this.#connections.size
   }
 
-  cursorsOf(principal: Principal): ScanCursors {
-    const cursors = this.#cursors.get(principal) ?? new ScanCursors(principal.name, this.ports.rng)
+  cursorsOf(principal: Principal): ScanCursorTable {
+    const cursors = this.#cursors.get(principal) ?? new ScanCursorTable(principal.name, this.ports.rng)
     this.#cursors.set(principal, cursors)
     return cursors
   }

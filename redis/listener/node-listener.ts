@@ -1,7 +1,7 @@
 /** The Redis listener on the sockets of Node.js. */
 import type { AddressInfo, Server, Socket } from 'node:net'
-import type { NodeTls } from '../../runtime/security/tls.ts'
-import { ConnectionsPerAddress } from '../../transport/address-counts.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
+import { PerAddressConnectionLimiter } from '../../transport/address-counts.ts'
 import { listen } from '../../transport/listen.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
 import { RedisListenerCore, type RedisListenerCoreOptions } from './listener.ts'
@@ -16,7 +16,7 @@ export interface TcpRedisListenerOptions extends RedisListenerCoreOptions {
    */
   readonly replicaPort?: number | null
   /** Default: null, no TLS. */
-  readonly tls?: NodeTls | null
+  readonly tls?: ProcessTlsCertificates | null
   /** Default: half of `connectionsMax`. */
   readonly connectionsPerAddressMax?: number
 }
@@ -25,14 +25,14 @@ const KEEP_ALIVE_MS = 300_000
 
 export class TcpRedisListener extends RedisListenerCore {
   readonly #options: TcpRedisListenerOptions
-  readonly #addresses: ConnectionsPerAddress
+  readonly #addresses: PerAddressConnectionLimiter
   readonly #server: Server
   readonly #replicaServer: Server | null
 
   constructor(options: TcpRedisListenerOptions) {
     super(options)
     this.#options = options
-    this.#addresses = new ConnectionsPerAddress(
+    this.#addresses = new PerAddressConnectionLimiter(
       options.connectionsPerAddressMax ?? REDIS_LISTENER_LIMITS.connectionsPerAddressMax,
     )
     this.#server = this.#createServer(false)

@@ -2,12 +2,12 @@
  * The interfaces through which the Redis listener, the proxy and scripts use time, randomness and sockets.
  * node-ports.ts has the real implementation, and the simulator has its own.
  */
-import type { Rng } from '../../client/core/events.ts'
+import type { ClientRng } from '../../client/core/events.ts'
 import type { EventLoop } from '../../protocol/timers.ts'
 import type { ScriptTimer } from '../lua/script-timer.ts'
 
 export interface RedisListenerRuntime extends EventLoop {
-  readonly rng: Rng
+  readonly rng: ClientRng
   /** Returns cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array
   /** CPU time that this thread has used. */

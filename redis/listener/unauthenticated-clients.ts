@@ -8,7 +8,7 @@ export interface UnauthenticatedClientLimits {
 }
 
 /** Connections that have not logged in yet. Their number is limited, so that they leave room for users. */
-export class UnauthenticatedClients {
+export class UnauthenticatedClientLimiter {
   readonly #options: UnauthenticatedClientLimits
   readonly #timers: Timers
   /** The oldest connection comes first. */

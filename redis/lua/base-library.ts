@@ -5,7 +5,7 @@
 import { withArgumentsCastToInt, wrapLuaTonumber } from './integers.ts'
 import { getStandardLuaFunction, type LuaLibrary } from './library.ts'
 import { LUA_ALL_RESULTS, LUA_GLOBALS_INDEX, LUA_REGISTRY_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
-import type { ReadOnlyTables } from './read-only-tables.ts'
+import type { LuaReadOnlyTableGuard } from './read-only-tables.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const COLLECT_OPTIONS = ['collect', 'count', 'stop', 'restart', 'step', 'setpause', 'setstepmul']
@@ -25,9 +25,9 @@ export function openStandardLibraries(lua: LuaVm): void {
   api.lua_settop(main, 0)
 }
 
-export function createLuaBaseLibraries(
+export function createLuaStandardLibraryOverrides(
   lua: LuaVm,
-  sealed: ReadOnlyTables,
+  sealed: LuaReadOnlyTableGuard,
 ): Readonly<Record<string, LuaLibrary>> {
   const own = (name: string) => getStandardLuaFunction(lua, '_G', name)
   const table = (name: string) => getStandardLuaFunction(lua, 'table', name)
@@ -68,7 +68,7 @@ export function createLuaBaseLibraries(
  * Implements `pairs`. For an ordinary table it returns Lua's own `next`, which is fast. Only the read-only
  * (sealed) library tables need our slower iterator.
  */
-function pairs(lua: LuaVm, sealed: ReadOnlyTables): LuaFunction {
+function pairs(lua: LuaVm, sealed: LuaReadOnlyTableGuard): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'next')
   api.lua_rawget(main, LUA_GLOBALS_INDEX)
@@ -124,7 +124,7 @@ const fractionAndExponent =
  * Implements `getmetatable`. For a library table it returns nil. For a string it returns a new copy of the
  * metatable that all strings share.
  */
-function getMetatable(lua: LuaVm, sealed: ReadOnlyTables, ofLua: LuaFunction): LuaFunction {
+function getMetatable(lua: LuaVm, sealed: LuaReadOnlyTableGuard, ofLua: LuaFunction): LuaFunction {
   const { api } = lua
   return (thread) => {
     if (api.lua_type(thread, 1) === LUA_TYPE.string) {

@@ -2,7 +2,7 @@
 
 import { formatDouble } from '../resp/numbers.ts'
 import { castToInt, readLuaIntArgument } from './integers.ts'
-import { JsonReader } from './json-reader.ts'
+import { JsonToLuaParser } from './json-reader.ts'
 import type { LuaLibrary } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
@@ -81,7 +81,13 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
     decode: (thread) => {
       if (lua.api.lua_gettop(thread) !== 1) return lua.refuse(thread, 1, 'expected 1 argument')
       const { decodeDepthMax, decodeInvalid } = settings()
-      new JsonReader(lua, thread, lua.argumentText(thread, 1), decodeDepthMax, decodeInvalid === 1).read()
+      new JsonToLuaParser(
+        lua,
+        thread,
+        lua.argumentText(thread, 1),
+        decodeDepthMax,
+        decodeInvalid === 1,
+      ).read()
       return 1
     },
     encode_sparse_array: (thread) => {

@@ -45,7 +45,7 @@ export const withArgumentsCastToInt = (lua: LuaVm, func: LuaFunction, ...indexes
   converting(lua, func, indexes, (long) => long | 0)
 
 /** Wraps a Lua function so that it reads the given arguments as 64-bit positions in a string. */
-export const withStringPositionArguments = (
+export const withArgumentsCastToStringPositions = (
   lua: LuaVm,
   func: LuaFunction,
   ...indexes: number[]

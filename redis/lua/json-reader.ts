@@ -31,7 +31,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   r: '\r',
 }
 
-export class JsonReader {
+export class JsonToLuaParser {
   readonly #lua: LuaVm
   readonly #thread: number
   readonly #text: string

@@ -7,9 +7,9 @@ import { type ScriptCpuTimeBudget, ScriptLimitError } from './time-budget.ts'
 import {
   addToFunctionTable,
   instantiateLua,
-  type LuaApi,
+  type LuaCApi,
   type LuaFunction,
-  type LuaInstance,
+  type LuaWasmInstance,
 } from './web-assembly.ts'
 
 /** Lua's pseudo-indexes, which look like stack positions but refer to other tables. */
@@ -45,7 +45,7 @@ const FIRST_SCRATCH_BYTES = 64 * 1024
 const SHORT_BYTES = 64
 
 export class LuaVm {
-  readonly api: LuaApi
+  readonly api: LuaCApi
   /**
    * The main Lua thread. Coroutines are threads too, so each function receives the calling thread as an
    * argument.
@@ -60,7 +60,7 @@ export class LuaVm {
   scripts = 0
   /** The remaining time of the current script, or null while this instance is being set up. */
   budget: ScriptCpuTimeBudget | null = null
-  readonly #instance: LuaInstance
+  readonly #instance: LuaWasmInstance
   #words: Uint32Array
   #scratch: number
   #scratchBytes = FIRST_SCRATCH_BYTES

@@ -10,7 +10,7 @@ import type { LuaFunction } from './web-assembly.ts'
 
 const READ_ONLY = 'Attempt to modify a readonly table'
 
-export class ReadOnlyTables {
+export class LuaReadOnlyTableGuard {
   readonly #lua: LuaVm
   /**
    * The addresses of the proxy tables. They stay valid, because the tables are reachable from the globals.

@@ -2,18 +2,18 @@
 
 import { sha1 } from '../programs/sha1.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import { createLuaBaseLibraries, openStandardLibraries } from './base-library.ts'
+import { createLuaStandardLibraryOverrides, openStandardLibraries } from './base-library.ts'
 import { createLuaBitLibrary } from './bit.ts'
 import { createLuaCjsonLibrary } from './cjson.ts'
 import { createLuaCmsgpackLibrary } from './cmsgpack.ts'
 import { type LuaLibrary, makeLibraryInterruptible, registerLuaLibraries } from './library.ts'
 import { LuaToRespConverter } from './lua-to-reply.ts'
 import { LUA_GLOBALS_INDEX, LUA_REGISTRY_INDEX, LUA_TYPE, LuaVm } from './lua-vm.ts'
-import { ReadOnlyTables } from './read-only-tables.ts'
+import { LuaReadOnlyTableGuard } from './read-only-tables.ts'
 import { LuaRedisLibrary, type LuaScriptInvocation, type RedisCallHandler } from './redis-library.ts'
 import { pushSingleFieldTable } from './reply-to-lua.ts'
 import { withoutShebang } from './shebang.ts'
-import { createLuaStringLibrary, wrapNativeStringFunctions } from './string-library.ts'
+import { createLuaStringLibraryOverrides, wrapNativeStringFunctions } from './string-library.ts'
 import { createLuaStructLibrary } from './struct.ts'
 import { ScriptLimitError } from './time-budget.ts'
 
@@ -33,7 +33,7 @@ export interface LuaSandboxOptions {
 
 /** The libraries that are implemented in JavaScript. */
 const ownLibraries = (lua: LuaVm): Readonly<Record<string, LuaLibrary>> => ({
-  string: createLuaStringLibrary(lua),
+  string: createLuaStringLibraryOverrides(lua),
   bit: createLuaBitLibrary(lua),
   struct: createLuaStructLibrary(lua),
   cjson: createLuaCjsonLibrary(lua),
@@ -56,9 +56,9 @@ export class LuaSandbox {
     this.#replies = new LuaToRespConverter(lua)
     this.#debugAt = api.malloc(DEBUG_BYTES)
     openStandardLibraries(lua)
-    const sealed = new ReadOnlyTables(lua)
+    const sealed = new LuaReadOnlyTableGuard(lua)
     registerLuaLibraries(lua, this.#redis.libraries())
-    registerLuaLibraries(lua, createLuaBaseLibraries(lua, sealed))
+    registerLuaLibraries(lua, createLuaStandardLibraryOverrides(lua, sealed))
     const own = Object.entries({ ...ownLibraries(lua), ...moreLibraries?.(lua) })
     registerLuaLibraries(
       lua,

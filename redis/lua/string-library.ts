@@ -4,7 +4,7 @@ import {
   castToUnsignedLong,
   readLuaIntArgument,
   withArgumentsCastToInt,
-  withStringPositionArguments,
+  withArgumentsCastToStringPositions,
 } from './integers.ts'
 import { getStandardLuaFunction, type LuaLibrary } from './library.ts'
 import type { LuaVm } from './lua-vm.ts'
@@ -17,17 +17,17 @@ import type { LuaFunction } from './web-assembly.ts'
 export function wrapNativeStringFunctions(lua: LuaVm): LuaLibrary {
   const own = (name: string) => getStandardLuaFunction(lua, 'string', name)
   return {
-    sub: withStringPositionArguments(lua, own('sub'), 2, 3),
-    byte: withStringPositionArguments(lua, own('byte'), 2, 3),
-    find: withStringPositionArguments(lua, own('find'), 3),
-    match: withStringPositionArguments(lua, own('match'), 3),
+    sub: withArgumentsCastToStringPositions(lua, own('sub'), 2, 3),
+    byte: withArgumentsCastToStringPositions(lua, own('byte'), 2, 3),
+    find: withArgumentsCastToStringPositions(lua, own('find'), 3),
+    match: withArgumentsCastToStringPositions(lua, own('match'), 3),
     gsub: withArgumentsCastToInt(lua, own('gsub'), 4),
     char: withArgumentsCastToInt(lua, own('char')),
   }
 }
 
 /** Returns the string functions that are implemented in JavaScript. */
-export function createLuaStringLibrary(lua: LuaVm): LuaLibrary {
+export function createLuaStringLibraryOverrides(lua: LuaVm): LuaLibrary {
   const ofLua = getStandardLuaFunction(lua, 'string', 'format')
   return {
     format: (thread) => format(lua, thread, ofLua),

@@ -106,10 +106,10 @@ const FUNCTIONS = [
   'lua_error',
 ] as const
 
-export type LuaApi = Readonly<Record<(typeof FUNCTIONS)[number], Func>>
+export type LuaCApi = Readonly<Record<(typeof FUNCTIONS)[number], Func>>
 
-export interface LuaInstance {
-  readonly api: LuaApi
+export interface LuaWasmInstance {
+  readonly api: LuaCApi
   readonly memory: WasmMemory
   readonly table: Table
 }
@@ -151,7 +151,7 @@ interface Host {
 }
 
 /** Creates a Lua instance with its own memory. It has no access to files, clocks or anything else outside. */
-export function instantiateLua(host: Host): LuaInstance {
+export function instantiateLua(host: Host): LuaWasmInstance {
   lua ??= compile()
   const module = lua
   const imports: Record<string, Record<string, unknown>> = { env: {}, wasi_snapshot_preview1: {} }
@@ -202,7 +202,7 @@ export function instantiateLua(host: Host): LuaInstance {
   const memory = exports['memory'] as WasmMemory
   const table = exports['__indirect_function_table'] as Table
   // Calls through a plain object are faster than through the `exports` object.
-  const api = Object.fromEntries(FUNCTIONS.map((name) => [name, exports[name]])) as unknown as LuaApi
+  const api = Object.fromEntries(FUNCTIONS.map((name) => [name, exports[name]])) as unknown as LuaCApi
   api.__wasm_call_ctors()
   return { api, memory, table }
 }

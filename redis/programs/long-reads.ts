@@ -18,7 +18,7 @@ import type { ProgramKeyspace } from './program-keyspace.ts'
  * Thrown when a long read of a collection has not finished. It ends the current request, which the Redis
  * listener then sends again.
  */
-export class ReadUnfinishedError extends BatchAbortedError {
+export class CollectionReadPausedError extends BatchAbortedError {
   /**
    * The answer for the Redis listener. It contains no replies if the read has paused. It is `CHANGED` if the
    * read's partial work was discarded.
@@ -63,7 +63,7 @@ export class PausableCollectionReads {
    * Starts a long read of a collection, or resumes the paused read of an identical request. `reply` must be
    * empty, and must be the same object in every call.
    *
-   * @throws {ReadUnfinishedError} the request has to be sent again.
+   * @throws {CollectionReadPausedError} the request has to be sent again.
    */
   run(
     begin: PausableCommandHandler,
@@ -74,7 +74,7 @@ export class PausableCollectionReads {
     const earlier = this.#reads.size === 0 ? null : this.#take(space, args, reply)
     if (earlier !== null) {
       if (earlier.version !== versionIn(space, args))
-        throw new ReadUnfinishedError(WATCHED_KEY_CHANGED_ANSWER)
+        throw new CollectionReadPausedError(WATCHED_KEY_CHANGED_ANSWER)
       earlier.space.resumeOn(space)
       reply.raw(earlier.written)
     }
@@ -90,7 +90,7 @@ export class PausableCollectionReads {
     this.#reads.set(nameOf(args, reply), { ...read, version: versionIn(space, args), written, usedAtMs })
     this.#bytes += READ_BYTES + written.length
     this.#forgetOldest(usedAtMs)
-    if (!isDone) throw new ReadUnfinishedError(encodeProgramReplies(new Uint8Array(0), []))
+    if (!isDone) throw new CollectionReadPausedError(encodeProgramReplies(new Uint8Array(0), []))
   }
 
   /** Removes a request's read from the cache and returns it, so that a read that then fails is not kept. */

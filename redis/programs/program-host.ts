@@ -1,15 +1,15 @@
 import { isFatalStoreError } from '../listener/fatal-errors.ts'
 import type { RedisListenerRuntime } from '../listener/ports.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import { ScriptEngine } from './script-cache.ts'
+import { ScriptCacheAndInterpreter } from './script-cache.ts'
 
 /**
  * The state that one server process needs to run batches of Redis commands (programs), such as its script
  * cache. Its replicas and its Redis listener share it.
  */
-export class ProgramHost {
+export class SharedProgramServices {
   readonly ports: RedisListenerRuntime
-  readonly scripts = new ScriptEngine()
+  readonly scripts = new ScriptCacheAndInterpreter()
   readonly #onFault: (error: unknown) => void
 
   /** @param onFault - is called with each unexpected exception that failed only one request. */

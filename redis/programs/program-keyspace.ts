@@ -17,7 +17,7 @@ import { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
 import { mixBits } from '../resp/numbers.ts'
 import { BatchAbortedError, ERR_REQUEST_TOO_COSTLY, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
 import { PendingKeyChanges } from './key-changes.ts'
-import type { ProgramHost } from './program-host.ts'
+import type { SharedProgramServices } from './program-host.ts'
 import { TIME_SLICE_CPU_MS_MAX, TimeSliceClock } from './time-slice-clock.ts'
 
 const ZERO = asMillis(0)
@@ -82,7 +82,7 @@ type Item = VersionedValue & { readonly key: Key }
 export class ProgramKeyspace {
   #state: ProgramStoreView
   readonly #seed: number
-  readonly #host: ProgramHost | null
+  readonly #host: SharedProgramServices | null
   /**
    * The Redis user who sent the commands. Null if they did not come through a Redis listener; they then
    * cannot publish pub/sub messages.
@@ -120,7 +120,7 @@ export class ProgramKeyspace {
     state: ProgramStoreView,
     seed = 0,
     user: Principal | null = null,
-    host: ProgramHost | null = null,
+    host: SharedProgramServices | null = null,
   ) {
     this.#host = host
     this.#state = state
@@ -132,7 +132,7 @@ export class ProgramKeyspace {
    * The server that runs this batch of commands (the program). @throws if this `ProgramKeyspace` only wraps
    * values that were already read, and so has no server.
    */
-  get host(): ProgramHost {
+  get host(): SharedProgramServices {
     if (this.#host === null) throw new Error('only a program can walk collections and run scripts')
     return this.#host
   }

@@ -23,7 +23,7 @@ import {
   withPublishedMessages,
 } from '../../protocol/programs.ts'
 import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
-import { runBackgroundTrimCleanup } from '../collections/trim-cleaners.ts'
+import { computeTrimCleanupMutations } from '../collections/trim-cleaners.ts'
 import { extractCommandKeys, isWriteCommand, type RedisRequest } from '../command.ts'
 import type { RedisListenerServices, RedisSession } from '../connection/session.ts'
 import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
@@ -34,11 +34,11 @@ import { lookUpCommand } from '../registry.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
-import { PausableCollectionReads, ReadUnfinishedError } from './long-reads.ts'
-import type { ProgramHost } from './program-host.ts'
+import { CollectionReadPausedError, PausableCollectionReads } from './long-reads.ts'
+import type { SharedProgramServices } from './program-host.ts'
 import { ProgramKeyspace } from './program-keyspace.ts'
-import { runCommandInBatch } from './run-command.ts'
-import type { ScriptEngine } from './script-cache.ts'
+import { runCommandInProgram } from './run-command.ts'
+import type { ScriptCacheAndInterpreter } from './script-cache.ts'
 
 /**
  * The properties of a client's connection that affect the replies to its commands, such as its RESP version
@@ -100,7 +100,10 @@ const keysOfAll = (requests: readonly RedisRequest[]): readonly Key[] =>
 const SCRIPT_BYTES_MIN = 4096
 
 /** Expands each EVALSHA to its script. @throws {ReplyError} the expanded requests are too long together. */
-function completedAll(given: readonly RedisRequest[], scripts: ScriptEngine): readonly RedisRequest[] {
+function completedAll(
+  given: readonly RedisRequest[],
+  scripts: ScriptCacheAndInterpreter,
+): readonly RedisRequest[] {
   let bytes = 0
   return given.map((request, i) => {
     const whole = completed(request, scripts)
@@ -114,7 +117,7 @@ function completedAll(given: readonly RedisRequest[], scripts: ScriptEngine): re
   })
 }
 
-function completed(request: RedisRequest, scripts: ScriptEngine): RedisRequest {
+function completed(request: RedisRequest, scripts: ScriptCacheAndInterpreter): RedisRequest {
   request.command.remember?.(request.args, scripts)
   const args = request.command.complete?.(request.args, scripts) ?? null
   return args === null ? request : { command: lookUpCommand(args), args }
@@ -139,7 +142,7 @@ function readRequest(reader: FieldReader): RedisRequest {
 }
 
 /** Creates the function that a server's replicas call to run a batch of Redis commands (a program). */
-export function createProgramRunner(host: ProgramHost): ProgramRunner {
+export function createProgramRunner(host: SharedProgramServices): ProgramRunner {
   const longReads = new PausableCollectionReads()
   return (call, state) => runProgram(call, state, host, longReads)
 }
@@ -151,13 +154,13 @@ export function createProgramRunner(host: ProgramHost): ProgramRunner {
 export function runProgram(
   call: ProgramCall,
   state: ProgramStoreView,
-  host: ProgramHost,
+  host: SharedProgramServices,
   longReads?: PausableCollectionReads,
 ): ProgramOutcome {
   try {
     if (state.trimBudget !== undefined)
       return {
-        writes: runBackgroundTrimCleanup(call.keys, state, state.trimBudget),
+        writes: computeTrimCleanupMutations(call.keys, state, state.trimBudget),
         reply: new Uint8Array(0),
       }
     const program = call instanceof RedisProgram ? call : decodeProgram(call, state)
@@ -172,7 +175,7 @@ export function runProgram(
       return runRequests(program, state, host, reach)
     }
   } catch (error) {
-    if (error instanceof ReadUnfinishedError) return { writes: [], reply: error.answer }
+    if (error instanceof CollectionReadPausedError) return { writes: [], reply: error.answer }
     const message =
       error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
     return { writes: [], reply: encodeProgramRefusal(Buffer.from(message)) }
@@ -269,7 +272,7 @@ const replies = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 function runRequests(
   { requests, mode, user }: Omit<RedisProgram, keyof ProgramCall>,
   state: ProgramStoreView,
-  host: ProgramHost,
+  host: SharedProgramServices,
   reach: UndeclaredKeyPolicy | null,
   longReads?: PausableCollectionReads,
 ): ProgramOutcome {
@@ -289,7 +292,7 @@ function runRequests(
   const ends: number[] = []
   const mayPause = state.isCommitted === true && mode.mayEndEarly === true && requests.length === 1
   for (const request of requests) {
-    runCommandInBatch(space, request, replies, mayPause ? longReads : undefined)
+    runCommandInProgram(space, request, replies, mayPause ? longReads : undefined)
     ends.push(replies.length)
     if (
       mode.mayEndEarly &&

@@ -13,7 +13,7 @@ import type { ProgramKeyspace } from './program-keyspace.ts'
  * its end.
  * @throws {BatchAbortedError} the whole batch is aborted, and its changes are discarded.
  */
-export function runCommandInBatch(
+export function runCommandInProgram(
   space: ProgramKeyspace,
   request: RedisRequest,
   reply: ReplyWriter,

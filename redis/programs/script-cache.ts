@@ -18,7 +18,7 @@ interface ScriptLimits {
 }
 
 /** The scripts that one server knows, and the interpreter that runs them for all its clients. */
-export class ScriptEngine {
+export class ScriptCacheAndInterpreter {
   readonly interpreter = new LuaScriptInterpreter()
   readonly #limits: ScriptLimits
   /** The texts of scripts by the SHA-1 of each, the oldest first. No script is in both maps. */

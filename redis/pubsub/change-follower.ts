@@ -11,7 +11,7 @@
  */
 
 import type { ChangeFeedItem } from '../../client/chain-feed.ts'
-import { ChangeFeed } from '../../client/change-feed.ts'
+import { AllChainsChangeFeed } from '../../client/change-feed.ts'
 import { sleep } from '../../client/sleep.ts'
 import { type ChainConfig, hasNeverOwnedSlots, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ChangefeedPage, ReadResult } from '../../protocol/commands.ts'
@@ -21,7 +21,7 @@ import { supportsFeature } from '../../protocol/replication.ts'
 import {
   ALL_SLOTS,
   mergeRanges,
-  rangesContainAllSlots,
+  rangesContainRanges,
   rangesContainSlot,
   SLOT_COUNT,
   type SlotRange,
@@ -114,7 +114,7 @@ export class KeyChangeFeedFollower {
   /** False in a cluster whose replication protocol has no change feed. */
   readonly isSupported: boolean
   readonly #listener: FollowerListener
-  #feed: ChangeFeed | null = null
+  #feed: AllChainsChangeFeed | null = null
   #ticker: TimerHandle | null = null
   #neededAtMs = 0
   readonly #progress = new Map<ChainId, Progress>()
@@ -201,7 +201,7 @@ export class KeyChangeFeedFollower {
 
   get #isWorthWaiting(): boolean {
     if (!this.isSupported || this.#ticker === null || this.#nowMs >= this.#beginByMs) return false
-    return !rangesContainAllSlots(this.#followed, ownedSlotRanges(this.#wanted))
+    return !rangesContainRanges(this.#followed, ownedSlotRanges(this.#wanted))
   }
 
   #releaseWaiting(): void {
@@ -278,7 +278,7 @@ export class KeyChangeFeedFollower {
   }
 
   get #followsAll(): boolean {
-    return this.#listener.proxies && rangesContainAllSlots(this.#followed, ALL_SLOTS)
+    return this.#listener.proxies && rangesContainRanges(this.#followed, ALL_SLOTS)
   }
 
   /**
@@ -348,9 +348,9 @@ export class KeyChangeFeedFollower {
     }
   }
 
-  #openFeed(): ChangeFeed {
+  #openFeed(): AllChainsChangeFeed {
     const { store, ports, onBug } = this.#listener
-    const feed: ChangeFeed = new ChangeFeed([], {
+    const feed: AllChainsChangeFeed = new AllChainsChangeFeed([], {
       prefix: ALL,
       waitMs: WAIT_MS,
       map: createLiveClusterMapForScan(store, () => []), // starts empty: `#probe` adds each chain
@@ -380,7 +380,7 @@ export class KeyChangeFeedFollower {
    * Delivers the changes through the scheduler, so that they share the event loop fairly with the
    * connections.
    */
-  async #passOn(feed: ChangeFeed): Promise<void> {
+  async #passOn(feed: AllChainsChangeFeed): Promise<void> {
     const queue = this.#listener.store.scheduler.queue()
     for (let first = await feed.next(); first !== null; first = await feed.next()) {
       let next: ChangeFeedItem | null = first
@@ -399,7 +399,7 @@ export class KeyChangeFeedFollower {
     }
   }
 
-  #passBatch(feed: ChangeFeed, first: ChangeFeedItem): void {
+  #passBatch(feed: AllChainsChangeFeed, first: ChangeFeedItem): void {
     const items = [first]
     const countMax = Math.min(BATCH, ...this.listeners.map(({ fanOut = 0 }) => BATCH_STEPS / fanOut))
     while (items.length < countMax) {

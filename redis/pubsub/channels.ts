@@ -47,14 +47,14 @@ const COMPARISONS_PER_US = 200
  * True if a subscription to this channel name or pattern may receive keyspace events (Redis's notifications
  * about changed keys).
  */
-export function mayReceiveKeyspaceEvents(kind: SubscriptionKind, name: string): boolean {
+export function canMatchKeyspaceEventChannel(kind: SubscriptionKind, name: string): boolean {
   if (kind === 'shardChannels') return false
   if (kind === 'channels') return name.startsWith(EVENTS)
   const prefix = globLiteralPrefix(name)
   return prefix.startsWith(EVENTS) || (prefix !== name && EVENTS.startsWith(prefix))
 }
 
-export class PubSubChannels {
+export class PubSubBroker {
   readonly #tellOthers: (payload: Uint8Array) => void
   readonly #scheduler: ClientWorkScheduler
   readonly #deliveries: PubSubDeliveryQueue
@@ -103,7 +103,7 @@ export class PubSubChannels {
     if (clients !== undefined) return void clients.add(client)
     map.set(name, new Set([client]))
     if (kind === 'patterns') this.#patternBytes += name.length
-    if (mayReceiveKeyspaceEvents(kind, name) && ++this.#eventNames === 1) this.onEventsWanted()
+    if (canMatchKeyspaceEventChannel(kind, name) && ++this.#eventNames === 1) this.onEventsWanted()
   }
 
   unsubscribe(client: RedisClientState, kind: SubscriptionKind, name: string): void {
@@ -115,7 +115,7 @@ export class PubSubChannels {
     if (clients?.size !== 0) return
     this.#subscribers[kind].delete(name)
     if (kind === 'patterns') this.#patternBytes -= name.length
-    if (mayReceiveKeyspaceEvents(kind, name)) this.#eventNames--
+    if (canMatchKeyspaceEventChannel(kind, name)) this.#eventNames--
   }
 
   forget(client: RedisClientState): void {
@@ -137,12 +137,12 @@ export class PubSubChannels {
     const found = new Set<RedisClientState>()
     for (const kind of SUBSCRIPTION_KINDS)
       for (const [name, clients] of this.#subscribers[kind])
-        if (mayReceiveKeyspaceEvents(kind, name)) for (const client of clients) found.add(client)
+        if (canMatchKeyspaceEventChannel(kind, name)) for (const client of clients) found.add(client)
     return found
   }
 
   /**
-   * Sends a message encoded by `encodePubSubMessage` to all servers. @returns the number of receivers at this
+   * Sends a message encoded by `encodePubSubMessageForServers` to all servers. @returns the number of receivers at this
    * server.
    */
   publish(payload: Uint8Array): number {
@@ -256,7 +256,7 @@ export class PubSubChannels {
 }
 
 /** Encodes a message for other servers. @throws {ReplyError} the channel name is too long. */
-export function encodePubSubMessage(
+export function encodePubSubMessageForServers(
   kind: 'channels' | 'shardChannels',
   channel: string,
   message: Uint8Array,
@@ -270,7 +270,7 @@ export function encodePubSubMessage(
   return payload
 }
 
-/** Decodes the result of `encodePubSubMessage`. Returns null if the bytes are malformed. */
+/** Decodes the result of `encodePubSubMessageForServers`. Returns null if the bytes are malformed. */
 function messageIn(payload: Uint8Array): PublishedMessage | null {
   const kind = PUBLISHED[payload[0] ?? -1]
   if (kind === undefined || payload.length < HEAD_BYTES) return null

@@ -13,7 +13,7 @@ import type { ChangeFeedItem, DecodedChange } from '../../client/chain-feed.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type CollectionType, isCollectionRoot } from '../../protocol/collections.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import { rangesContainAllSlots } from '../../protocol/slots.ts'
+import { rangesContainRanges } from '../../protocol/slots.ts'
 import type { RedisListenerServices } from '../connection/session.ts'
 import { splitDatabaseKey } from '../keys/databases.ts'
 import { encodeLatin1 } from '../resp/numbers.ts'
@@ -154,7 +154,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     const reported = this.#reported
     if (
       !this.#listener.proxies &&
-      !rangesContainAllSlots(ownedSlotRanges(reported), ownedSlotRanges(this.#before))
+      !rangesContainRanges(ownedSlotRanges(reported), ownedSlotRanges(this.#before))
     )
       this.#disconnect('another server reports some of them now')
     this.#before = reported

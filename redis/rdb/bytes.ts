@@ -41,7 +41,7 @@ const COMPRESSED = 3
 const STRING_BYTES_MAX = 512 * 1024 * 1024
 
 /** Reads the numbers and strings of which serialised values are made. Every method throws `RdbError`. */
-export class RdbReader {
+export class RdbPrimitiveReader {
   readonly #source: ByteSource
   readonly #beforeUnpacking: (bytes: number) => void
 

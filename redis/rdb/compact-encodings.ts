@@ -1,5 +1,5 @@
 /** The compact forms in which Redis stores small collections: one string that holds all entries. */
-import { BufferByteSource, RdbReader, toLatin1Buffer } from './bytes.ts'
+import { BufferByteSource, RdbPrimitiveReader, toLatin1Buffer } from './bytes.ts'
 import { RdbError } from './rdb-error.ts'
 
 const END = 0xff
@@ -8,9 +8,9 @@ const END = 0xff
  * Creates a reader for a compact collection. Its entries lie entirely within the string, and are never
  * compressed.
  */
-const readerOf = (bytes: Buffer): RdbReader => new RdbReader(new BufferByteSource(bytes))
+const readerOf = (bytes: Buffer): RdbPrimitiveReader => new RdbPrimitiveReader(new BufferByteSource(bytes))
 
-const signed = (reader: RdbReader, byteCount: number): Buffer =>
+const signed = (reader: RdbPrimitiveReader, byteCount: number): Buffer =>
   toLatin1Buffer(
     byteCount === 8 ? reader.take(8).readBigInt64LE() : reader.take(byteCount).readIntLE(0, byteCount),
   )
@@ -36,7 +36,7 @@ export function* listpackEntries(bytes: Buffer): Generator<Buffer, void> {
 const LISTPACK_INTEGERS: Readonly<Record<number, number>> = { 241: 2, 242: 3, 243: 4, 244: 8 }
 
 /** @returns the entry, and how many bytes it takes. */
-function listpackEntry(reader: RdbReader, first: number): [entry: Buffer, length: number] {
+function listpackEntry(reader: RdbPrimitiveReader, first: number): [entry: Buffer, length: number] {
   const string = (headBytes: number, length: number): [Buffer, number] => [
     reader.take(length),
     headBytes + length,
@@ -71,7 +71,7 @@ export function* ziplistEntries(bytes: Buffer): Generator<Buffer, void> {
 /** The size in bytes of a ziplist integer, by its first byte. */
 const ZIPLIST_INTEGERS: Readonly<Record<number, number>> = { 192: 2, 208: 4, 224: 8, 240: 3, 254: 1 }
 
-function ziplistEntry(reader: RdbReader): Buffer {
+function ziplistEntry(reader: RdbPrimitiveReader): Buffer {
   const first = reader.byte()
   if (first < 0x40) return reader.take(first)
   if (first < 0x80) return reader.take((first & 0x3f) * 0x100 + reader.byte())

@@ -1,7 +1,7 @@
 /** Payloads of DUMP and RESTORE: a type, a value, the version of the format, and a checksum. */
 import type { CollectionType } from '../../protocol/collections.ts'
 import { decodeLatin1, parseInt64OrNull } from '../resp/numbers.ts'
-import { BufferByteSource, RdbReader } from './bytes.ts'
+import { BufferByteSource, RdbPrimitiveReader } from './bytes.ts'
 import { Crc64 } from './crc64.ts'
 import { dialectForVersion } from './dialect.ts'
 import { type RdbValue, readRdbValue } from './value-reader.ts'
@@ -28,7 +28,7 @@ export function parseDumpPayload(payload: Buffer, charge: (bytes: number) => voi
   if (dialect === null) return null
   const checksum = new Crc64().add(payload.subarray(0, checksumAt)).bytes
   if (!checksum.equals(payload.subarray(checksumAt))) return null
-  const reader = new RdbReader(new BufferByteSource(payload.subarray(0, versionAt)), charge)
+  const reader = new RdbPrimitiveReader(new BufferByteSource(payload.subarray(0, versionAt)), charge)
   return readRdbValue(reader, reader.byte(), dialect)
 }
 

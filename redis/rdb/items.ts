@@ -1,7 +1,7 @@
 /**
  * Reads RDB files, which Redis and Valkey write with SAVE and BGSAVE, and which `redis-cli --rdb` downloads.
  */
-import { type ByteSource, RdbReader } from './bytes.ts'
+import { type ByteSource, RdbPrimitiveReader } from './bytes.ts'
 import { dialectForVersion, type RdbDialect, SUPPORTED_RDB_VERSIONS_TEXT } from './dialect.ts'
 import { RdbError } from './rdb-error.ts'
 import { skipModuleMetadata, skipRdbModuleValue } from './skip-unsupported.ts'
@@ -69,7 +69,7 @@ type RdbItem = RdbKeyWithValue | { readonly type: 'other'; readonly what: string
  * last item.
  */
 export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
-  const reader = new RdbReader(source)
+  const reader = new RdbPrimitiveReader(source)
   const { version, dialect } = readHeader(reader)
   let database = 0
   let expiresAt: number | null = null
@@ -96,7 +96,7 @@ export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
   readEnd(source)
 }
 
-function readHeader(reader: RdbReader): { readonly version: number; readonly dialect: RdbDialect } {
+function readHeader(reader: RdbPrimitiveReader): { readonly version: number; readonly dialect: RdbDialect } {
   const [header, ofRedis, ofValkey] = HEADER.exec(reader.take(RDB_HEADER_BYTES).toString('latin1')) ?? []
   if (header === undefined) throw new RdbError('this is no RDB file')
   const version = Number(ofRedis ?? ofValkey)
@@ -106,7 +106,7 @@ function readHeader(reader: RdbReader): { readonly version: number; readonly dia
 }
 
 function readKey(
-  reader: RdbReader,
+  reader: RdbPrimitiveReader,
   mark: number,
   dialect: RdbDialect,
 ): Pick<RdbKeyWithValue, 'key' | 'value'> {
@@ -125,7 +125,7 @@ function skipRest(value: RdbValue): void {
 }
 
 /** Skips a record that says nothing about keys. @returns whether `mark` was the opcode of such a record. */
-function skipMark(reader: RdbReader, mark: number): boolean {
+function skipMark(reader: RdbPrimitiveReader, mark: number): boolean {
   if (mark === MARK.idleTime) reader.length()
   else if (mark === MARK.frequency) reader.byte()
   else if (mark === MARK.information) for (let i = 0; i < 2; i++) reader.string()
@@ -136,7 +136,7 @@ function skipMark(reader: RdbReader, mark: number): boolean {
 }
 
 /** A server with `rdbchecksum no` writes zeros. Then only the structure shows that the file is whole. */
-function readChecksum(reader: RdbReader, computed: Buffer): void {
+function readChecksum(reader: RdbPrimitiveReader, computed: Buffer): void {
   const stated = reader.take(CHECKSUM_BYTES)
   if (stated.some((byte) => byte !== 0) && !stated.equals(computed))
     throw new RdbError('its checksum is wrong')

@@ -1,13 +1,13 @@
 /** Skips data that this store does not support, so that the following data can be read. */
-import type { RdbReader } from './bytes.ts'
+import type { RdbPrimitiveReader } from './bytes.ts'
 import { RdbError } from './rdb-error.ts'
 
 /** Reads a count, and calls `skip` that many times. */
-function each(reader: RdbReader, skip: () => void): void {
+function each(reader: RdbPrimitiveReader, skip: () => void): void {
   for (let left = reader.length(); left > 0; left--) skip()
 }
 
-function lengths(reader: RdbReader, count: number): void {
+function lengths(reader: RdbPrimitiveReader, count: number): void {
   for (let i = 0; i < count; i++) reader.length()
 }
 
@@ -15,7 +15,7 @@ function lengths(reader: RdbReader, count: number): void {
 const [ID_BYTES, TIME_BYTES] = [16, 8]
 
 /** Skips a stream. Its five versions are those of Redis 5, 7, 7.2, 8.6 and 8.8. Each has added fields. */
-export function skipRdbStreamValue(reader: RdbReader, version: 1 | 2 | 3 | 4 | 5): void {
+export function skipRdbStreamValue(reader: RdbPrimitiveReader, version: 1 | 2 | 3 | 4 | 5): void {
   each(reader, () => {
     reader.string()
     reader.string()
@@ -41,7 +41,7 @@ export function skipRdbStreamValue(reader: RdbReader, version: 1 | 2 | 3 | 4 | 5
 }
 
 /** Skips the ids by which a stream recognises entries that a producer has sent twice. */
-function skipProducers(reader: RdbReader): void {
+function skipProducers(reader: RdbPrimitiveReader): void {
   lengths(reader, 2) // for how long ids are kept, and how many
   each(reader, () => {
     reader.string() // a producer
@@ -57,7 +57,7 @@ function skipProducers(reader: RdbReader): void {
 const ELEMENT = { string: 0, integer: 1, double: 2, shortString: 3 } as const
 
 /** Skips an array of Redis 8.8. */
-export function skipRdbArrayValue(reader: RdbReader): void {
+export function skipRdbArrayValue(reader: RdbPrimitiveReader): void {
   const count = reader.length()
   if (reader.length() !== 0) reader.length() // the index at which ARINSERT continues
   for (let left = count; left > 0; left--) {
@@ -70,7 +70,7 @@ export function skipRdbArrayValue(reader: RdbReader): void {
 }
 
 /** Skips what modules have attached to a key. @returns the type of the key, which follows. */
-export function skipModuleMetadata(reader: RdbReader): number {
+export function skipModuleMetadata(reader: RdbPrimitiveReader): number {
   each(reader, () => {
     reader.take(4) // the kind of metadata
     skipModuleValues(reader)
@@ -81,12 +81,12 @@ export function skipModuleMetadata(reader: RdbReader): number {
 /** The codes for the types of the values that a Redis module has saved in an RDB file. */
 const [END, INTEGER, UNSIGNED, FLOAT, DOUBLE, STRING] = [0, 1, 2, 3, 4, 5]
 
-export function skipRdbModuleValue(reader: RdbReader): void {
+export function skipRdbModuleValue(reader: RdbPrimitiveReader): void {
   reader.length() // the module
   skipModuleValues(reader)
 }
 
-function skipModuleValues(reader: RdbReader): void {
+function skipModuleValues(reader: RdbPrimitiveReader): void {
   for (let kind = reader.length(); kind !== END; kind = reader.length()) {
     if (kind === INTEGER || kind === UNSIGNED) reader.length()
     else if (kind === FLOAT) reader.take(4)

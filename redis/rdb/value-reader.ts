@@ -1,7 +1,7 @@
 /** Reads values in the format of DUMP and RDB files. */
 import type { CollectionType } from '../../protocol/collections.ts'
 import { parseFloatOrNaN } from '../resp/numbers.ts'
-import { type RdbReader, toLatin1Buffer } from './bytes.ts'
+import { type RdbPrimitiveReader, toLatin1Buffer } from './bytes.ts'
 import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact-encodings.ts'
 import type { RdbDialect } from './dialect.ts'
 import { RdbError } from './rdb-error.ts'
@@ -23,26 +23,26 @@ export type RdbValue =
 const NOTHING = Buffer.alloc(0)
 
 /** Reads a value of one type. */
-type ReadValue = (reader: RdbReader) => RdbValue
+type ReadValue = (reader: RdbPrimitiveReader) => RdbValue
 
 const collection =
-  (type: CollectionType, members: (reader: RdbReader) => Iterable<RdbMember>): ReadValue =>
+  (type: CollectionType, members: (reader: RdbPrimitiveReader) => Iterable<RdbMember>): ReadValue =>
   (reader) => ({ type, members: members(reader) })
 
-const list = (items: (reader: RdbReader) => Iterable<Buffer>) =>
+const list = (items: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
   collection('list', function* (reader) {
     for (const item of items(reader)) yield [NOTHING, item]
   })
 
-const set = (names: (reader: RdbReader) => Iterable<Buffer>) =>
+const set = (names: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
   collection('set', function* (reader) {
     for (const name of names(reader)) yield [name, NOTHING]
   })
 
-const hash = (entries: (reader: RdbReader) => Iterable<Buffer>) =>
+const hash = (entries: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
   collection('hash', (reader) => pairsOf(entries(reader)))
 
-const zset = (entries: (reader: RdbReader) => Iterable<Buffer>) =>
+const zset = (entries: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
   collection('zset', function* (reader) {
     for (const [name, score] of pairsOf(entries(reader)))
       yield [name, scoreBytes(parseFloatOrNaN(score.toString('latin1')))]
@@ -67,15 +67,15 @@ function scoreBytes(score: number): Buffer {
 
 /** Reads a count of members, and then `each` strings for every member. */
 const strings = (each = 1) =>
-  function* (reader: RdbReader): Generator<Buffer, void> {
+  function* (reader: RdbPrimitiveReader): Generator<Buffer, void> {
     for (let left = each * reader.length(); left > 0; left--) yield reader.string()
   }
 
 /** Reads a collection that is encoded as a single string. */
-const inOne = (entries: (bytes: Buffer) => Iterable<Buffer>) => (reader: RdbReader) =>
+const inOne = (entries: (bytes: Buffer) => Iterable<Buffer>) => (reader: RdbPrimitiveReader) =>
   entries(reader.string())
 
-function* ziplists(reader: RdbReader): Generator<Buffer, void> {
+function* ziplists(reader: RdbPrimitiveReader): Generator<Buffer, void> {
   yield* joined(strings()(reader), ziplistEntries)
 }
 
@@ -107,11 +107,11 @@ function* joined<Part>(
 const [PLAIN, PACKED] = [1, 2]
 
 /** Reads a list of Redis 7: packed items, with large ones in between. */
-function* itemsOfNodes(reader: RdbReader): Generator<Buffer, void> {
+function* itemsOfNodes(reader: RdbPrimitiveReader): Generator<Buffer, void> {
   yield* joined(nodesOf(reader), ([form, bytes]) => (form === PLAIN ? [bytes] : listpackEntries(bytes)))
 }
 
-function* nodesOf(reader: RdbReader): Generator<readonly [form: number, bytes: Buffer], void> {
+function* nodesOf(reader: RdbPrimitiveReader): Generator<readonly [form: number, bytes: Buffer], void> {
   for (let left = reader.length(); left > 0; left--) {
     const form = reader.length()
     if (form !== PLAIN && form !== PACKED) throw new RdbError('a part of a list has an unknown form')
@@ -119,7 +119,7 @@ function* nodesOf(reader: RdbReader): Generator<readonly [form: number, bytes: B
   }
 }
 
-function* withBinaryScores(reader: RdbReader): Generator<RdbMember, void> {
+function* withBinaryScores(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
   for (let left = reader.length(); left > 0; left--)
     yield [reader.string(), scoreBytes(reader.take(8).readDoubleLE())]
 }
@@ -131,7 +131,7 @@ const SPECIAL_SCORES: Readonly<Record<number, number>> = {
   255: Number.NEGATIVE_INFINITY,
 }
 
-function* withScoresAsText(reader: RdbReader): Generator<RdbMember, void> {
+function* withScoresAsText(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
   for (let left = reader.length(); left > 0; left--) {
     const name = reader.string()
     const length = reader.byte()
@@ -149,7 +149,7 @@ const fieldOf = (name: Buffer, value: Buffer, expiresAt: number | null): RdbMemb
  * Reads a large hash of Redis 7.4. A field's expiry is stored as its offset from the earliest expiry, plus 1.
  * 0 means no expiry.
  */
-function* fieldsWithOffsets(reader: RdbReader): Generator<RdbMember, void> {
+function* fieldsWithOffsets(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
   const earliest = reader.moment()
   for (let left = reader.length(); left > 0; left--) {
     const offset = reader.length()
@@ -161,7 +161,7 @@ function* fieldsWithOffsets(reader: RdbReader): Generator<RdbMember, void> {
  * Reads a small hash of Redis 7.4: a listpack with the name, value and expiry of each field. 0 means no
  * expiry.
  */
-function* fieldsInListpack(reader: RdbReader): Generator<RdbMember, void> {
+function* fieldsInListpack(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
   reader.moment() // skips the earliest expiry time
   let field: Buffer[] = []
   for (const entry of listpackEntries(reader.string())) {
@@ -178,7 +178,7 @@ function* fieldsInListpack(reader: RdbReader): Generator<RdbMember, void> {
 }
 
 /** Reads a hash of Valkey 9. Each field is followed by its expiry time, or by -1 if it has none. */
-function* fieldsWithMoments(reader: RdbReader): Generator<RdbMember, void> {
+function* fieldsWithMoments(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
   for (let left = reader.length(); left > 0; left--) {
     const [name, value, expiresAt] = [reader.string(), reader.string(), reader.moment()]
     yield fieldOf(name, value, expiresAt === -1 ? null : expiresAt)
@@ -186,7 +186,7 @@ function* fieldsWithMoments(reader: RdbReader): Generator<RdbMember, void> {
 }
 
 const unsupported =
-  (reason: string, skip: (reader: RdbReader) => void): ReadValue =>
+  (reason: string, skip: (reader: RdbPrimitiveReader) => void): ReadValue =>
   (reader) => ({ type: 'unsupported', reason, skip: () => skip(reader) })
 
 const STREAM = 'this store has no streams'
@@ -232,7 +232,7 @@ const TYPES: Readonly<Record<RdbDialect, Types>> = {
 }
 
 /** @throws {RdbError} the type is unknown, or the data is corrupt; also while the members are read. */
-export function readRdbValue(reader: RdbReader, type: number, dialect: RdbDialect): RdbValue {
+export function readRdbValue(reader: RdbPrimitiveReader, type: number, dialect: RdbDialect): RdbValue {
   const read = TYPES[dialect][type]
   if (read === undefined) throw new RdbError(`type ${type} is unknown`)
   return read(reader)

@@ -3,7 +3,7 @@
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import { ERR_NOT_FLOAT, ERR_NOT_INTEGER, ReplyError } from './reply-error.ts'
 import type { RespRequestArguments } from './request-reader.ts'
-import { parseSafeInteger, SAFE_INTEGER_DIGITS } from './short-integer.ts'
+import { parseShortIntegerOrNull, SAFE_INTEGER_DIGITS } from './short-integer.ts'
 
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/
 const INT64_MIN = -(2n ** 63n)
@@ -41,7 +41,7 @@ export function clampExpiryTime(atWallMs: bigint, command: string): number {
  */
 export function parseIntegerArgument(args: RespRequestArguments, index: number): number {
   return (
-    parseSafeInteger(args.buffer, args.starts[index] ?? 0, args.ends[index] ?? 0) ??
+    parseShortIntegerOrNull(args.buffer, args.starts[index] ?? 0, args.ends[index] ?? 0) ??
     Number(parseInt64Argument(args, index))
   )
 }

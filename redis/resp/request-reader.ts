@@ -5,7 +5,7 @@
  */
 import type { Key } from '../../protocol/ids.ts'
 import { RespProtocolError } from './reply-error.ts'
-import { parseSafeInteger } from './short-integer.ts'
+import { parseShortIntegerOrNull } from './short-integer.ts'
 
 interface RequestLimits {
   /** Longest single argument (`proto-max-bulk-len`). */
@@ -270,7 +270,7 @@ export class RespRequestReader {
   #header(): boolean {
     const end = this.#lineEnd('too big mbulk count string')
     if (end < 0) return false
-    const count = parseSafeInteger(this.#buffer, this.#at + 1, end)
+    const count = parseShortIntegerOrNull(this.#buffer, this.#at + 1, end)
     if (count === null || count > ARGUMENTS_MAX) throw new RespProtocolError('invalid multibulk length')
     if (this.isUnauthenticated && count > UNAUTHENTICATED_ARGUMENTS_MAX)
       throw new RespProtocolError('unauthenticated multibulk length')
@@ -290,7 +290,7 @@ export class RespRequestReader {
         if (end < 0) return false
         const first = this.#buffer[this.#at] ?? 0
         if (first !== DOLLAR) throw new RespProtocolError(`expected '$', got '${printable(first)}'`)
-        const length = parseSafeInteger(this.#buffer, this.#at + 1, end)
+        const length = parseShortIntegerOrNull(this.#buffer, this.#at + 1, end)
         if (length === null || length < 0 || length > this.#limits.bulkBytesMax)
           throw new RespProtocolError('invalid bulk length')
         if (this.isUnauthenticated && length > UNAUTHENTICATED_BULK_BYTES_MAX)

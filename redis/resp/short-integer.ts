@@ -6,7 +6,7 @@ const [MINUS, ZERO] = [45, 48]
  * Parses an integer of at most 15 digits as Redis does, without a plus sign or leading zeros. Returns null
  * for any other bytes.
  */
-export function parseSafeInteger(bytes: Uint8Array, start: number, end: number): number | null {
+export function parseShortIntegerOrNull(bytes: Uint8Array, start: number, end: number): number | null {
   const isNegative = bytes[start] === MINUS
   let at = isNegative ? start + 1 : start
   if (at >= end || end - at > SAFE_INTEGER_DIGITS) return null

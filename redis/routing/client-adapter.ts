@@ -1,7 +1,7 @@
 /**
  * Adapts the Redis listener's store to the interface that the client library's scan and change feed expect.
  */
-import type { ScanClusterMap } from '../../client/scan.ts'
+import type { ClusterMapForScans } from '../../client/scan.ts'
 import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
@@ -31,7 +31,7 @@ export const findChainConfig = (store: RedisStore, chain: ChainId): ChainConfig 
 export const createLiveClusterMapForScan = (
   store: RedisStore,
   chains: () => readonly ChainId[],
-): ScanClusterMap => ({
+): ClusterMapForScans => ({
   get chains() {
     return chains()
   },

@@ -4,7 +4,7 @@
  */
 
 import type { RequestDestination, SubmittedOperation } from '../../client/core/events.ts'
-import { CLIENT_LIMITS } from '../../client/core/limits.ts'
+import { DEFAULT_CLIENT_LIMITS } from '../../client/core/limits.ts'
 import { createClientState } from '../../client/core/state.ts'
 import { ClientEngine } from '../../client/engine.ts'
 import { formatAddress } from '../../protocol/address.ts'
@@ -169,8 +169,8 @@ export class ProxyingRedisStore implements RedisStore {
       // Without a leader, the native client does not keep writes in order. So they are sent one at a time.
       hasRoom: () =>
         this.view.protocol.writers === 'head' &&
-        this.#forwarded.count < CLIENT_LIMITS.outstandingMax / 2 &&
-        this.#forwarded.bytes < CLIENT_LIMITS.outstandingBytesMax / 2,
+        this.#forwarded.count < DEFAULT_CLIENT_LIMITS.outstandingMax / 2 &&
+        this.#forwarded.bytes < DEFAULT_CLIENT_LIMITS.outstandingBytesMax / 2,
     })
   }
 
@@ -244,7 +244,7 @@ export class ProxyingRedisStore implements RedisStore {
       zone: null,
       site,
       exactlyOnce: true,
-      limits: CLIENT_LIMITS,
+      limits: DEFAULT_CLIENT_LIMITS,
       clusterId: this.view.map.clusterId,
     })
     const engine = new ClientEngine({ state, bootstrap, loop: ports })

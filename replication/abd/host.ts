@@ -10,7 +10,7 @@ import type { ReplicaHost, ReplicaHostEvent, ReplicaHostOptions } from '../../se
 import { createMessageCodec, type MessageCodec, type ProtocolEvent } from '../base-host.ts'
 import { RegisterHost } from '../leaderless/register-host.ts'
 import type { AbdMessage } from './core/messages.ts'
-import { type AbdEvent, type AbdState, createAbd, type Outbox } from './core/state.ts'
+import { type AbdEvent, type AbdOutbox, type AbdState, createAbdState } from './core/state.ts'
 import { step } from './core/step.ts'
 import { decodeAbdMessage, encodeAbdMessage } from './wire.ts'
 
@@ -23,7 +23,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   config: ChainConfig | null = null
   /** The state of the core. It is null while there is no group. */
   abd: AbdState | null = null
-  readonly outbox: Outbox = {
+  readonly outbox: AbdOutbox = {
     send: (to, message) => {
       const server = this.#members[to]
       if (server !== undefined) this.send(server, message)
@@ -127,7 +127,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
     if (this.abd !== null || founder === undefined || this.#hasFailed) return
     this.config = config
     this.#members = config.members.map(({ server }) => server)
-    this.abd = createAbd({
+    this.abd = createAbdState({
       self,
       memberCount: config.members.length,
       // A process gets a new incarnation with each session at the coordinators. Its first one is enough here.

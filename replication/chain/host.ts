@@ -1,7 +1,7 @@
 import type { ReplicaEvent, ResumedRequestEvent } from '../../chain/events.ts'
-import { hasKeyExpiringSoon } from '../../chain/expiry/expiry.ts'
+import { isHeadWithKeyExpiringSoon } from '../../chain/expiry/expiry.ts'
 import { createReplica } from '../../chain/extensions.ts'
-import { bytesInFlight } from '../../chain/recovery/snapshot-outgoing.ts'
+import { downstreamBytesInFlight } from '../../chain/recovery/snapshot-outgoing.ts'
 import { countOwnedKeys, newestSlotHandover } from '../../chain/slots/slot-owner.ts'
 import { isHead, type Replica } from '../../chain/state.ts'
 import { isReplicaIdle, replicaStatus } from '../../chain/status/replica-status.ts'
@@ -36,7 +36,7 @@ export class ChainHost extends ChainOutboxHost {
 
   protected run(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): void {
     if (event.type === 'tick') {
-      this.#wasIdle = this.#isUnchanged && !hasKeyExpiringSoon(this.replica)
+      this.#wasIdle = this.#isUnchanged && !isHeadWithKeyExpiringSoon(this.replica)
       this.#ticked = { last: this.replica.log.last, config: this.replica.config }
       this.#reconfigurations.tick(this.replica.nowMs)
     } else if (event.type === 'config') this.#reconfigurations.heardWhy(event.config, event.reason ?? null)
@@ -84,7 +84,7 @@ export class ChainHost extends ChainOutboxHost {
 
   #noteOnWay(): void {
     const { downstream } = this.replica
-    const bytes = downstream === null ? 0 : bytesInFlight(downstream)
+    const bytes = downstream === null ? 0 : downstreamBytesInFlight(downstream)
     this.server.shares.note(this.chain, downstream?.server ?? null, bytes)
   }
 

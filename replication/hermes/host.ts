@@ -7,19 +7,26 @@ import { RegisterHost } from '../leaderless/register-host.ts'
 import { describeHermesRole } from './core/membership.ts'
 import type { HermesMessage } from './core/messages.ts'
 import { stalledPeer } from './core/repair.ts'
-import { createHermes, type HermesState, hasLease, isServing, type Outbox, selfMember } from './core/state.ts'
+import {
+  createHermesState,
+  type HermesOutbox,
+  type HermesState,
+  hasLease,
+  isServing,
+  selfMember,
+} from './core/state.ts'
 import { type HermesEvent, step } from './core/step.ts'
 import { HERMES_CODEC } from './wire.ts'
 
 /** Runs a member of a Hermes group in a data server (`--replication hermes`). The protocol is in core/. */
-export class HermesHost extends RegisterHost<HermesMessage> implements Outbox {
+export class HermesHost extends RegisterHost<HermesMessage> implements HermesOutbox {
   readonly state: HermesState
   /** Whether this iteration has had a read, for which the server must keep its lease. */
   #hadReader = false
 
   constructor(options: ReplicaHostOptions) {
     super(options, HERMES_CODEC)
-    this.state = createHermes({ ...options, registers: this.registers })
+    this.state = createHermesState({ ...options, registers: this.registers })
   }
 
   protected run(event: HermesEvent): void {

@@ -1,5 +1,5 @@
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
-import { BaseHost, type ProtocolEvent, toLogRecord } from '../base-host.ts'
+import { BaseHost, type ProtocolEvent, payloadToWalRecord } from '../base-host.ts'
 import { RegisterStore } from './registers.ts'
 
 /**
@@ -31,7 +31,8 @@ export abstract class RegisterHost<
 
   override flush(): void {
     super.flush()
-    for (const { number, payload } of this.registers.takeRecords()) this.persist(toLogRecord(number, payload))
+    for (const { number, payload } of this.registers.takeRecords())
+      this.persist(payloadToWalRecord(number, payload))
   }
 }
 

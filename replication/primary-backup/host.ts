@@ -5,7 +5,12 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import { ChainOutboxHost } from '../chain/outbox-host.ts'
-import { configWithPrimaryFirst, createPrimaryBackup, isPrimary, type PrimaryBackupState } from './state.ts'
+import {
+  configWithPrimaryFirst,
+  createPrimaryBackupState,
+  isPrimary,
+  type PrimaryBackupState,
+} from './state.ts'
 import { step } from './step.ts'
 
 /** Runs a primary or a backup in a data server (`--replication primary-backup`, `primary-backup-local`). */
@@ -15,7 +20,7 @@ export class PrimaryBackupHost extends ChainOutboxHost {
 
   constructor(options: ReplicaHostOptions & { readonly localReads?: boolean }) {
     super(options)
-    this.state = createPrimaryBackup(options)
+    this.state = createPrimaryBackupState(options)
     this.replica = this.state.replica
   }
 

@@ -5,13 +5,13 @@
  */
 
 import { newFailure } from '../../chain/commands/validation.ts'
-import type { ReadyReadEvent, ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
+import type { ReadClearedToAnswerEvent, ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import {
   answerFromCleanStore,
   answerReadLocally,
   failReads,
-  isCertainlyServingMember,
   isReadStillAnswerable,
+  isServingMemberWithLease,
   scheduleReadAnswer,
   serveStrongRead,
   toWaitingRead,
@@ -54,7 +54,11 @@ function onStrongRead(state: PrimaryBackupState, read: Read, out: ReplicaOutbox)
   }
 }
 
-export function onClearedRead(state: PrimaryBackupState, read: ReadyReadEvent, out: ReplicaOutbox): void {
+export function onClearedRead(
+  state: PrimaryBackupState,
+  read: ReadClearedToAnswerEvent,
+  out: ReplicaOutbox,
+): void {
   const { request, command, options } = read
   if (isReadStillAnswerable(state.replica, read)) answerFromCleanStore(state.replica, read, out)
   else onRead(state, { type: 'read', request, command, options }, out)
@@ -68,7 +72,7 @@ const mayAnswer = (state: PrimaryBackupState): boolean => isReadable(state) && i
 
 // Mutant: primary-without-lease
 function isSurelyPrimary({ replica }: PrimaryBackupState): boolean {
-  return isCertainlyServingMember(replica)
+  return isServingMemberWithLease(replica)
 }
 
 /**

@@ -57,7 +57,7 @@ export interface PrimaryBackupState {
   rounds: number
 }
 
-export function createPrimaryBackup(
+export function createPrimaryBackupState(
   options: ReplicaOptions & { readonly localReads?: boolean },
 ): PrimaryBackupState {
   return {

@@ -2,9 +2,9 @@
 import { resetBackgroundStepLimits, runBackgroundWork } from '../../chain/background/background.ts'
 import { recordDurablePosition } from '../../chain/commit.ts'
 import {
+  beginOwnIncarnation,
   onConfig,
   onCoordinatorSessionLost,
-  onNewIncarnation,
   onStorageFailed,
 } from '../../chain/configuration.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
@@ -18,8 +18,8 @@ import {
   advanceCommitAndRecovery,
   onAppend,
   onLinkAccept,
-  onPeerDown,
   onSnapshotPage,
+  reconnectIfUpstreamPeerDown,
   retryUpstreamHandshake,
 } from '../../chain/link-upstream.ts'
 import { answerReadsOfCommittedVersions, failAllWaitingReads } from '../../chain/read-path.ts'
@@ -98,13 +98,13 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
       onCoordinatorSessionLost(replica, out)
       return retire(state, 'lost its coordinator session', out)
     case 'incarnation':
-      onNewIncarnation(replica, event.incarnation, out)
+      beginOwnIncarnation(replica, event.incarnation, out)
       return retire(state, 'begins another incarnation', out)
     case 'storage-failed':
       onStorageFailed(replica, event.reason, out)
       return retire(state, 'has a failing disk', out)
     case 'peer-down':
-      return onPeerDown(replica, event.server, out)
+      return reconnectIfUpstreamPeerDown(replica, event.server, out)
     case 'flush':
       return flush(state, out)
     default:

@@ -2,7 +2,7 @@
  * Commands in the replicated log. Every replica must get the same result, so everything that may differ
  * between them, such as the time, is in the command.
  */
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import {
   readKeyField,
@@ -99,7 +99,7 @@ export function encodeQuorumCommand(command: QuorumCommand): Uint8Array {
 function kindOf(command: QuorumCommand): number {
   if (command.type !== 'write') return KIND[command.type]
   if (command.identity?.after !== undefined) return KIND.orderedWrite
-  return command.owner === OPERATOR_SESSION_OWNER ? KIND.write : KIND.usersWrite
+  return command.owner === NON_USER_SESSION_OWNER ? KIND.write : KIND.usersWrite
 }
 
 /** @throws {CodecError} the bytes do not come from `encodeQuorumCommand`. */
@@ -110,7 +110,7 @@ export function decodeQuorumCommand(bytes: Uint8Array): QuorumCommand {
     case KIND.write:
     case KIND.usersWrite:
     case KIND.orderedWrite: {
-      const owner = kind === KIND.write ? OPERATOR_SESSION_OWNER : reader.name()
+      const owner = kind === KIND.write ? NON_USER_SESSION_OWNER : reader.name()
       const wallMs = reader.millis()
       const identity = readIdentity(reader, kind === KIND.orderedWrite)
       return { type: 'write', wallMs, owner, identity, command: readWriteCommand(reader) }

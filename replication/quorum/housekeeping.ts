@@ -4,9 +4,9 @@
  */
 import { BackgroundStepBudget } from '../../chain/background/budget.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { findIdleSessions } from '../../chain/sessions/idle-sessions.ts'
+import { scanForIdleSessionsStep } from '../../chain/sessions/idle-sessions.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
-import { TOMBSTONE_KEYS_START, TRIM_RECORD_KEYS_START } from '../../protocol/collections.ts'
+import { TOMBSTONE_KEY_PREFIX, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
 import type { Key, Millis, SessionId } from '../../protocol/ids.ts'
 import type { QuorumCommand } from './commands.ts'
 
@@ -50,8 +50,8 @@ export class LeaderGarbageCollector {
     const keys = expiredKeys(store, new BackgroundStepBudget(limits), wallMs)
     if (keys.length > 0) commands.push({ type: 'expire', wallMs, keys })
     const hasAny = (prefix: Key) => store.hasParts && store.scan({ prefix, after: null, limit: 1 }).length > 0
-    if (hasAny(TOMBSTONE_KEYS_START)) commands.push({ type: 'empty-tombstones' })
-    if (hasAny(TRIM_RECORD_KEYS_START)) commands.push({ type: 'finish-trims' })
+    if (hasAny(TOMBSTONE_KEY_PREFIX)) commands.push({ type: 'empty-tombstones' })
+    if (hasAny(TRIM_RECORD_KEY_PREFIX)) commands.push({ type: 'finish-trims' })
     const sessions = this.#idleSessions(store, limits, nowMs)
     if (sessions.length > 0) commands.push({ type: 'expire-sessions', sessions })
     this.#pending = commands.length
@@ -63,7 +63,7 @@ export class LeaderGarbageCollector {
       if (this.#scannedAt !== null && nowMs - this.#scannedAt < limits.sessionIdleMs / 60) return []
       this.#scannedAt = nowMs
     }
-    const { idle, next } = findIdleSessions(
+    const { idle, next } = scanForIdleSessionsStep(
       { store, limits, nowMs, sessionHeard: this.#heard },
       this.#sessionsAfter,
     )

@@ -58,4 +58,4 @@ export const NO_VOTE_PROMISE_MS_MAX = 1_000
 /**
  * A read that the leader has not confirmed within this time is refused, and the client asks another member.
  */
-export const READ_TIMEOUT_MS = 1_000
+export const READ_CONFIRMATION_TIMEOUT_MS = 1_000

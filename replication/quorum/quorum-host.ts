@@ -10,13 +10,13 @@ import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from '../../chain/li
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { RaftHost, type RaftHostCallbacks } from '../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
-import type { Proposal, ProposalRejectReason, Rng } from '../../coordinator/raft/events.ts'
+import type { ProposalRejectReason, RaftProposal, Rng } from '../../coordinator/raft/events.ts'
 import {
   asLogIndex,
-  asMemberId,
   asProposalId,
-  type MemberId,
+  asRaftMemberId,
   type ProposalId,
+  type RaftMemberId,
 } from '../../coordinator/raft/ids.ts'
 import type { AppendEntries, RaftMessage, SnapshotChunk } from '../../coordinator/raft/messages.ts'
 import { answerReadIndexUnderLease } from '../../coordinator/raft/read-index.ts'
@@ -52,10 +52,10 @@ import {
 } from './limits.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { RaftTicker } from './raft-ticker.ts'
-import { QuorumReads } from './reads.ts'
+import { QuorumReadHandler } from './reads.ts'
 import { hardStateWithTermAtLeast, type RecoveredQuorumLog, recoverQuorumLog } from './recover.ts'
 import { raftCommandToStoreEntry } from './state-machine.ts'
-import { replaceStoreFromSnapshot, StoreSnapshots } from './store-snapshot.ts'
+import { QuorumSnapshotStore, replaceStoreFromSnapshot } from './store-snapshot.ts'
 import { QUORUM_CODEC, type QuorumMessage } from './wire.ts'
 
 interface QuorumOptions extends ReplicaHostOptions {
@@ -65,7 +65,7 @@ interface QuorumOptions extends ReplicaHostOptions {
 }
 
 /** A command that this leader has proposed, or will propose at the end of this iteration. */
-interface OwnProposal extends Proposal {
+interface OwnProposal extends RaftProposal {
   /** The command before it was encoded, so that the leader need not decode it. */
   readonly decoded: QuorumCommand
   /** The request to answer. It is null for the leader's cleanup commands, such as the expiry of keys. */
@@ -80,17 +80,17 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly limits: ChainLimits
   readonly programRunner: ProgramRunner
   readonly committed = new CommandApplier(this.server.scheduler)
-  readonly #self: MemberId
+  readonly #self: RaftMemberId
   readonly #rng: Rng
   readonly #withLease: boolean
   readonly #log: QuorumLog
   readonly #lease = new LeaderLease()
-  readonly #reads: QuorumReads
+  readonly #reads: QuorumReadHandler
   readonly #housekeeping = new LeaderGarbageCollector()
-  readonly #snapshots: StoreSnapshots
+  readonly #snapshots: QuorumSnapshotStore
   readonly #loyalty = new NoVotePromise()
   /** When each other member last sent a message. */
-  readonly #heardAt = new Map<MemberId, Millis>()
+  readonly #heardAt = new Map<RaftMemberId, Millis>()
   #pacemaker: RaftTicker | null = null
   #recovered: RecoveredQuorumLog | null = null
   #group: ChainConfig | null = null
@@ -111,13 +111,13 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   constructor(options: QuorumOptions) {
     super(options, QUORUM_CODEC)
-    this.#self = asMemberId(options.self)
+    this.#self = asRaftMemberId(options.self)
     this.#rng = options.rng
     this.#withLease = options.lease
     this.limits = checkChainLimits({ ...CHAIN_LIMITS, ...options.limits })
     this.programRunner = options.programRunner
-    this.#reads = new QuorumReads({ quorumHost: this, limits: this.limits })
-    this.#snapshots = new StoreSnapshots(
+    this.#reads = new QuorumReadHandler({ quorumHost: this, limits: this.limits })
+    this.#snapshots = new QuorumSnapshotStore(
       this.store,
       () => this.raft?.log.base.lastIndex ?? 0,
       (follower) =>
@@ -235,7 +235,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   /** Forms the group with the first configuration. Its members never change. */
   #onConfig(config: ChainConfig): void {
-    const isMember = config.members.some(({ server }) => asMemberId(server) === this.#self)
+    const isMember = config.members.some(({ server }) => asRaftMemberId(server) === this.#self)
     if (this.#raftHost !== null || !isMember || this.#failed) return
     // A chain that is new here has no log to recover.
     this.#recovered ??= recoverQuorumLog(this, this.#log, [])
@@ -245,7 +245,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (this.#withLease && config.members.length > 1) this.#loyalty.onStart(this.#nowMs)
     this.#raftHost = new RaftHost({
       self: this.#self,
-      voters: config.members.map(({ server }) => asMemberId(server)),
+      voters: config.members.map(({ server }) => asRaftMemberId(server)),
       membership: null,
       limits: { ...QUORUM_RAFT_LIMITS, retainedBytesMax },
       hasEagerFollowers: false,
@@ -269,7 +269,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       case 'tick':
         return this.#onTick()
       case 'message':
-        return this.#onMessage(asMemberId(event.from), event.message)
+        return this.#onMessage(asRaftMemberId(event.from), event.message)
       case 'write':
         return this.#onWrite(event)
       case 'read':
@@ -341,7 +341,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       this.#propose(command, null)
   }
 
-  #onMessage(from: MemberId, { message, promiseMs, isIdle }: QuorumMessage): void {
+  #onMessage(from: RaftMemberId, { message, promiseMs, isIdle }: QuorumMessage): void {
     const nowMs = this.#nowMs
     this.#stepped((host) => {
       const { raft } = host
@@ -361,7 +361,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     })
   }
 
-  #send(to: MemberId, message: RaftMessage): void {
+  #send(to: RaftMemberId, message: RaftMessage): void {
     if (!isOfLeader(message)) return this.send(asServerId(to), { message, promiseMs: 0, isIdle: false })
     const hasReaders = this.#withLease && this.#isRecent(this.#readAtMs)
     const wantedMs = hasReaders ? (this.#pacemaker?.timing.promiseMs(this.#lease.roundTripMs) ?? 0) : 0
@@ -534,7 +534,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     },
   }
 
-  #onRole(role: string, term: number, leader: MemberId | null): void {
+  #onRole(role: string, term: number, leader: RaftMemberId | null): void {
     this.note(`${role} of term ${term}${leader === null ? '' : `, led by ${leader}`}`)
     if (role !== 'leader') {
       this.#lease.resign()

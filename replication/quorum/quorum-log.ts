@@ -6,7 +6,7 @@ import type { RaftRecordLog } from '../../coordinator/process/raft-storage.ts'
 import { type LogEntry, raftEntryBytes } from '../../coordinator/raft/entry.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
-import { toLogRecord } from '../base-host.ts'
+import { payloadToWalRecord } from '../base-host.ts'
 import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-block.ts'
 
 /**
@@ -49,7 +49,7 @@ export class QuorumLog implements RaftRecordLog {
     const to = beginPayload()
     to.byte(type)
     to.copy(payload)
-    const record = toLogRecord(this.#last, to.end())
+    const record = payloadToWalRecord(this.#last, to.end())
     const waiting = this.#replacing.at(-1)
     if (waiting === undefined) this.#persist(record)
     else waiting.push(record)

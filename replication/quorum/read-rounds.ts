@@ -1,7 +1,7 @@
 import { asReadIndexRequestId, type ReadIndexRequestId } from '../../coordinator/raft/ids.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
-import { READ_TIMEOUT_MS } from './limits.ts'
+import { READ_CONFIRMATION_TIMEOUT_MS } from './limits.ts'
 
 export interface WaitingRead {
   readonly request: RequestId
@@ -64,7 +64,7 @@ export class ReadIndexBatches {
     if (this.#refused.length === 0) return []
     const wanted = this.#refused.filter(({ request }) => isWanted(request))
     this.#refused = []
-    const isLate = ({ since }: WaitingRead) => nowMs - since >= READ_TIMEOUT_MS
+    const isLate = ({ since }: WaitingRead) => nowMs - since >= READ_CONFIRMATION_TIMEOUT_MS
     this.#gathered.push(...wanted.filter((read) => !isLate(read)))
     return wanted.filter(isLate)
   }

@@ -10,7 +10,7 @@ import type { ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { type ProgramRunner, runReadOnlyProgram } from '../../chain/programs/programs.ts'
 import { UndeclaredKeyCollector, validateKeysUsedByProgram } from '../../chain/programs/undeclared-keys.ts'
-import { scanPageOfClientKeys } from '../../chain/scans/newest-page.ts'
+import { scanPageOfClientVisibleKeys } from '../../chain/scans/newest-page.ts'
 import type { ReadIndexRequestId } from '../../coordinator/raft/ids.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -45,7 +45,7 @@ interface ReadingHost {
 
 type ReadEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' }>
 
-export class QuorumReads {
+export class QuorumReadHandler {
   /**
    * Counters for the server's status. They have the same names as a chain's counters, so asking the leader
    * for its commit index counts as a `versionQuery`.
@@ -156,7 +156,7 @@ export class QuorumReads {
     const at = store.meta.applied.seq
     if (command.type === 'scan') {
       const { prefix, after, limit } = command
-      const { items, more } = scanPageOfClientKeys(store, {
+      const { items, more } = scanPageOfClientVisibleKeys(store, {
         prefix,
         after,
         limit,

@@ -4,7 +4,10 @@
  * the committed state.
  */
 import { BackgroundStepBudget } from '../../chain/background/budget.ts'
-import { findTombstonedKeys, tombstonesForDeletedCollections } from '../../chain/collections/tombstones.ts'
+import {
+  findPurgeablePartsAndTombstones,
+  tombstonesForDeletedCollections,
+} from '../../chain/collections/tombstones.ts'
 import { nextTrimCleanupWrites, type TrimCleanupStoreView } from '../../chain/collections/trims.ts'
 import { type EvaluationContext, evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
 import { newFailure } from '../../chain/commands/validation.ts'
@@ -12,10 +15,10 @@ import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProgramOutcome, ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
 import { newEntryOrigin, newSessionOpeningChange } from '../../chain/sessions/exactly-once.ts'
 import { sessionOwnerQuota } from '../../chain/sessions/quotas.ts'
-import { validateEarlierWritesLogged } from '../../chain/sessions/write-order.ts'
+import { validateEarlierWritesExecuted } from '../../chain/sessions/write-order.ts'
 import type { CleanStore, StoredItem } from '../../chain/store/clean-store.ts'
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
-import { isReservedKey, TRIM_RECORD_KEYS_START } from '../../protocol/collections.ts'
+import { isReservedKey, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
 import {
   type Failure,
   isExpired,
@@ -67,7 +70,7 @@ export function raftCommandToStoreEntry(
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'empty-tombstones': {
-      const writes = findTombstonedKeys(store, new BackgroundStepBudget(rules.limits), {
+      const writes = findPurgeablePartsAndTombstones(store, new BackgroundStepBudget(rules.limits), {
         from: null,
         isOwn: null,
       }).keys.map(tombstone)
@@ -102,7 +105,7 @@ const isInternal = ({ key }: KeyWrite): boolean => isReservedKey(key)
 const tombstone = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs: asMillis(0) })
 
 function trimWrites(store: CleanStore, { seq }: LogPosition, { limits, programRunner }: Rules): KeyWrite[] {
-  const [record] = store.scan({ prefix: TRIM_RECORD_KEYS_START, after: null, limit: 1 })
+  const [record] = store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 })
   if (record === undefined) return []
   const keys: TrimCleanupStoreView = {
     newest: (key) => store.get(key),
@@ -210,7 +213,7 @@ function answerWithout(
   // request. A client confirms results in order, and only confirmed results are dropped. So the session
   // cannot shrink until that request is answered.
   if (!isFull || requestNumber === answeredBelow)
-    return validateEarlierWritesLogged(identity, (earlier) => results.result(earlier))
+    return validateEarlierWritesExecuted(identity, (earlier) => results.result(earlier))
   return newFailure(
     'OVERLOADED',
     `${results.count} results with ${results.bytes} bytes of values are kept for client session ${session}, which has not said that they arrived`,

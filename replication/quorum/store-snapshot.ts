@@ -6,8 +6,8 @@ import type { CleanStore } from '../../chain/store/clean-store.ts'
 import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../../coordinator/raft/events.ts'
-import type { MemberId } from '../../coordinator/raft/ids.ts'
-import { decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
+import type { RaftMemberId } from '../../coordinator/raft/ids.ts'
+import { decodePeerBatch, encodePeerBatch } from '../../protocol/codec/chain-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { concatBytes } from '../../protocol/concat-bytes.ts'
 import { asChainId, asEpoch, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'
@@ -43,7 +43,7 @@ export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
   return withLengths(pages)
 }
 
-type Page = Extract<Parameters<typeof encodeChainBatch>[0][number]['message'], { type: 'snapshot-page' }>
+type Page = Extract<Parameters<typeof encodePeerBatch>[0][number]['message'], { type: 'snapshot-page' }>
 
 function pageOf({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'sessions'>>): Uint8Array {
   const message: Page = {
@@ -56,7 +56,7 @@ function pageOf({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'ses
     done: false,
     upTo: NO_SEQ,
   }
-  return encodeChainBatch([{ chain: CHAIN, message }])
+  return encodePeerBatch([{ chain: CHAIN, message }])
 }
 
 function withLengths(pages: readonly Uint8Array[]): Uint8Array {
@@ -83,7 +83,7 @@ export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, m
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; at < bytes.length; ) {
     const end = at + LENGTH_BYTES + view.getUint32(at)
-    for (const { message } of decodeChainBatch(bytes.subarray(at + LENGTH_BYTES, end))) {
+    for (const { message } of decodePeerBatch(bytes.subarray(at + LENGTH_BYTES, end))) {
       if (message.type !== 'snapshot-page') throw new CodecError('not a page of a store')
       for (const item of message.items) store.putSnapshotItem(item)
       for (const session of message.sessions) store.putSnapshotSession(session)
@@ -97,10 +97,10 @@ export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, m
 /**
  * Provides snapshots of the store for followers that are far behind, and receives a snapshot from the leader.
  */
-export class StoreSnapshots implements SnapshotStore {
+export class QuorumSnapshotStore implements SnapshotStore {
   readonly #store: CleanStore
   readonly #logBegins: () => number
-  readonly isWantedBy: (follower: MemberId) => boolean
+  readonly isWantedBy: (follower: RaftMemberId) => boolean
   /** The snapshot that followers are being sent. It is kept as long as a follower needs it. */
   #outgoing: { readonly meta: SnapshotMeta; readonly bytes: Uint8Array } | null = null
   #incoming: Uint8Array[] = []
@@ -114,7 +114,7 @@ export class StoreSnapshots implements SnapshotStore {
   constructor(
     store: CleanStore,
     logBegins: () => number,
-    isAlive: (follower: MemberId) => boolean = () => true,
+    isAlive: (follower: RaftMemberId) => boolean = () => true,
   ) {
     this.isWantedBy = isAlive
     this.#store = store

@@ -6,7 +6,7 @@ import type { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { listen } from '../../transport/listen.ts'
 import { packageVersion } from '../package-version.ts'
 import type { LoginChecker } from '../security/logins.ts'
-import type { NodeTls } from '../security/tls.ts'
+import type { ProcessTlsCertificates } from '../security/tls.ts'
 import { HttpConnectionLimiter } from './connections.ts'
 
 /** How often Node.js checks the connections for timeouts. */
@@ -52,7 +52,7 @@ interface HttpListenerOptions {
   /** Authenticates clients by their certificates. Default: certificates are ignored. */
   readonly certificates?: CertificateAuthenticator | null
   /** Default: null, no TLS. */
-  readonly tls?: NodeTls | null
+  readonly tls?: ProcessTlsCertificates | null
 }
 
 interface MetricsPage {
@@ -136,7 +136,7 @@ export async function openHttpListener(options: HttpListenerOptions): Promise<Ht
   }
 }
 
-function createHttpServer(tls: NodeTls | null, onRequest: RequestListener) {
+function createHttpServer(tls: ProcessTlsCertificates | null, onRequest: RequestListener) {
   if (tls === null) return createServer({ connectionsCheckingInterval: CHECK_MS }, onRequest)
   const server = createTlsServer({ ...tls.serverOptions(), connectionsCheckingInterval: CHECK_MS }, onRequest)
   tls.tend(server)

@@ -1,4 +1,4 @@
-import { gauge, type MetricFamily } from './metric-page.ts'
+import { defineGauge, type MetricFamily } from './metric-page.ts'
 
 export interface CertificateMetricsSource {
   /** Time until the certificate of this process expires; null: it uses no TLS. */
@@ -6,7 +6,7 @@ export interface CertificateMetricsSource {
 }
 
 export const CERTIFICATE_METRICS: readonly MetricFamily<CertificateMetricsSource>[] = [
-  gauge(
+  defineGauge(
     'catenary_certificate_seconds',
     'Time until the certificate of this process expires; absent without TLS',
     ({ certificateSeconds }) => certificateSeconds,

@@ -1,16 +1,16 @@
 import type { DiskSpace } from '../storage/disk-space.ts'
-import { gauge, type MetricFamily } from './metric-page.ts'
+import { defineGauge, type MetricFamily } from './metric-page.ts'
 
 /** @param diskOf - returns null if the process does not know its disk. */
-export const diskMetrics = <View>(
+export const diskSpaceMetrics = <View>(
   diskOf: (view: View) => DiskSpace | null,
 ): readonly MetricFamily<View>[] => [
-  gauge(
+  defineGauge(
     'catenary_disk_free_bytes',
     'Free space for this process on the disk of the data directory',
     (view) => diskOf(view)?.freeBytes ?? null,
   ),
-  gauge('catenary_disk_full', '1 while there is less free space than the reserve', (view) => {
+  defineGauge('catenary_disk_full', '1 while there is less free space than the reserve', (view) => {
     const disk = diskOf(view)
     return disk === null ? null : Number(disk.freeBytes < disk.reserveBytes)
   }),

@@ -30,14 +30,14 @@ export type MetricFamily<View> =
       readonly times: (view: View) => readonly (readonly [Labels, CumulativeLatencyHistogram])[]
     }
 
-export const gauge = <View>(name: string, help: string, rows: Rows<View>): MetricFamily<View> => ({
+export const defineGauge = <View>(name: string, help: string, rows: Rows<View>): MetricFamily<View> => ({
   type: 'gauge',
   name,
   help,
   rows,
 })
 
-export const counter = <View>(name: string, help: string, rows: Rows<View>): MetricFamily<View> => ({
+export const defineCounter = <View>(name: string, help: string, rows: Rows<View>): MetricFamily<View> => ({
   type: 'counter',
   name,
   help,

@@ -8,7 +8,7 @@ import type { ControlPlaneEnvironment } from '../control-environment.ts'
 import type { Logger } from '../logger.ts'
 import { LoginChecker } from './logins.ts'
 import { AdminLoginTickets, type LoginTicketSecret } from './tickets.ts'
-import type { NodeTls } from './tls.ts'
+import type { ProcessTlsCertificates } from './tls.ts'
 import { ClusterUserCache } from './users.ts'
 import {
   CERTIFICATE_AUTH_AND_ACL,
@@ -25,7 +25,7 @@ interface GuardSecret extends LoginTicketSecret {
 interface GuardOptions {
   readonly secret: GuardSecret | null
   readonly former?: ZnodeAccessSecret | null
-  readonly tls: NodeTls | null
+  readonly tls: ProcessTlsCertificates | null
   readonly logger: Logger
 }
 
@@ -74,7 +74,7 @@ const SESSION_TIMEOUT_MS = 10_000
  * Opens a session that keeps the list of users up to date, for a process that has no other long-lived
  * session. Returns null if the cluster has no users.
  */
-export function watchUsers(
+export function openUserWatchSession(
   { users }: AccessControl,
   coordinators: readonly string[],
   { openSession }: Pick<ControlPlaneEnvironment, 'openSession'>,

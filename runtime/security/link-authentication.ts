@@ -3,10 +3,10 @@
  * protocol, to data servers and between coordinators.
  */
 import { pbkdf2Sync } from 'node:crypto'
-import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL } from '../../protocol/access.ts'
 import { createScramPasswordRecord, PBKDF2_ITERATIONS_MIN, type UserDirectory } from '../../protocol/scram.ts'
 import type { ScramAuthenticatorOptions } from '../../transport/authenticator.ts'
-import { type Credentials, NODE_SCRAM_CRYPTO } from '../../transport/node-scram.ts'
+import { NODE_SCRAM_CRYPTO, type PasswordCredentials } from '../../transport/node-scram.ts'
 import type { Logger } from '../logger.ts'
 
 interface LinkSecret {
@@ -16,7 +16,7 @@ interface LinkSecret {
 
 export interface LinkAuthentication {
   /** The credentials for outgoing connections. */
-  readonly credentials: Credentials
+  readonly credentials: PasswordCredentials
   /** The authentication of incoming connections. */
   readonly gate: ScramAuthenticatorOptions
 }
@@ -25,8 +25,8 @@ const KEY_BYTES = 32
 const MEMBER_SALT = new TextEncoder().encode('catenary member')
 
 /** The login of a process of the cluster, or of a tool of its operator. */
-export const clusterMemberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'>): Credentials => ({
-  user: CLUSTER_PRINCIPAL.name,
+export const clusterMemberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'>): PasswordCredentials => ({
+  user: CLUSTER_MEMBER_PRINCIPAL.name,
   password: Buffer.from(linkKey).toString('base64url'),
 })
 
@@ -47,10 +47,10 @@ export function createLinkAuthentication(
   const salted = pbkdf2Sync(credentials.password, salt, iterations, KEY_BYTES, 'sha256')
   const member = {
     ...createScramPasswordRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations }),
-    principal: CLUSTER_PRINCIPAL,
+    principal: CLUSTER_MEMBER_PRINCIPAL,
   }
   const directory: UserDirectory = {
-    find: (name) => (name === CLUSTER_PRINCIPAL.name ? member : (users?.find(name) ?? null)),
+    find: (name) => (name === CLUSTER_MEMBER_PRINCIPAL.name ? member : (users?.find(name) ?? null)),
     isComplete: () => users?.isComplete?.() ?? true,
     onChange: (listener) => users?.onChange?.(listener) ?? (() => {}),
   }

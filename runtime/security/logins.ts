@@ -7,7 +7,7 @@
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CLUSTER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
 import type { Logger } from '../logger.ts'
@@ -101,7 +101,7 @@ export class LoginChecker {
 
   constructor(options: LoginsOptions) {
     this.#options = options
-    this.#member = this.#fingerprint(CLUSTER_PRINCIPAL.name, options.memberPassword)
+    this.#member = this.#fingerprint(CLUSTER_MEMBER_PRINCIPAL.name, options.memberPassword)
   }
 
   /** Checks a login. It never rejects. A refusal takes a second. */
@@ -134,8 +134,8 @@ export class LoginChecker {
   }
 
   #known(name: string, fingerprint: Buffer): Principal | null {
-    if (name === CLUSTER_PRINCIPAL.name)
-      return timingSafeEqual(fingerprint, this.#member) ? CLUSTER_PRINCIPAL : null
+    if (name === CLUSTER_MEMBER_PRINCIPAL.name)
+      return timingSafeEqual(fingerprint, this.#member) ? CLUSTER_MEMBER_PRINCIPAL : null
     const principal = this.#options.users.find(name)?.principal
     const verified = principal === undefined ? undefined : this.#verified.get(principal)
     return verified !== undefined && timingSafeEqual(fingerprint, verified) ? (principal ?? null) : null

@@ -9,13 +9,13 @@ import type { TLSSocket, Server as TlsServer, TlsOptions as TlsServerOptions } f
 import { formatRemoteAddress } from '../../protocol/address.ts'
 import { isClusterMemberCertificate, MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import { cachedTlsContext } from '../../transport/dial-socket.ts'
-import { handshakeFailureText } from '../../transport/tls-mistakes.ts'
-import type { ListenerTls, TlsOptions } from '../../transport/tls-options.ts'
-import { closedConnectionLogger } from '../closed-connection-logger.ts'
+import { inboundTlsFailureText } from '../../transport/tls-mistakes.ts'
+import type { ListenerTlsCertificates, TlsOptions } from '../../transport/tls-options.ts'
+import { createClosedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
 
 /** Paths of the files. */
-export interface TlsFiles {
+export interface TlsFilePaths {
   readonly cert: string
   readonly key: string
   /**
@@ -35,9 +35,9 @@ const WARN_DAYS = 14
  * The TLS certificates and key of this process. If this object is logged or turned into JSON, a placeholder
  * appears instead of them.
  */
-export class NodeTls implements ListenerTls {
+export class ProcessTlsCertificates implements ListenerTlsCertificates {
   readonly mutual: boolean
-  readonly #files: TlsFiles
+  readonly #files: TlsFilePaths
   readonly #logger: Logger
   readonly #servers = new Set<TlsServer>()
   readonly #daily: NodeJS.Timeout
@@ -49,7 +49,7 @@ export class NodeTls implements ListenerTls {
    * @throws a file cannot be read, the key belongs to another certificate, or a certificate has expired. The
    * message says what to do.
    */
-  constructor(files: TlsFiles, logger: Logger) {
+  constructor(files: TlsFilePaths, logger: Logger) {
     this.mutual = files.mutual
     this.#files = files
     this.#logger = logger
@@ -59,9 +59,9 @@ export class NodeTls implements ListenerTls {
   }
 
   /** Loads the files now and at every SIGHUP. Returns null if this process does not use TLS. */
-  static of(files: TlsFiles | null, logger: Logger): NodeTls | null {
+  static of(files: TlsFilePaths | null, logger: Logger): ProcessTlsCertificates | null {
     if (files === null) return null
-    const tls = new NodeTls(files, logger)
+    const tls = new ProcessTlsCertificates(files, logger)
     process.on('SIGHUP', tls.#onHangup)
     return tls
   }
@@ -107,9 +107,9 @@ export class NodeTls implements ListenerTls {
   /** Registers a TLS server, so that it gets reloaded certificates and its failed handshakes are logged. */
   tend(server: TlsServer): void {
     this.#servers.add(server)
-    const refused = closedConnectionLogger(this.#logger, 'connection closed: no TLS')
+    const refused = createClosedConnectionLogger(this.#logger, 'connection closed: no TLS')
     server.on('tlsClientError', (error: Error & { code?: string }, socket: TLSSocket) => {
-      refused(formatRemoteAddress(socket), handshakeFailureText(error, socket.authorizationError))
+      refused(formatRemoteAddress(socket), inboundTlsFailureText(error, socket.authorizationError))
       socket.destroy()
     })
   }
@@ -176,7 +176,7 @@ export class NodeTls implements ListenerTls {
 const bufferOf = (pem: string | Uint8Array | undefined): Buffer => Buffer.from(pem ?? '')
 
 /** @throws if a file is invalid. The message names the file, and never contains its content. */
-function load({ cert, key, ca, mutual }: TlsFiles): TlsOptions {
+function load({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
   if (mutual && ca === null)
     throw new Error('--tls-mutual: name by --tls-ca who signs the certificates of others')
   const pem: TlsOptions = {

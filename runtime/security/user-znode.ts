@@ -3,8 +3,13 @@
  * carefully, because an operator may have written it by hand.
  */
 import * as v from 'valibot'
-import { type AccessGrant, CLUSTER_PRINCIPAL, grantFromText, grantToText } from '../../protocol/access.ts'
-import { countSchema, parseJson } from '../../protocol/json.ts'
+import {
+  type AccessGrant,
+  CLUSTER_MEMBER_PRINCIPAL,
+  grantFromText,
+  grantToText,
+} from '../../protocol/access.ts'
+import { countSchema, parseJsonWithSchema } from '../../protocol/json.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   PBKDF2_ITERATIONS_MAX,
@@ -28,7 +33,7 @@ const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/
 
 /** Returns the reason why a user name is not allowed, or null if it is allowed. */
 export function whyInvalidUserName(name: string): string | null {
-  if (name === CLUSTER_PRINCIPAL.name) return `${name} is what the servers of the cluster are called`
+  if (name === CLUSTER_MEMBER_PRINCIPAL.name) return `${name} is what the servers of the cluster are called`
   return NAME.test(name)
     ? null
     : 'a name has 1 to 64 letters, digits, dots, dashes, underscores or @, and begins with a letter or a digit'
@@ -60,7 +65,7 @@ const userSchema = v.object({
 
 /** Parses a user's znode. Returns null if it is invalid. */
 export function userFromJson(json: string): UserZnode | null {
-  const user = parseJson(userSchema, json)
+  const user = parseJsonWithSchema(userSchema, json)
   if (user === null) return null
   const { grants, ...record } = user
   return { grants, record }

@@ -40,7 +40,7 @@ export async function writeJsonAtomicallyAsync(path: string, content: unknown): 
 }
 
 /** Overwrites the start of a file, or creates it, and syncs it in the background. This is not atomic. */
-export const overwriteFileAsync = (path: string, content: string): Promise<void> =>
+export const overwriteFileStartAsync = (path: string, content: string): Promise<void> =>
   writeAndSyncAside(path, fs.constants.O_WRONLY | fs.constants.O_CREAT, content)
 
 /**

@@ -1,6 +1,6 @@
 /** The one check by which servers, coordinators and nodes refuse a data directory of another format. */
 import * as v from 'valibot'
-import { parseJson } from '../../protocol/json.ts'
+import { parseJsonWithSchema } from '../../protocol/json.ts'
 import { packageVersion } from '../package-version.ts'
 
 /**
@@ -21,7 +21,7 @@ const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknow
  * @throws if the directory has an older or a newer format.
  */
 export function checkDirectoryFormat(path: string, json: string): void {
-  const found = parseJson(formatSchema, json)
+  const found = parseJsonWithSchema(formatSchema, json)
   if (found === null || found.format === DIRECTORY_FORMAT_VERSION) return
   const writer = typeof found.version === 'string' ? ` from version ${found.version}` : ''
   const advice =

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { parseJson, type SchemaOutput } from '../../protocol/json.ts'
+import { parseJsonWithSchema, type SchemaOutput } from '../../protocol/json.ts'
 import { createFileAtomically, writeFileAtomically } from './atomic-file.ts'
 
 /** The process that holds the lock. Its start time is stored too, because a pid can be reused. */
@@ -112,5 +112,5 @@ function read(path: string): string | null {
  * Parses a lock file, or returns null if it is invalid. An invalid lock is treated as that of a dead process.
  */
 function parse(content: string | null): Holder | null {
-  return content === null ? null : parseJson(holderSchema, content)
+  return content === null ? null : parseJsonWithSchema(holderSchema, content)
 }

@@ -14,14 +14,14 @@ import { sumOverSlots } from '../../protocol/slots.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { DataServer } from '../data-server.ts'
-import { createHttpKeepAlive, measureSlotSizes } from '../status/slot-usage.ts'
+import { createHttpProcessingHeartbeat, measureSlotSizes } from '../status/slot-usage.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 import {
   BACKUP_FORMAT_VERSION,
-  type ChainHeader,
+  type BackupChainHeader,
   encodeItemBlock,
   encodeJsonBlock,
-  ITEM_BLOCK_BYTES,
+  ITEM_BLOCK_TARGET_BYTES,
 } from './format.ts'
 import { itemsToBackUp } from './saved-items.ts'
 
@@ -70,7 +70,10 @@ export function backupRoute(options: {
     running++
     try {
       const keys = holdsForeign
-        ? sumOverSlots(head.slots, (await measureSlotSizes(snapshot, createHttpKeepAlive(response))).keys)
+        ? sumOverSlots(
+            head.slots,
+            (await measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response))).keys,
+          )
         : head.keys
       response.writeHead(200, { 'content-type': 'application/octet-stream' })
       const items = await stream(response, { ...head, keys }, snapshot)
@@ -120,7 +123,7 @@ function begin(
   server: DataServer,
   clusterId: string,
   name: string,
-): { head: Required<ChainHeader>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
+): { head: Required<BackupChainHeader>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
   const hosted = server.hosted(asChainId(name))
   if (hosted === null) return `${server.id} has no replica of the chain "${name}"`
   const { serving, leaving, receivingSnapshot, holdsForeign = false } = hosted.status
@@ -155,7 +158,7 @@ function begin(
  */
 async function stream(
   response: ServerResponse,
-  head: Required<ChainHeader>,
+  head: Required<BackupChainHeader>,
   snapshot: StoreSnapshot,
 ): Promise<number> {
   const gone = new AbortController()
@@ -184,7 +187,7 @@ async function stream(
 /** Takes the items of one block. @returns null at the end. */
 function nextPage(source: Iterator<StoredItem | null, void>): StoredItem[] | null {
   const page: StoredItem[] = []
-  for (let count = 0, bytes = 0; count < PAGE_ITEMS_MAX && bytes < ITEM_BLOCK_BYTES; count++) {
+  for (let count = 0, bytes = 0; count < PAGE_ITEMS_MAX && bytes < ITEM_BLOCK_TARGET_BYTES; count++) {
     const next = source.next()
     if (next.done === true) return count === 0 ? null : page
     if (next.value === null) continue

@@ -67,8 +67,8 @@ export const savedZnodesSchema = v.array(
 )
 
 /** The header of one chain in a backup. It says at which point of its log the chain was copied. */
-export type ChainHeader = SchemaOutput<typeof chainHeaderSchema>
-export const chainHeaderSchema = v.object({
+export type BackupChainHeader = SchemaOutput<typeof backupChainHeaderSchema>
+export const backupChainHeaderSchema = v.object({
   chain: v.string(),
   clusterId: v.string(),
   server: v.string(),
@@ -85,8 +85,8 @@ export const chainHeaderSchema = v.object({
   format: v.exactOptional(v.literal(BACKUP_FORMAT_VERSION)),
 })
 
-export type ChainTrailer = SchemaOutput<typeof chainTrailerSchema>
-export const chainTrailerSchema = v.object({ chain: v.string(), items: countSchema })
+export type BackupChainTrailer = SchemaOutput<typeof backupChainTrailerSchema>
+export const backupChainTrailerSchema = v.object({ chain: v.string(), items: countSchema })
 
 export type BackupTrailer = SchemaOutput<typeof backupTrailerSchema>
 export const backupTrailerSchema = v.object({
@@ -106,13 +106,13 @@ const HEAD_BYTES = 5
 const CHECKSUM_BYTES = 4
 const ITEM_BYTES = 22
 /** The approximate size of the keys and values in one block of the backup file. */
-export const ITEM_BLOCK_BYTES = 64 * 1024
+export const ITEM_BLOCK_TARGET_BYTES = 64 * 1024
 /**
- * The largest payload of a block. It is above `ITEM_BLOCK_BYTES`, because the item that crosses that size is
+ * The largest payload of a block. It is above `ITEM_BLOCK_TARGET_BYTES`, because the item that crosses that size is
  * still included.
  */
 const PAYLOAD_BYTES_MAX =
-  2 * ITEM_BLOCK_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES
+  2 * ITEM_BLOCK_TARGET_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES
 
 /** The file is not a backup, or it is damaged. */
 export class BackupDamagedError extends Error {
@@ -134,7 +134,7 @@ function encodeBlock(type: BlockType, payload: Uint8Array): Buffer {
 
 export const encodeJsonBlock = (
   type: BlockType,
-  data: BackupHeader | readonly SavedZnode[] | ChainHeader | ChainTrailer | BackupTrailer,
+  data: BackupHeader | readonly SavedZnode[] | BackupChainHeader | BackupChainTrailer | BackupTrailer,
 ): Buffer => encodeBlock(type, Buffer.from(JSON.stringify(data)))
 
 export function encodeItemBlock(items: readonly StoredItem[]): Buffer {
@@ -202,7 +202,7 @@ export const collectionMemberNameOfItem = ({ key }: StoredItem): string | null =
   key.startsWith(RESERVED_KEYS_START) ? key.slice(RESERVED_KEYS_START.length) : null
 
 /** Counts the items of a block, and the keys that clients see among them. */
-export function countItemsInBlock(payload: Buffer): { readonly items: number; readonly keys: number } {
+export function countItemsAndKeysInBlock(payload: Buffer): { readonly items: number; readonly keys: number } {
   let [items, keys] = [0, 0]
   for (const { key } of decodeItemBlock(payload)) {
     items++

@@ -19,7 +19,7 @@ import { PackedCollectionMembers } from '../../protocol/packed-members.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 import { iterateSortedSetMembers } from '../../protocol/sorted-set-layout.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
-import { buildCollectionHeaderItem, buildCollectionMemberItem, ITEM_BLOCK_BYTES } from './format.ts'
+import { buildCollectionHeaderItem, buildCollectionMemberItem, ITEM_BLOCK_TARGET_BYTES } from './format.ts'
 
 type Member = readonly [name: string, value: Uint8Array]
 
@@ -54,7 +54,7 @@ function* itemsOfClients(snapshot: StoreSnapshot): Generator<StoredItem, void> {
 
 function* itemsIn(snapshot: StoreSnapshot, prefix: Key, from: Key | null): Generator<StoredItem, void> {
   for (let after = from; ; ) {
-    const page = snapshot.page(after, ITEM_BLOCK_BYTES, prefix)
+    const page = snapshot.page(after, ITEM_BLOCK_TARGET_BYTES, prefix)
     const last = page.at(-1)
     if (last === undefined) return
     after = last.key

@@ -10,7 +10,7 @@ import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
 import { supportsFeature } from '../../protocol/replication.ts'
-import type { ServerContext } from '../context.ts'
+import type { DataServerComponents } from '../context.ts'
 
 /**
  * When the server asks a client to stop caching a key, the client should confirm within this time. If it
@@ -39,12 +39,12 @@ interface User {
 }
 
 export class CacheDelegationRelay {
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   readonly #slowHolders: SlowHolders
   /** The longest time for which a client may answer reads of a key from its cache. */
   readonly longestMs: number
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     this.#server = server
     this.longestMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
     this.#slowHolders = new SlowHolders(this.longestMs, () => server.ports.clock.nowMs())

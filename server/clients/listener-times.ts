@@ -61,14 +61,14 @@ export const isReadLatencyCategory = (kind: RequestLatencyCategory): boolean =>
 export const latencyCategoryOfWrite = (command: WriteCommand): RequestLatencyCategory =>
   KIND_OF_WRITE[command.type]
 
-export interface RequestLatencies {
+export interface OperationLatencies {
   readonly operation: string
   /** The consistency of reads; empty for writes. */
   readonly consistency: string
   readonly times: LatencyHistogram
 }
 
-export class ListenerLatencies {
+export class ListenerLatenciesAndFailures {
   readonly #byKind: (LatencyHistogram | null)[] = new Array<LatencyHistogram | null>(
     WRITES_FROM + WRITES.length,
   ).fill(null)
@@ -138,14 +138,14 @@ export class ListenerLatencies {
   }
 
   /** The histogram of each kind of request that has occurred. */
-  get byKind(): readonly RequestLatencies[] {
+  get byKind(): readonly OperationLatencies[] {
     return this.#byKind.flatMap((times, kind) => (times === null ? [] : [{ ...nameOf(kind), times }]))
   }
 }
 
 /** Returns the latencies and failures of these listeners, for the server's status. */
-export function requestStatistics(
-  listeners: Readonly<Record<string, ListenerLatencies>>,
+export function collectLatenciesAndFailures(
+  listeners: Readonly<Record<string, ListenerLatenciesAndFailures>>,
 ): Pick<DataServerStatus, 'requests' | 'failures'> {
   const named = Object.entries(listeners)
   return {
@@ -163,7 +163,7 @@ export function requestStatistics(
   }
 }
 
-function nameOf(kind: RequestLatencyCategory): Omit<RequestLatencies, 'times'> {
+function nameOf(kind: RequestLatencyCategory): Omit<OperationLatencies, 'times'> {
   if (kind >= WRITES_FROM) return { operation: WRITES[kind - WRITES_FROM] ?? '', consistency: '' }
   return {
     operation: READS[Math.floor(kind / CONSISTENCIES.length)] ?? '',

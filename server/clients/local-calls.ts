@@ -3,7 +3,7 @@
  * native clients, but are answered by a callback.
  */
 
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import {
   type ChangefeedCommand,
   type ChangefeedPage,
@@ -16,13 +16,13 @@ import {
 } from '../../protocol/commands.ts'
 import { asRequestId, type ChainId, type RequestId } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
-import type { ServerContext } from '../context.ts'
+import type { DataServerComponents } from '../context.ts'
 import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import type { WorkQueue } from '../scheduler.ts'
 import {
   isReadLatencyCategory,
-  ListenerLatencies,
+  ListenerLatenciesAndFailures,
   latencyCategoryOfRead,
   latencyCategoryOfWrite,
   type RequestLatencyCategory,
@@ -47,18 +47,18 @@ const UNTIMED = -1
 const ABANDONED: Failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the client has gone' }
 
 export class InProcessRequests {
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   /**
    * The scheduler queue for reads that do not run in a connection's own queue. They come from asynchronous
    * tasks, such as the Redis command KEYS.
    */
   readonly #tasks: WorkQueue
-  readonly times = new ListenerLatencies()
+  readonly times = new ListenerLatenciesAndFailures()
   readonly #waiting = new ShortLivedEntryMap<RequestId, Waiting>()
   /** The last request id. Local ids count down from zero, and those of native clients count up. */
   #last = 0
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     this.#server = server
     this.#tasks = server.scheduler.queue()
   }
@@ -91,7 +91,7 @@ export class InProcessRequests {
     if (hosted === null) return false
     const before = hosted.writesOrdered
     const request = this.#begin(done as Done, latencyCategoryOfWrite(command))
-    hosted.step({ type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity: null, command })
+    hosted.step({ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command })
     return hosted.writesOrdered !== before
   }
 

@@ -19,11 +19,15 @@ import { ERRORS } from '../../protocol/errors.ts'
 import type { ChainId, RequestId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
 import type { ClusterView } from '../cluster-view.ts'
-import type { ServerContext } from '../context.ts'
+import type { DataServerComponents } from '../context.ts'
 import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
-import { ListenerLatencies, latencyCategoryOfRead, latencyCategoryOfWrite } from './listener-times.ts'
+import {
+  ListenerLatenciesAndFailures,
+  latencyCategoryOfRead,
+  latencyCategoryOfWrite,
+} from './listener-times.ts'
 import { PendingReplicaRequests, type UserAwaitingReply } from './pending-calls.ts'
 
 /** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
@@ -75,7 +79,7 @@ const sentBy = <Command extends ReadCommand | WriteCommand>(
 const MAY_HEAR = () => null
 
 export class NativeProtocolListener {
-  readonly times = new ListenerLatencies()
+  readonly times = new ListenerLatenciesAndFailures()
   readonly mapHolders: ClusterMapSubscribers
   readonly #pending = new PendingReplicaRequests()
   /**
@@ -83,10 +87,10 @@ export class NativeProtocolListener {
    * iteration. Further error replies to them omit the map.
    */
   readonly #redirected = new Set<string>()
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   #statusOfIteration: string | null = null
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     this.#server = server
     this.mapHolders = new ClusterMapSubscribers(server.view, server.outgoing, () =>
       server.ports.clock.nowMs(),

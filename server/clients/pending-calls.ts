@@ -9,7 +9,7 @@ interface PendingCall {
   readonly client: string
   /** The number that the client gave the request. */
   readonly call: number
-  /** The kind of the request, as `ListenerLatencies` counts it. */
+  /** The kind of the request, as `ListenerLatenciesAndFailures` counts it. */
   readonly kind: RequestLatencyCategory
   readonly stamp: number
   readonly user: UserAwaitingReply | null

@@ -10,7 +10,7 @@ import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { type CompactionReport, chainOfCompactionOrder } from '../../runtime/compaction-znodes.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
-import type { ServerContext } from '../context.ts'
+import type { DataServerComponents } from '../context.ts'
 import type { CompactableFile, CompactionProgress } from '../storage/durable-store.ts'
 import { CompactionLock } from './compaction-lock.ts'
 import { CompactionPolicy, checkDiskRoomForCompaction } from './compaction-policy.ts'
@@ -40,14 +40,14 @@ interface Task {
 const LOOK_EVERY_MS = 1000
 
 export class Compactor {
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   readonly #policies = new WeakMap<CompactableFile, CompactionPolicy>()
   readonly #timer: TimerHandle
   #session: Session | null = null
   /** The chain whose store is being compacted. */
   #running: ChainId | null = null
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     this.#server = server
     this.#timer = server.ports.timers.every(LOOK_EVERY_MS, this.#look)
   }

@@ -8,7 +8,7 @@ import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
  */
 export type HealthReportChangeKind = 'state' | 'numbers' | 'nothing'
 
-export function classifyHealthChange(
+export function classifyHealthReportChange(
   report: HealthReport,
   published: HealthReport | null,
 ): HealthReportChangeKind {

@@ -6,10 +6,10 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type ClusterMap, serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asMillis, type Incarnation, type ServerId } from '../../protocol/ids.ts'
-import { type HealthProbe, type HealthProbeReply, NO_CHAIN } from '../../protocol/peer-messages.ts'
-import type { ServerContext } from '../context.ts'
+import { type HealthProbe, type HealthProbeReply, NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
+import type { DataServerComponents } from '../context.ts'
 import { DiskHealthSensor } from './disk-sensor.ts'
-import { classifyHealthChange } from './health-change.ts'
+import { classifyHealthReportChange } from './health-change.ts'
 import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
 import { PeerLinkHealthSensor } from './link-sensor.ts'
 import { type ClockAndCpuTime, EventLoopSensor } from './loop-sensor.ts'
@@ -22,7 +22,7 @@ interface Link {
 }
 
 export class HealthMonitor {
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   readonly #disk = new DiskHealthSensor()
   readonly #loop = new EventLoopSensor()
   /** The links that are probed. */
@@ -40,7 +40,7 @@ export class HealthMonitor {
   #published: HealthReport | null = null
   #publishedAtMs = 0
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     this.#server = server
   }
 
@@ -98,7 +98,7 @@ export class HealthMonitor {
   #publish(): void {
     const { report } = this
     const nowMs = this.#nowMs
-    const news = classifyHealthChange(report, this.#published)
+    const news = classifyHealthReportChange(report, this.#published)
     if (
       news === 'nothing' ||
       (news === 'numbers' && nowMs - this.#publishedAtMs < HEALTH_SENSOR_PARAMETERS.reportEveryMs)
@@ -194,7 +194,7 @@ export class HealthMonitor {
 
   #probe(server: ServerId, { sensor }: Link): void {
     const { outgoing, iteration } = this.#server
-    outgoing.toServer(server, NO_CHAIN, {
+    outgoing.toServer(server, NO_CHAIN_ID, {
       type: 'probe',
       sentAt: asMillis(this.#nowMs),
       wasQueued: this.#isSaturated(server),
@@ -205,7 +205,7 @@ export class HealthMonitor {
 
   onProbe(from: ServerId, { sentAt, wasQueued, isUnheard }: HealthProbe): void {
     const { outgoing, replicas } = this.#server
-    outgoing.toServer(from, NO_CHAIN, {
+    outgoing.toServer(from, NO_CHAIN_ID, {
       type: 'probe-reply',
       sentAt,
       wasQueued: wasQueued || this.#isSaturated(from),

@@ -8,7 +8,7 @@
 import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
-import type { ServerContext } from '../context.ts'
+import type { DataServerComponents } from '../context.ts'
 
 /** What waits until a configuration of one chain is on the disk. */
 interface Waiting {
@@ -30,7 +30,7 @@ const MESSAGES_MAX = 4096
 const DONE = Promise.resolve()
 
 export class ChainConfigReceiver {
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   /** The newest epoch of each chain that is on the disk. */
   readonly #stored = new Map<ChainId, number>()
   /** The newest epoch of each chain that is on the disk or is being written. */
@@ -38,7 +38,7 @@ export class ChainConfigReceiver {
   readonly #waiting = new Map<ChainId, Waiting>()
   #writeCount = 0
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     this.#server = server
     for (const { chain, epoch } of server.ports.memory?.configurations ?? []) this.#stored.set(chain, epoch)
     this.#begun = new Map(this.#stored)

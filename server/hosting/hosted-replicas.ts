@@ -15,12 +15,12 @@ import type { HostedReplicaStatus, StoreFileStatus } from '../../protocol/status
 import { UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import type { ServerContext } from '../context.ts'
+import type { DataServerComponents } from '../context.ts'
 import type { ChainWalRecord, DataServerEnvironment } from '../environment.ts'
 import type { RegistrationState } from '../membership/membership-ports.ts'
 import { DeferredApplyStore } from '../storage/deferred-store.ts'
 import type { CompactableFile } from '../storage/durable-store.ts'
-import { LogMemoryBudget } from './log-memory-budget.ts'
+import { CommittedEntryMemoryBudget } from './log-memory-budget.ts'
 import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
 
 /** Most bytes of changes that may wait in memory to be written to the stores, for all chains together. */
@@ -33,9 +33,9 @@ const NAME_SHOWN = 64
  * time and of the server's lease.
  */
 export class HostedReplicas extends Map<ChainId, ReplicaHost> {
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   readonly #clock: DataServerEnvironment['clock']
-  readonly #window: LogMemoryBudget
+  readonly #window: CommittedEntryMemoryBudget
   #incarnation: Incarnation
   #lease = asMillis(0)
   standing: RegistrationState = 'unregistered'
@@ -47,11 +47,11 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   /** False from the loss of the session until the next incarnation begins. */
   #alive = true
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     super()
     this.#server = server
     this.#clock = server.ports.clock
-    this.#window = new LogMemoryBudget(
+    this.#window = new CommittedEntryMemoryBudget(
       server.options.limits?.retainedBytesMax ?? CHAIN_LIMITS.retainedBytesMax,
     )
     this.#incarnation = server.options.incarnation

@@ -24,12 +24,12 @@ import type {
   ServerId,
 } from '../../protocol/ids.ts'
 import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
-import type { ProtocolTraits } from '../../protocol/replication.ts'
+import type { ReplicationProtocolTraits } from '../../protocol/replication.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
-import type { ServerContext } from '../context.ts'
+import type { DataServerComponents } from '../context.ts'
 import type { DeferredApplyStore } from '../storage/deferred-store.ts'
 
-export interface ReplicationProtocol extends ProtocolTraits {
+export interface ReplicationProtocol extends ReplicationProtocolTraits {
   readonly makeHost: ReplicaHostFactory
 }
 
@@ -46,7 +46,7 @@ export interface ReplicaHostOptions {
   readonly store: DeferredApplyStore
   readonly limits: Partial<ChainLimits>
   readonly programRunner: ProgramRunner
-  readonly server: ServerContext
+  readonly server: DataServerComponents
 }
 
 /**
@@ -126,7 +126,7 @@ export interface ReplicaHost {
   readonly loggedBytes?: number
   /**
    * Drops old committed entries from memory, so that about `bytesMax` bytes of them remain (see
-   * `LogMemoryBudget`). The replica may keep entries that it knows to be needed.
+   * `CommittedEntryMemoryBudget`). The replica may keep entries that it knows to be needed.
    */
   retain?(bytesMax: number): void
   /** The longest interval of `tick` events that the replica can work with now, unless it is idle. */

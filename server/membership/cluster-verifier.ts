@@ -9,7 +9,7 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
 import type { MembershipOptions } from './membership-ports.ts'
 
-export const ACCESS_DENIED_MESSAGE =
+export const COORDINATOR_ACCESS_DENIED_MESSAGE =
   'the coordinators refuse this server: /catenary is closed to it. Start it with the --secret-file of the cluster'
 
 /** The session timeout that a server uses until it knows the options of its cluster. */
@@ -86,7 +86,7 @@ export class ClusterIdentityVerifier {
         return znode
       } catch (error) {
         if (!isCoordinatorError(error)) throw error
-        if (error.code === 'NO_AUTH') this.#complain(ACCESS_DENIED_MESSAGE)
+        if (error.code === 'NO_AUTH') this.#complain(COORDINATOR_ACCESS_DENIED_MESSAGE)
         if (error.code === 'NO_NODE')
           this.#complain('the coordinators know of no cluster: waiting until they do')
         if (error.code !== 'CONNECTION_LOSS') return null

@@ -19,14 +19,14 @@ import {
   clusterIdFromConfigJson,
   clusterOptionsFromJson,
   incarnationPath,
-  registrationFromJson,
+  serverRegistrationFromJson,
   serverRegistrationPath,
 } from '../../runtime/cluster-znodes.ts'
 import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
 import {
-  ACCESS_DENIED_MESSAGE,
   ClusterIdentityVerifier,
   type ClusterVerifiedSession,
+  COORDINATOR_ACCESS_DENIED_MESSAGE,
 } from './cluster-verifier.ts'
 import { coordinatorErrorCode, type IncarnationState, isConnectionOrSessionLost } from './incarnation.ts'
 import { ServerLease } from './lease.ts'
@@ -237,7 +237,7 @@ export class ClusterMembershipAgent {
     try {
       const { data, stat } = await incarnation.client.getData(this.#path)
       if (!this.#isCurrent(incarnation)) return // the znode may belong to our next session by now
-      const earlier = registrationFromJson(decoder.decode(data))
+      const earlier = serverRegistrationFromJson(decoder.decode(data))
       if (
         stat.ephemeralOwner === incarnation.client.session.sessionId &&
         earlier?.incarnation === incarnation.number
@@ -339,7 +339,7 @@ export class ClusterMembershipAgent {
     incarnation.refusal = error.code
     this.#logger.error(
       error.code === 'NO_AUTH'
-        ? ACCESS_DENIED_MESSAGE
+        ? COORDINATOR_ACCESS_DENIED_MESSAGE
         : `the coordinators refuse this server: ${error.message}`,
     )
   }
@@ -411,7 +411,9 @@ export class ClusterMembershipAgent {
     let registration: ServerRegistration | null | 'unread' = 'unread'
     while (registration === 'unread' && this.#isCurrent(incarnation)) {
       try {
-        registration = registrationFromJson(decoder.decode((await incarnation.client.getData(path)).data))
+        registration = serverRegistrationFromJson(
+          decoder.decode((await incarnation.client.getData(path)).data),
+        )
       } catch (error) {
         // Retry the read after a lost connection. The coordinators announce a new server only once, so
         // without a retry we would never learn its address, and could never reply to it.

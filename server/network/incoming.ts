@@ -5,14 +5,18 @@
 
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
-import { decodeRequestBatch, type MessageBatch, type RequestBatch } from '../../protocol/codec/batch.ts'
+import {
+  type ClientOrPeerBatch,
+  decodeClientOrPeerBatch,
+  type MessageBatch,
+} from '../../protocol/codec/batch.ts'
 import { CodecError, FieldReader, UndecodableMessageError } from '../../protocol/codec/fields.ts'
 import { PAYLOAD_KIND, readPayloadKind } from '../../protocol/codec/payloads.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asServerId, type ServerId } from '../../protocol/ids.ts'
 import type { BufferingConnection } from '../../transport/buffer-memory-limit.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
-import type { ServerContext } from '../context.ts'
+import type { DataServerComponents } from '../context.ts'
 import { logIfEntryUndecodable } from '../hosting/hosted-replicas.ts'
 import type { WorkQueue } from '../scheduler.ts'
 
@@ -27,10 +31,10 @@ const WAITING_BYTES_MAX = 256 * 1024 * 1024
 export class IncomingMessageDispatcher {
   /** Counts the waiting requests of all clients. */
   readonly held = new BufferMemoryLimit(WAITING_BYTES_MAX)
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   readonly #inputs = new Map<string, ClientInput>()
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     this.#server = server
   }
 
@@ -102,14 +106,14 @@ export class IncomingMessageDispatcher {
    * Returns the cluster id of a batch that is meant for another cluster, or null. This happens when the
    * sender has a wrong address, or an address that used to belong to another cluster's server.
    */
-  #otherClusterOf({ cluster }: RequestBatch): string | null {
+  #otherClusterOf({ cluster }: ClientOrPeerBatch): string | null {
     return cluster === undefined || cluster === this.#server.options.clusterId
       ? null
       : cluster.slice(0, NAME_SHOWN)
   }
 
   /** @throws {FrameError} the sender is not a server of this cluster. */
-  #checkServer(batch: RequestBatch, principal: Principal): void {
+  #checkServer(batch: ClientOrPeerBatch, principal: Principal): void {
     const other = this.#otherClusterOf(batch)
     if (other !== null)
       throw new FrameError(
@@ -164,17 +168,17 @@ function isOfServer(payload: Uint8Array): boolean {
   }
 }
 
-function clientsBatchOf(payload: Uint8Array): RequestBatch {
+function clientsBatchOf(payload: Uint8Array): ClientOrPeerBatch {
   try {
-    return decodeRequestBatch(payload)
+    return decodeClientOrPeerBatch(payload)
   } catch (error) {
     throw error instanceof CodecError ? new FrameError(error.message) : error
   }
 }
 
-function batchOf(payload: Uint8Array): RequestBatch {
+function batchOf(payload: Uint8Array): ClientOrPeerBatch {
   try {
-    return decodeRequestBatch(payload)
+    return decodeClientOrPeerBatch(payload)
   } catch (error) {
     const isOther = error instanceof UndecodableMessageError || !(error instanceof CodecError)
     throw isOther ? error : new FrameError(error.message)
@@ -208,13 +212,13 @@ class ClientInput implements BufferingConnection {
   readonly queue: WorkQueue
   heldBytes = 0
   readonly #client: string
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   #waiting: Waiting[] = []
   /** The index of the first payload that has not been handled completely. */
   #first = 0
   #isPaused = false
 
-  constructor(client: string, server: ServerContext) {
+  constructor(client: string, server: DataServerComponents) {
     this.#client = client
     this.#server = server
     this.queue = server.scheduler.queue(() => this.#work())

@@ -4,10 +4,10 @@
  */
 
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
-import { encodeChainPayloads, type MessageWithChainId } from '../../protocol/codec/chain-codec.ts'
-import { encodeServerPayloads } from '../../protocol/codec/client-codec.ts'
+import { encodePeerPayloads, type PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
+import { encodeServerToClientPayloads } from '../../protocol/codec/client-codec.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
-import { chainMessageBytes, serverMessageBytes } from '../../protocol/message-bytes.ts'
+import { peerMessageBytes, serverToClientMessageBytes } from '../../protocol/message-bytes.ts'
 import type { PeerMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS, type Transport } from '../../protocol/transport.ts'
 import type { MessageSender, TrafficAndSyncCounters } from '../environment.ts'
@@ -49,7 +49,7 @@ const NO_LINKS: MessageSender = {
 export class OutgoingMessageBatcher {
   /** Sends the batches. It is replaced once, when the server starts to listen. */
   carrier = NO_LINKS
-  readonly #toServers = new Batches<ServerId, MessageWithChainId>()
+  readonly #toServers = new Batches<ServerId, PeerMessageWithChainId>()
   readonly #toClients = new Batches<string, ServerToClientMessage>()
   /**
    * Clients to which a send has failed in this event loop iteration. They have disconnected, or are too slow
@@ -65,7 +65,7 @@ export class OutgoingMessageBatcher {
 
   toServer(to: ServerId, chain: ChainId, message: PeerMessage): void {
     const batch = this.#toServers.add(to, { chain, message })
-    const bytes = chainMessageBytes(message)
+    const bytes = peerMessageBytes(message)
     this.#onBytes(bytes)
     batch.bytes += bytes
     if (batch.bytes >= PAYLOAD_BYTES) this.#sendServer(batch)
@@ -85,7 +85,7 @@ export class OutgoingMessageBatcher {
   toClient(to: string, message: ServerToClientMessage): void {
     if (this.#refused.has(to)) return
     const batch = this.#toClients.add(to, message)
-    const bytes = serverMessageBytes(message)
+    const bytes = serverToClientMessageBytes(message)
     this.#onBytes(bytes)
     batch.bytes += bytes
     if (batch.bytes >= PAYLOAD_BYTES) this.#sendClient(batch)
@@ -103,7 +103,7 @@ export class OutgoingMessageBatcher {
     this.#toClients.forget(client)
   }
 
-  #sendServer(batch: Batch<ServerId, MessageWithChainId>): void {
+  #sendServer(batch: Batch<ServerId, PeerMessageWithChainId>): void {
     if (batch.items.length > 0) this.carrier.toServer(batch.to, batch.items)
     batch.items = []
     batch.bytes = 0
@@ -171,13 +171,14 @@ export const createMessageSender = (
 ): MessageSender => ({
   toServer: (to, items) => {
     sent.messages += items.length
-    for (const payload of encodeChainPayloads(items, clusterId)) {
+    for (const payload of encodePeerPayloads(items, clusterId)) {
       sent.payloads++
       sent.bytes += payload.length
       if (!transport.send(to, payload)) notSent(to, refusalOf(payload))
     }
   },
-  toClient: (to, messages) => encodeServerPayloads(messages).every((payload) => transport.send(to, payload)),
+  toClient: (to, messages) =>
+    encodeServerToClientPayloads(messages).every((payload) => transport.send(to, payload)),
   waitingBytes: (to) => transport.waitingBytes(to),
   receivedBytes: (from) => transport.receivedBytes?.(from) ?? 0,
   setPaused: (client, isPaused) => transport.setPaused?.(client, isPaused),

@@ -1,8 +1,8 @@
 /** Routes the messages between data servers: those of replicas, probes, and what Redis clients publish. */
 import { type CrossChainRecipient, resolveCrossChainRecipients } from '../../protocol/chain-config.ts'
 import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { NO_CHAIN, type PeerMessage, type ReplicaMessage } from '../../protocol/peer-messages.ts'
-import type { ServerContext } from '../context.ts'
+import { NO_CHAIN_ID, type PeerMessage, type ReplicaMessage } from '../../protocol/peer-messages.ts'
+import type { DataServerComponents } from '../context.ts'
 
 /**
  * Redis pub/sub messages for another server are dropped while more than this many bytes are queued for that
@@ -13,13 +13,13 @@ const WAITING_BYTES_MAX = 16 * 1024 * 1024
 export class PeerRouter {
   /** Called with each message that a Redis client of another server has published. */
   onPublished: (payload: Uint8Array) => void = () => {}
-  readonly #server: ServerContext
+  readonly #server: DataServerComponents
   /**
    * Messages from one chain to another, where both the sending and the receiving replica are on this server.
    */
   readonly #own: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
 
-  constructor(server: ServerContext) {
+  constructor(server: DataServerComponents) {
     this.#server = server
   }
 
@@ -60,7 +60,7 @@ export class PeerRouter {
       const server = asServerId(name)
       const waiting = outgoing.carrier.waitingBytes?.(server) ?? 0
       if (server === id || waiting > WAITING_BYTES_MAX) continue
-      outgoing.toServer(server, NO_CHAIN, { type: 'pubsub', payload })
+      outgoing.toServer(server, NO_CHAIN_ID, { type: 'pubsub', payload })
     }
     iteration.schedule()
   }

@@ -8,11 +8,11 @@ import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId, asServerId } from '../../protocol/ids.ts'
 import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { closedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
+import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
-import type { NodeTls } from '../../runtime/security/tls.ts'
-import { overwriteFileAsync } from '../../runtime/storage/atomic-file.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
+import { overwriteFileStartAsync } from '../../runtime/storage/atomic-file.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import { type DiskSpace, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
@@ -40,7 +40,7 @@ interface OpenDataServerOptions extends DataServerOptions {
   /** The authentication for both sides of a native connection. Default: none. */
   readonly proof?: LinkAuthentication
   /** TLS of native connections over tcp. Default: null, none. */
-  readonly tls?: NodeTls | null
+  readonly tls?: ProcessTlsCertificates | null
   /**
    * Authenticates clients by their certificates if there is no `proof`. Default: null, every client is
    * accepted.
@@ -63,12 +63,12 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   const sent = { messages: 0, payloads: 0, bytes: 0 }
   const server = options.data.read(() => new DataServer(options, nodePorts(options, sent)))
   if (options.memory !== undefined) options.memory.onFailure = (error) => server.failStorage(error)
-  const linkBroke = closedConnectionLogger(
+  const linkBroke = createClosedConnectionLogger(
     logger,
     'the link with another server broke',
     LINK_LINES_PER_SECOND,
   )
-  const notSent = closedConnectionLogger(
+  const notSent = createClosedConnectionLogger(
     logger,
     'another server was not sent what it needs',
     LINK_LINES_PER_SECOND,
@@ -87,7 +87,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
         if (server.view.knows(asServerId(peer))) linkBroke(peer, reason)
         server.onDown(peer, isRefused)
       },
-      onProtocolError: closedConnectionLogger(
+      onProtocolError: createClosedConnectionLogger(
         logger,
         'connection closed: not our protocol, or nobody of ours',
       ),
@@ -120,7 +120,7 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
     disk: options.disk ?? (() => diskSpaceAt(options.data.path)),
     probeDisk: (onEnded) => {
       // A failure is left to the next real write, which reports it.
-      overwriteFileAsync(join(options.data.path, PROBE_FILE), `${Date.now()}\n`).then(onEnded, onEnded)
+      overwriteFileStartAsync(join(options.data.path, PROBE_FILE), `${Date.now()}\n`).then(onEnded, onEnded)
     },
     isStoreWriting: isAnyStoreWritingToDisk,
     cpuMs: () => {

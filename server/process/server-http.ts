@@ -5,7 +5,7 @@ import type { Address } from '../../protocol/transport.ts'
 import { type HttpListener, openHttpListener, type RouteHandler } from '../../runtime/http/listener.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
 import type { AccessControl } from '../../runtime/security/access-control.ts'
-import type { NodeTls } from '../../runtime/security/tls.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { backupRoute } from '../backup/backup-listener.ts'
 import type { DataServer } from '../data-server.ts'
 import { whyServerNotReady } from '../status/readiness.ts'
@@ -18,7 +18,7 @@ export async function openServerHttpListener(options: {
   readonly listen: Address
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
   readonly guard: Pick<AccessControl, 'logins' | 'certificates'>
-  readonly tls: NodeTls | null
+  readonly tls: ProcessTlsCertificates | null
   readonly syncTimes: LatencyHistogram
   readonly logger: Logger
 }): Promise<HttpListener> {

@@ -8,10 +8,10 @@ import {
   CERTIFICATE_METRICS,
   type CertificateMetricsSource,
 } from '../../runtime/metrics/certificate-metrics.ts'
-import { diskMetrics } from '../../runtime/metrics/disk-metrics.ts'
+import { diskSpaceMetrics } from '../../runtime/metrics/disk-metrics.ts'
 import {
-  counter,
-  gauge,
+  defineCounter,
+  defineGauge,
   type MetricFamily,
   type MetricSample,
   PrometheusMetricsPage,
@@ -39,50 +39,63 @@ const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
         times,
       ]),
   },
-  counter('catenary_requests_failed_total', 'Refused requests by error code, with redirects', ({ status }) =>
-    status.failures.map(({ listener, code, count }): MetricSample => [{ listener, code }, count]),
+  defineCounter(
+    'catenary_requests_failed_total',
+    'Refused requests by error code, with redirects',
+    ({ status }) =>
+      status.failures.map(({ listener, code, count }): MetricSample => [{ listener, code }, count]),
   ),
-  gauge('catenary_requests_pending', 'Requests without an answer', ({ status }) => status.pendingRequests),
+  defineGauge(
+    'catenary_requests_pending',
+    'Requests without an answer',
+    ({ status }) => status.pendingRequests,
+  ),
 ]
 
 const SERVER: readonly MetricFamily<ServerMetricsSource>[] = [
-  gauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
+  defineGauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
     whyServerNotReady(status) === null ? 1 : 0,
   ),
-  ...diskMetrics<ServerMetricsSource>(({ status }) => status.disk),
-  gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) => +(status.storage === 'ok')),
-  gauge('catenary_other_cluster', '1 while the reached coordinators serve another cluster', ({ status }) =>
-    status.otherCluster === null ? 0 : 1,
+  ...diskSpaceMetrics<ServerMetricsSource>(({ status }) => status.disk),
+  defineGauge(
+    'catenary_storage_ok',
+    '0 after the disk has failed',
+    ({ status }) => +(status.storage === 'ok'),
   ),
-  gauge(
+  defineGauge(
+    'catenary_other_cluster',
+    '1 while the reached coordinators serve another cluster',
+    ({ status }) => (status.otherCluster === null ? 0 : 1),
+  ),
+  defineGauge(
     'catenary_hears_coordinators',
     '1 while this server is registered, and connected to a coordinator',
     ({ status }) => +status.hearsCoordinators,
   ),
-  gauge(
+  defineGauge(
     'catenary_lease_seconds',
     'Time for which strong reads may still be answered here without the chain; 0 without a lease',
     ({ status }) => status.leaseMs / 1000,
   ),
-  gauge(
+  defineGauge(
     'catenary_lease_margin_seconds',
     'Time that was left at the last renewal of the lease; below 0 if it had expired',
     ({ status }) => status.leaseMarginMs / 1000,
   ),
-  counter('catenary_lease_expiries_total', 'Expired leases', ({ status }) => status.leaseExpiries),
+  defineCounter('catenary_lease_expiries_total', 'Expired leases', ({ status }) => status.leaseExpiries),
   {
     type: 'histogram',
     name: 'catenary_fsync_seconds',
     help: 'Duration of each fdatasync of the log',
     times: ({ syncTimes }) => [[{}, syncTimes.summary]],
   },
-  gauge(
+  defineGauge(
     'catenary_log_unsynced_records',
     'Records of the log that a power cut would lose',
     ({ status }) => status.unsyncedRecords,
   ),
   ...(['messages', 'payloads', 'bytes'] as const).map((what) =>
-    counter<ServerMetricsSource>(
+    defineCounter<ServerMetricsSource>(
       `catenary_link_${what}_total`,
       `Sent to other servers: ${what}. Several messages share a payload`,
       ({ status }) => status.traffic?.[what] ?? 0,
@@ -97,28 +110,28 @@ const eachPeer =
     Object.entries(status.health?.links ?? {}).map(([peer, link]): MetricSample => [{ peer }, value(link)])
 
 const HEALTH: readonly MetricFamily<ServerMetricsSource>[] = [
-  gauge(
+  defineGauge(
     'catenary_typical_sync_seconds',
     'Median of recent syncs, or the age of a running one; 0 unless the durability is sync',
     ({ status }) => (status.health?.syncMs ?? 0) / 1000,
   ),
-  gauge('catenary_disk_hung', '1 while a sync has not ended for seconds', ({ status }) =>
+  defineGauge('catenary_disk_hung', '1 while a sync has not ended for seconds', ({ status }) =>
     status.health?.isDiskHung ? 1 : 0,
   ),
-  gauge(
+  defineGauge(
     'catenary_idle_lag_seconds',
     'Median lag of the event loop while the process uses little CPU time',
     ({ status }) => (status.health?.lagMs ?? 0) / 1000,
   ),
-  gauge('catenary_busy', '1 while the process uses over a quarter of a core', ({ status }) =>
+  defineGauge('catenary_busy', '1 while the process uses over a quarter of a core', ({ status }) =>
     status.health?.isBusy ? 1 : 0,
   ),
-  gauge(
+  defineGauge(
     'catenary_peer_answers',
     '1 if the other server answers probes; 0 if it is silent or refuses connections',
     eachPeer(({ state }) => (state === 'answers' ? 1 : 0)),
   ),
-  gauge(
+  defineGauge(
     'catenary_peer_round_trip_seconds',
     'Median of the recent round trips to the other server',
     eachPeer(({ roundTripMs }) => roundTripMs / 1000),
@@ -136,8 +149,8 @@ const each =
       return number === undefined ? [] : [[{ chain: replica.chain }, Number(number)]]
     })
 
-const gaugeOfEach = (name: string, help: string, value: OfReplica) => gauge(name, help, each(value))
-const counterOfEach = (name: string, help: string, value: OfReplica) => counter(name, help, each(value))
+const gaugeOfEach = (name: string, help: string, value: OfReplica) => defineGauge(name, help, each(value))
+const counterOfEach = (name: string, help: string, value: OfReplica) => defineCounter(name, help, each(value))
 
 /** Builds a gauge with one row for each replica that has a successor. */
 const gaugeOfLinks = (
@@ -145,14 +158,14 @@ const gaugeOfLinks = (
   help: string,
   value: (successor: NonNullable<HostedReplicaStatus['successor']>) => number,
 ) =>
-  gauge(name, help, ({ status }: ServerMetricsSource) =>
+  defineGauge(name, help, ({ status }: ServerMetricsSource) =>
     status.replicas.flatMap(({ chain, successor }): MetricSample[] =>
       successor ? [[{ chain, successor: successor.server }, value(successor)]] : [],
     ),
   )
 
 const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
-  gauge(
+  defineGauge(
     'catenary_replica_role',
     '1 for the role of the replica: head, middle, tail, head and tail, joining, none',
     ({ status }) => status.replicas.map(({ chain, role }): MetricSample => [{ chain, role }, 1]),
@@ -164,7 +177,7 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
     'Serving members of that configuration',
     (of) => of.members.filter(({ serving }) => serving).length,
   ),
-  gauge('catenary_chain_wanted_members', 'Members that the chain should have', ({ status }) => {
+  defineGauge('catenary_chain_wanted_members', 'Members that the chain should have', ({ status }) => {
     const { cluster, replicas } = status
     return cluster
       ? replicas.map(({ chain }): MetricSample => [{ chain }, desiredChainLength(cluster, chain)])

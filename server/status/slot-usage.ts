@@ -53,7 +53,7 @@ export async function measureSlotSizes(snapshot: StoreSnapshot, onPage: () => vo
  * Returns a function that sends `102 Processing` at most once a second, and throws if the client has
  * disconnected.
  */
-export function createHttpKeepAlive(response: ServerResponse): () => void {
+export function createHttpProcessingHeartbeat(response: ServerResponse): () => void {
   let toldMs = performance.now()
   return () => {
     if (response.destroyed) throw new Error('the reader has gone')
@@ -84,7 +84,9 @@ export function slotUsageRoutes(server: DataServer): Record<string, RouteHandler
       const hosted = server.hosted(asChainId(query.get('chain') ?? ''))
       const snapshot = hosted?.status.serving ? hosted.store.openSnapshot() : null
       if (snapshot === null) throw new Error(`${server.id} does not serve that chain`)
-      return measureSlotSizes(snapshot, createHttpKeepAlive(response)).finally(() => snapshot.close())
+      return measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response)).finally(() =>
+        snapshot.close(),
+      )
     }),
     '/slot-load': route(async () => {
       const requests = zeroForEachSlot()

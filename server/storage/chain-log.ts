@@ -13,13 +13,13 @@ const LAG_BYTES = 64 * 1024 * 1024
 const SPANS_PER_LAG = 64
 
 /** The newest position of a chain that has become durable. */
-export interface DurablePosition {
+export interface ChainDurablePosition {
   readonly walPosition: number
   readonly position: LogPosition
   readonly rewrites: number
 }
 
-interface Pending extends DurablePosition {
+interface Pending extends ChainDurablePosition {
   walPosition: number
   position: LogPosition
   rewrites: number
@@ -179,10 +179,10 @@ export class ChainWalManager {
    * Returns, for each chain, the newest position that has become durable since the last call. It skips a
    * chain for which `mayConfirm` returns false.
    */
-  takeDurable(mayConfirm: (chain: ChainId) => boolean): [ChainId, DurablePosition][] {
+  takeDurable(mayConfirm: (chain: ChainId) => boolean): [ChainId, ChainDurablePosition][] {
     // Mutant: ack-before-durable
     const walPosition = this.#wal.durablePosition
-    const durable: [ChainId, DurablePosition][] = []
+    const durable: [ChainId, ChainDurablePosition][] = []
     for (const [chain, track] of this.#tracks) {
       if (track.pending.length === 0 || !mayConfirm(chain)) continue
       let count = 0

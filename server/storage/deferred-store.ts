@@ -1,8 +1,8 @@
 import type {
-  ExpiringKey,
+  ClientSessionRecord,
+  ExpiryIndexEntry,
   ScanOptions,
   SessionQuotaUsage,
-  SessionRecord,
   SessionWriteResults,
   StoredItem,
   StoreMeta,
@@ -79,7 +79,7 @@ export class DeferredApplyStore implements DurableStore {
     this.#current().putSnapshotItem(item)
   }
 
-  putSnapshotSession(record: SessionRecord): void {
+  putSnapshotSession(record: ClientSessionRecord): void {
     this.#current().putSnapshotSession(record)
   }
 
@@ -105,11 +105,11 @@ export class DeferredApplyStore implements DurableStore {
     return this.#store.meta.applied.seq < position.seq
   }
 
-  expired(wallMs: Millis, limit: number, from?: ExpiringKey): ExpiringKey[] {
+  expired(wallMs: Millis, limit: number, from?: ExpiryIndexEntry): ExpiryIndexEntry[] {
     return this.#current().expired(wallMs, limit, from)
   }
 
-  session(session: SessionId): SessionRecord | null {
+  session(session: SessionId): ClientSessionRecord | null {
     return this.#current().session(session)
   }
 
@@ -117,7 +117,7 @@ export class DeferredApplyStore implements DurableStore {
     return this.#current().results(session)
   }
 
-  sessionsAfter(after: SessionId, limit: number): SessionRecord[] {
+  sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[] {
     return this.#current().sessionsAfter(after, limit)
   }
 

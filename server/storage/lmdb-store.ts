@@ -9,10 +9,10 @@
  * position.
  */
 import type {
-  ExpiringKey,
+  ClientSessionRecord,
+  ExpiryIndexEntry,
   ScanOptions,
   SessionQuotaUsage,
-  SessionRecord,
   SessionWriteResults,
   StoredItem,
   StoreMeta,
@@ -172,7 +172,7 @@ export class LmdbStore implements DurableStore {
     this.#schedule()
   }
 
-  putSnapshotSession(record: SessionRecord): void {
+  putSnapshotSession(record: ClientSessionRecord): void {
     this.#sessions.put(record)
     this.#active.sessions.add(record.session)
     this.setMeta({})
@@ -199,10 +199,10 @@ export class LmdbStore implements DurableStore {
     return { applied: this.#applied, memberEpoch, receivingSnapshot }
   }
 
-  expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiringKey[] {
+  expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiryIndexEntry[] {
     const above: UnflushedWriteOverlay[] = []
-    const isNewest = ({ key }: ExpiringKey) => !above.some((overlay) => overlay.items.has(key))
-    const found: ExpiringKey[][] = []
+    const isNewest = ({ key }: ExpiryIndexEntry) => !above.some((overlay) => overlay.items.has(key))
+    const found: ExpiryIndexEntry[][] = []
     for (const overlay of this.#layers()) {
       found.push(takeFirstMatching(overlay.due(wallMs, from), limit, isNewest))
       above.push(overlay)
@@ -213,7 +213,7 @@ export class LmdbStore implements DurableStore {
     return due.slice(0, limit)
   }
 
-  session(session: SessionId): SessionRecord | null {
+  session(session: SessionId): ClientSessionRecord | null {
     return this.#sessions.copy(session)
   }
 
@@ -221,7 +221,7 @@ export class LmdbStore implements DurableStore {
     return this.#sessions.results(session)
   }
 
-  sessionsAfter(after: SessionId, limit: number): SessionRecord[] {
+  sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[] {
     return this.#sessions.after(after, limit)
   }
 

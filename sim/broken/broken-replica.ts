@@ -60,7 +60,7 @@ export function stepForgettingUpstreamDurable(replica: Replica, event: ReplicaEv
  * Lets the replica handle one event as if its whole log were already on its own disk and on those of its
  * predecessors.
  */
-export function stepAssumingAllDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
+export function stepAssumingWholeLogDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (event.type === 'durable') return step(event)
   const { walDurable } = replica
   const { last } = replica.log
@@ -77,7 +77,7 @@ export function stepWithoutEpochFence({ config }: Replica, event: ReplicaEvent, 
   else step({ ...event, message: { ...event.message, epoch: config.epoch } })
 }
 
-export const acceptLinkAtCommitSeq = ({ log }: Replica, message: ChainMessage): ChainMessage =>
+export const rewriteLinkAcceptToCommitSeq = ({ log }: Replica, message: ChainMessage): ChainMessage =>
   message.type === 'link-accept' ? { ...message, last: log.commit.seq } : message
 
 export function stepServingBeforeCatchUp(replica: Replica, event: ReplicaEvent, step: Step): void {

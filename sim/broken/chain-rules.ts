@@ -3,15 +3,15 @@
 import type { ClientWrite, WaitingRead } from '../../chain/events.ts'
 import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
-import type { ChainPlanningContext, ConfigChange } from '../../coordinator/manager/chain-context.ts'
+import type { ChainConfigChange, ChainPlanningContext } from '../../coordinator/manager/chain-context.ts'
 import type { planRequestedHeadChange } from '../../coordinator/manager/shape-rules.ts'
 import { type ChainConfig, findMember, type Member, rotateHeadToTail } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asEpoch, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import {
-  acceptLinkAtCommitSeq,
-  stepAssumingAllDurable,
+  rewriteLinkAcceptToCommitSeq,
   stepAssumingUpstreamDurable,
+  stepAssumingWholeLogDurable,
   stepForgettingUpstreamDurable,
   stepReadingDirtyVersion,
   stepReadingStaleCleanVersion,
@@ -61,7 +61,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
   'ack-before-durable': {
     rule: 'an entry is durable once it was synced, not once it was written',
-    replica: { step: stepAssumingAllDurable },
+    replica: { step: stepAssumingWholeLogDurable },
     mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { seed: 1 } },
   },
   'new-tail-shows-first': {
@@ -89,7 +89,7 @@ export const BREAKABLE_CHAIN_RULES = {
   // Members that join and leave (docs/architecture/failover.md).
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
-    replica: { sends: acceptLinkAtCommitSeq },
+    replica: { sends: rewriteLinkAcceptToCommitSeq },
     mutant: { change: (_real: unknown, { log }: Replica) => log.commit.seq, noticed: { seed: 3 } },
   },
   'no-handoff': {
@@ -223,7 +223,7 @@ function withoutTheDead(config: ChainConfig, isAlive: (server: string) => boolea
 function rotatingAtOnce(
   real: typeof planRequestedHeadChange,
   chain: ChainPlanningContext,
-): ConfigChange | null {
+): ChainConfigChange | null {
   const change = real(chain)
   return change && { ...change, step: 'rotate', members: rotateHeadToTail(chain.config.members) }
 }

@@ -3,10 +3,10 @@
 import { newFailure } from '../../chain/commands/validation.ts'
 import { answerClientWrite, closeInvalidationRound } from '../../replication/hermes/core/coordinator.ts'
 import type {
+  HermesOutbox,
   HermesState,
   InvalidationRound,
-  KeyWithPendingWrites,
-  Outbox,
+  InvalidOrPendingKey,
 } from '../../replication/hermes/core/state.ts'
 import type { BreakableRule, SourceMutation } from './rule.ts'
 
@@ -41,9 +41,9 @@ export const BREAKABLE_HERMES_RULES = {
 function tellingAbort(
   _real: unknown,
   state: HermesState,
-  _busy: KeyWithPendingWrites,
+  _busy: InvalidOrPendingKey,
   round: InvalidationRound,
-  out: Outbox,
+  out: HermesOutbox,
 ): void {
   closeInvalidationRound(state, round)
   for (const { update } of round.answers)

@@ -1,6 +1,6 @@
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
-import type { ConfigProposal } from '../../coordinator/manager/view.ts'
+import type { ChainConfigProposal } from '../../coordinator/manager/view.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -55,7 +55,7 @@ export interface BrokenRaftBehaviour {
 /** How the chain manager behaves without the rule. */
 export interface BrokenChainManagerBehaviour {
   /** Returns the chain configuration that the manager writes, instead of the correct one in `proposal`. */
-  readonly writes?: (proposal: ConfigProposal) => ChainConfig
+  readonly writes?: (proposal: ChainConfigProposal) => ChainConfig
   /**
    * Returns a chain configuration to write without asking the manager's planner, whose assertions are then
    * skipped. Returns null to let the planner decide.
@@ -78,10 +78,10 @@ export interface SourceMutation {
    * marked statement. For example, `() => false` makes a condition always false.
    */
   readonly change: 'remove' | ((real: never, ...given: never[]) => unknown)
-  readonly noticed: MutantSimulationOptions | ByExploration | ByStory
+  readonly noticed: MutantKillingSimulationOptions | ByExploration | ByStory
 }
 
-export interface MutantSimulationOptions {
+export interface MutantKillingSimulationOptions {
   /**
    * The simulation seed to try first, because its run once exposed this mutant (a build without the rule).
    * After any change of the code, another seed may be needed.

@@ -1,7 +1,7 @@
 /** The rules for moving slots between chains (docs/architecture/shards.md), and how to disable each. */
 
 import type { ClientRequest, ClientWrite, ReplicaOutbox } from '../../chain/events.ts'
-import { willOwnKeysSoon } from '../../chain/slots/slot-owner.ts'
+import { isAboutToOwnMovedKeys } from '../../chain/slots/slot-owner.ts'
 import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { newestSeqToVersionOffset } from '../../chain/slots/version-clock.ts'
 import type { Replica } from '../../chain/state.ts'
@@ -141,7 +141,7 @@ function whenCaughtUp(isOrdered: () => boolean, { slots, config }: Replica): boo
 }
 
 function orToCome(ownsKeys: () => boolean, replica: Replica, { command }: ClientRequest): boolean {
-  return ownsKeys() || willOwnKeysSoon(replica, keysOfCommand(command))
+  return ownsKeys() || isAboutToOwnMovedKeys(replica, keysOfCommand(command))
 }
 
 function orStored(ownsKeys: () => boolean, { config, store }: Replica, { command }: ClientRequest): boolean {

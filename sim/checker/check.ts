@@ -1,5 +1,5 @@
 import { type IndexedHistory, indexHistory } from './event-list.ts'
-import { explainViolation } from './explain/reason.ts'
+import { explainLinearizabilityViolation } from './explain/reason.ts'
 import { shrinkHistory } from './explain/shrink.ts'
 import { type LinearizabilityCheckLimits, SearchBudget } from './limits.ts'
 import type { ModelStateMachine } from './machine.ts'
@@ -168,5 +168,5 @@ function explain(
   // enough to explain the failure, so find one.
   const culprit = model.partition(part.operations).find(({ operations }) => fails(operations))
   const smallest = shrinkHistory(culprit?.operations ?? part.operations, fails)
-  return { reason: explainViolation(part.operations, smallest, initial), smallest }
+  return { reason: explainLinearizabilityViolation(part.operations, smallest, initial), smallest }
 }

@@ -9,7 +9,7 @@ import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { assertInvariant } from '../rules/violation.ts'
 import { buildGetOperation, type GeneratedKvOperation } from './kv-operations.ts'
-import { fromProgramResult, operationToProgram } from './programs.ts'
+import { operationToProgram, programResultToOperationResult } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
 
 interface ExpiringKeysOptions {
@@ -117,7 +117,7 @@ export class ExpiryWorkload {
     const next = { ...followed, readsLeft: followed.readsLeft - 1 }
     const policy = this.#rng.pick(READ_POLICIES)
     const done = (result: OperationResult) => {
-      const answer = fromProgramResult(drawn, result)
+      const answer = programResultToOperationResult(drawn, result)
       const found = answer.type === 'values' || answer.type === 'page' ? (answer.values[0] ?? null) : null
       // A scan that misses the key does not prove that the key has expired. It may have moved out of the
       // scanned chain.

@@ -45,7 +45,7 @@ const REGISTERS = 3
 const LONG_KEY_EVERY = 4
 
 /** The keys that a run uses. Each chain has one active group at a time. */
-export class WorkloadKeyGroups {
+export class WorkloadKeyGroupPool {
   readonly chains: readonly ChainId[]
   readonly #current = new Map<ChainId, WorkloadKeyGroup>()
   readonly #all: WorkloadKeyGroup[] = []
@@ -54,7 +54,7 @@ export class WorkloadKeyGroups {
 
   /**
    * @param hashes - whether some groups store their values in hashes. The servers must then run
-   * `runSimProgram`.
+   * `runKvOperationProgram`.
    */
   constructor(chains: readonly ChainId[], { hashes = false } = {}) {
     this.chains = chains

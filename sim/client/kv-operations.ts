@@ -11,7 +11,7 @@ import type {
   WriteCondition,
 } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { type ProtocolTraits, supportsFeature } from '../../protocol/replication.ts'
+import { type ReplicationProtocolTraits, supportsFeature } from '../../protocol/replication.ts'
 import type { KvInput, KvOutput, KvVersionedValue, KvWriteCondition } from '../checker/operations.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { WorkloadKeyGroup } from './key-groups.ts'
@@ -52,7 +52,9 @@ const KINDS = (Object.keys(WEIGHTS) as KvOperationKind[]).flatMap((kind) =>
 const NEEDS = { cas: 'conditions', txn: 'transaction' } as const
 
 /** Returns the kinds of operations that a protocol supports, each as often as its weight says. */
-export const weightedOperationKinds = (protocol: ProtocolTraits): readonly KvOperationKind[] =>
+export const supportedKindsRepeatedByWeight = (
+  protocol: ReplicationProtocolTraits,
+): readonly KvOperationKind[] =>
   KINDS.filter((kind) => supportsFeature(protocol, kind === 'cas' || kind === 'txn' ? NEEDS[kind] : kind))
 
 const encoder = new TextEncoder()

@@ -57,7 +57,10 @@ export function operationToProgram<D extends GeneratedKvOperation>(drawn: D, inH
 }
 
 /** Runs a program from `operationToProgram` on a replica. */
-export function runSimProgram({ keys, payload }: ProgramCall, state: ProgramStoreView): ProgramOutcome {
+export function runKvOperationProgram(
+  { keys, payload }: ProgramCall,
+  state: ProgramStoreView,
+): ProgramOutcome {
   if (state.trimBudget !== undefined)
     return { writes: keys.flatMap((key) => new RegistersInHashes(state).cleanupOf(key)), reply: payload }
   const reader = new FieldReader(payload)
@@ -161,7 +164,10 @@ const fieldOf = (key: Key, born: Seq, side: number): Key =>
   asKey(`${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}1234value${side}`)
 
 /** Converts a program's result into the result that the plain command would have returned. */
-export function fromProgramResult(drawn: GeneratedKvOperation, result: OperationResult): OperationResult {
+export function programResultToOperationResult(
+  drawn: GeneratedKvOperation,
+  result: OperationResult,
+): OperationResult {
   if (drawn.command.type !== 'call') return result
   const values = result.type === 'values' ? result.values : result.type === 'read-back' ? result.reads : []
   const [reply] = values

@@ -1,5 +1,5 @@
 import type { ClientOutbox, OperationResult, SubmittedOperation } from '../../client/core/events.ts'
-import { CLIENT_LIMITS, type ClientLimits } from '../../client/core/limits.ts'
+import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../../client/core/limits.ts'
 import { type ClientState, createClientState } from '../../client/core/state.ts'
 import { readClockAndDetectSuspend, step } from '../../client/core/step.ts'
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
@@ -26,7 +26,7 @@ interface SimClientOptions {
    * write ends with an unknown outcome.
    */
   readonly exactlyOnce: boolean
-  /** The limits that differ from `CLIENT_LIMITS`. */
+  /** The limits that differ from `DEFAULT_CLIENT_LIMITS`. */
   readonly limits?: Partial<ClientLimits>
   /** The zone whose replicas the read policy `nearest` prefers. Default: none. */
   readonly zone?: string | null
@@ -94,7 +94,7 @@ export class SimClient implements ClientOutbox {
         rng: process.rng.fork(`core ${process.incarnation}`),
         zone: this.#options.zone ?? null,
         exactlyOnce,
-        limits: { ...CLIENT_LIMITS, ...this.#options.limits },
+        limits: { ...DEFAULT_CLIENT_LIMITS, ...this.#options.limits },
         cache: caches ? SMALL_CACHE : null,
       })
       this.#transport = new SimTransport({

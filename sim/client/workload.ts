@@ -4,8 +4,8 @@ import type { Consistency } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import {
   findUnsupportedFeature,
-  type ProtocolTraits,
   REPLICATION_PROTOCOLS,
+  type ReplicationProtocolTraits,
   supportsFeature,
 } from '../../protocol/replication.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
@@ -13,7 +13,7 @@ import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { padToBoundaryLength, withBoundaryValues } from './boundary-values.ts'
 import type { HistoryRecorder } from './history.ts'
-import type { WorkloadKeyGroup, WorkloadKeyGroups } from './key-groups.ts'
+import type { WorkloadKeyGroup, WorkloadKeyGroupPool } from './key-groups.ts'
 import {
   buildGetOperation,
   type GeneratedKvOperation,
@@ -21,10 +21,10 @@ import {
   generateRandomGet,
   type KvOperationKind,
   pickWeakConsistencyLevel,
+  supportedKindsRepeatedByWeight,
   toCheckerOutput,
-  weightedOperationKinds,
 } from './kv-operations.ts'
-import { fromProgramResult, operationToProgram } from './programs.ts'
+import { operationToProgram, programResultToOperationResult } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
 import { type CommittedWritesByKey, WeakReadChecker } from './weak-reads.ts'
 
@@ -38,7 +38,7 @@ interface WorkloadOptions {
   readonly rng: Rng
   /** The history and the groups of keys are shared by all clients of a run. */
   readonly history: HistoryRecorder
-  readonly groups: WorkloadKeyGroups
+  readonly groups: WorkloadKeyGroupPool
   /** Range of the pause between an answer and the next operation. */
   readonly thinkMs: readonly [number, number]
   /**
@@ -49,11 +49,11 @@ interface WorkloadOptions {
   /** Share of the operations that use a boundary value for a time, a number or a size. */
   readonly edgeShare: number
   /** Only operations that this protocol supports are drawn. Default: craq. */
-  readonly protocol?: ProtocolTraits
+  readonly protocol?: ReplicationProtocolTraits
   /** The committed history that weak reads are checked against, or null if it is not available. */
   readonly committed: CommittedWritesByKey | null
   /**
-   * Whether the servers can run the simulator's programs (`runSimProgram`), so that operations may be sent as
+   * Whether the servers can run the simulator's programs (`runKvOperationProgram`), so that operations may be sent as
    * programs.
    */
   readonly programs: boolean
@@ -109,7 +109,7 @@ export class KvClientWorkload {
   readonly #processes: LogicalProcess[]
   /** Logical clients that do nothing but use keys while another client is writing them. */
   readonly #echoes: LogicalProcess[] = []
-  readonly #protocol: ProtocolTraits
+  readonly #protocol: ReplicationProtocolTraits
   readonly #kinds: readonly KvOperationKind[]
   readonly #echoRng: Rng
   readonly #edgeRng: Rng
@@ -126,7 +126,7 @@ export class KvClientWorkload {
     this.#client = options.client
     this.#rng = options.rng
     this.#protocol = options.protocol ?? REPLICATION_PROTOCOLS.craq
-    this.#kinds = weightedOperationKinds(this.#protocol)
+    this.#kinds = supportedKindsRepeatedByWeight(this.#protocol)
     this.#echoRng = options.rng.fork('echoes')
     this.#edgeRng = options.rng.fork('edges')
     this.#programRng = options.rng.fork('procedures') // keep this label: it is part of the rng's seed
@@ -327,7 +327,7 @@ export class KvClientWorkload {
         const output =
           isBlind && result.type === 'written'
             ? {}
-            : toCheckerOutput(drawn.input, fromProgramResult(drawn, result))
+            : toCheckerOutput(drawn.input, programResultToOperationResult(drawn, result))
         process.note('ok', () => `${op} ${JSON.stringify(output)}`)
         this.#checker?.saw(group.chain, result)
         if (output === null) this.#history.fail(op, result.type)

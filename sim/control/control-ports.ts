@@ -5,15 +5,15 @@ import type { SimProcess } from '../kernel/process.ts'
 import {
   createSimSessionEnvironment,
   SimIncarnationTimersAndLinks,
-  type SimProcessContext,
+  type SimProcessAndNetwork,
 } from './session-platform.ts'
 
 /**
  * Creates the simulated interfaces to the outside ("ports") that the chain manager and a server's membership
  * code use. They work until the process crashes.
  */
-export function createSimControlPlaneIo(
-  site: SimProcessContext,
+export function createSimControlPlaneEnvironment(
+  site: SimProcessAndNetwork,
   incarnation = new SimIncarnationTimersAndLinks(site),
 ): ControlPlaneEnvironment {
   const platform = createSimSessionEnvironment(site, incarnation)

@@ -1,6 +1,6 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { chainIdsForCount } from '../../coordinator/manager/placement.ts'
-import { recoverChainConfigs, withRaisedChainCount } from '../../coordinator/manager/recovery.ts'
+import { recoverChainConfigs, withChainCountCoveringKnownChains } from '../../coordinator/manager/recovery.ts'
 import {
   readZnodesBeforeRecovery,
   writeRecoveredClusterState,
@@ -26,7 +26,7 @@ export async function rebuildZnodeTreeFromServers(
   const newest = newestClusterOptions(heard.flatMap(({ cluster }) => cluster ?? []))
   if (newest === null) return false
   const reports = heard.map(toCoordinatorRecoveryReport)
-  const options = withRaisedChainCount(newest, reports)
+  const options = withChainCountCoveringKnownChains(newest, reports)
   const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
   const found = recoverChainConfigs(chainIdsForCount(options.chainCount), reports, kept)
   // A server may have been assigned to a new chain without knowing it yet. Recovery then suspects that the

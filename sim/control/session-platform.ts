@@ -1,7 +1,7 @@
 import type {
+  CoordinatorSessionEnvironment,
   CoordinatorSocket,
   CoordinatorSocketEvents,
-  SessionSocketsAndClock,
 } from '../../client/coordinator/platform.ts'
 import type { TimerHandle, Timers } from '../../protocol/timers.ts'
 import type { SimConnectionEndpoint } from '../kernel/connection.ts'
@@ -15,7 +15,7 @@ import type { SimProcess } from '../kernel/process.ts'
 export const COORDINATOR_CLIENT_LISTENER_NAME = 'client'
 
 /** The environment of simulated code: its process and the network. */
-export interface SimProcessContext {
+export interface SimProcessAndNetwork {
   readonly process: SimProcess
   readonly network: Network
 }
@@ -29,10 +29,10 @@ const NO_LINK: CoordinatorSocket = { write: () => {}, destroy: () => {} }
  * this class ignores all calls once its incarnation has ended.
  */
 export class SimIncarnationTimersAndLinks {
-  readonly #site: SimProcessContext
+  readonly #site: SimProcessAndNetwork
   readonly #incarnation: number
 
-  constructor(site: SimProcessContext) {
+  constructor(site: SimProcessAndNetwork) {
     this.#site = site
     this.#incarnation = site.process.incarnation
   }
@@ -96,9 +96,9 @@ export class SimIncarnationTimersAndLinks {
  * session.
  */
 export function createSimSessionEnvironment(
-  site: SimProcessContext,
+  site: SimProcessAndNetwork,
   incarnation = new SimIncarnationTimersAndLinks(site),
-): SessionSocketsAndClock {
+): CoordinatorSessionEnvironment {
   return {
     timers: {
       ...incarnation.timers,

@@ -4,14 +4,14 @@ import {
   type ManagerOptions,
 } from '../../coordinator/manager-process/manager-loop.ts'
 import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
-import { CLUSTER_ID } from '../server/sim-data-server.ts'
-import { createSimControlPlaneIo } from './control-ports.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessContext } from './session-platform.ts'
+import { DEFAULT_SIM_CLUSTER_ID } from '../server/sim-data-server.ts'
+import { createSimControlPlaneEnvironment } from './control-ports.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-platform.ts'
 
 type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
   /** Names of the coordinators' processes. */
   readonly coordinators: readonly string[]
-  /** The id that the manager uses if it has to create the cluster. Default: `CLUSTER_ID`. */
+  /** The id that the manager uses if it has to create the cluster. Default: `DEFAULT_SIM_CLUSTER_ID`. */
   readonly clusterId?: string
 }
 
@@ -24,14 +24,14 @@ export class SimChainManager {
   readonly #manager: Manager
 
   constructor(
-    site: SimProcessContext,
-    { coordinators, clusterId = CLUSTER_ID, ...options }: SimManagerOptions,
+    site: SimProcessAndNetwork,
+    { coordinators, clusterId = DEFAULT_SIM_CLUSTER_ID, ...options }: SimManagerOptions,
   ) {
     this.#incarnation = new SimIncarnationTimersAndLinks(site)
     this.#manager = new ManagerLoop(
       { ...options, coordinator: coordinators },
       {
-        ...createSimControlPlaneIo(site, this.#incarnation),
+        ...createSimControlPlaneEnvironment(site, this.#incarnation),
         newClusterId: () => clusterId,
         treeAcl: null,
       },

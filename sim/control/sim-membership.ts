@@ -3,23 +3,23 @@ import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import { ClusterMembershipAgent } from '../../server/membership/membership.ts'
 import type { MembershipOptions } from '../../server/membership/membership-ports.ts'
-import { createSimControlPlaneIo } from './control-ports.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessContext } from './session-platform.ts'
+import { createSimControlPlaneEnvironment } from './control-ports.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-platform.ts'
 
 /**
  * Runs the real membership code of a data server (its session with the coordinators, and its lease) in a
  * simulated process, until that process ends.
  */
-export class SimServerMembership {
+export class SimMembershipAgent {
   readonly #incarnation: SimIncarnationTimersAndLinks
   readonly #membership: ClusterMembershipAgent
 
   /** @param options.coordinators - names of the coordinators' processes. */
-  constructor(site: SimProcessContext, options: Omit<MembershipOptions, 'ports'>) {
+  constructor(site: SimProcessAndNetwork, options: Omit<MembershipOptions, 'ports'>) {
     this.#incarnation = new SimIncarnationTimersAndLinks(site)
     this.#membership = new ClusterMembershipAgent({
       ...options,
-      ports: createSimControlPlaneIo(site, this.#incarnation),
+      ports: createSimControlPlaneEnvironment(site, this.#incarnation),
     })
   }
 

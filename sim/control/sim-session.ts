@@ -1,6 +1,6 @@
 import type { CoordinatorClient, CoordinatorOptions } from '../../client/coordinator/api.ts'
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
-import { createSimSessionEnvironment, type SimProcessContext } from './session-platform.ts'
+import { createSimSessionEnvironment, type SimProcessAndNetwork } from './session-platform.ts'
 
 /**
  * Opens a session of the real coordinator client in the current incarnation of a simulated process. `servers`
@@ -10,6 +10,6 @@ import { createSimSessionEnvironment, type SimProcessContext } from './session-p
  * scheduler runs the resulting promise callbacks.
  */
 export const openSimCoordinatorSession = (
-  site: SimProcessContext,
+  site: SimProcessAndNetwork,
   options: CoordinatorOptions,
 ): CoordinatorClient => openCoordinatorClient(options, createSimSessionEnvironment(site))

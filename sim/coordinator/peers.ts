@@ -3,9 +3,9 @@
  * coordinator/process/peer-links.ts does.
  */
 
-import type { PeerSender } from '../../coordinator/process/member-environment.ts'
+import type { CoordinatorMessageSender } from '../../coordinator/process/member-environment.ts'
 import type { CoordinatorMessage, CoordinatorMessageBatch } from '../../coordinator/process/peer-messages.ts'
-import type { MemberId } from '../../coordinator/raft/ids.ts'
+import type { RaftMemberId } from '../../coordinator/raft/ids.ts'
 import type { SimTransport } from '../kernel/transport.ts'
 
 /**
@@ -18,11 +18,11 @@ export interface RaftPeerMessageCodec {
 }
 
 /** Sends messages by reference, which is cheap, or as bytes. */
-export class SimRaftPeerTransport implements PeerSender {
+export class SimRaftPeerTransport implements CoordinatorMessageSender {
   readonly #transport: SimTransport
   readonly #ensembleId: () => string
   readonly #codec: RaftPeerMessageCodec | null
-  readonly #batches = new Map<MemberId, CoordinatorMessage[]>()
+  readonly #batches = new Map<RaftMemberId, CoordinatorMessage[]>()
 
   constructor(transport: SimTransport, ensembleId: () => string, codec: RaftPeerMessageCodec | null) {
     this.#transport = transport
@@ -30,13 +30,13 @@ export class SimRaftPeerTransport implements PeerSender {
     this.#codec = codec
   }
 
-  send(to: MemberId, message: CoordinatorMessage): void {
+  send(to: RaftMemberId, message: CoordinatorMessage): void {
     const batch = this.#batches.get(to)
     if (batch === undefined) this.#batches.set(to, [message])
     else batch.push(message)
   }
 
-  flush(): readonly MemberId[] {
+  flush(): readonly RaftMemberId[] {
     for (const [to, messages] of this.#batches) {
       const payload: CoordinatorMessageBatch = { ensembleId: this.#ensembleId(), messages }
       this.#transport.send(to, this.#codec === null ? payload : this.#codec.encode(payload))
@@ -46,7 +46,7 @@ export class SimRaftPeerTransport implements PeerSender {
   }
 }
 
-const NOBODY: readonly MemberId[] = []
+const NOBODY: readonly RaftMemberId[] = []
 
 /**
  * Returns the messages in a received payload. The receiver gets its own copy of the commands, because a Raft

@@ -1,13 +1,13 @@
 import { CoordinatorMember } from '../../coordinator/process/member.ts'
-import type { MemberEnvironment } from '../../coordinator/process/member-environment.ts'
+import type { CoordinatorMemberEnvironment } from '../../coordinator/process/member-environment.ts'
 import { type CoordinatorMemberSettings, findOwnMember } from '../../coordinator/process/options.ts'
 import type { CoordinatorMessage, CoordinatorMessageBatch } from '../../coordinator/process/peer-messages.ts'
-import { asMemberId } from '../../coordinator/raft/ids.ts'
+import { asRaftMemberId } from '../../coordinator/raft/ids.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { traceLogger } from '../control/control-ports.ts'
-import { COORDINATOR_CLIENT_LISTENER_NAME, type SimProcessContext } from '../control/session-platform.ts'
+import { COORDINATOR_CLIENT_LISTENER_NAME, type SimProcessAndNetwork } from '../control/session-platform.ts'
 import { CorruptSimLogError, type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
 import { type MessageFaultRates, SimTransport } from '../kernel/transport.ts'
 import type { ObservedCoordinator } from '../observer/view.ts'
@@ -22,7 +22,7 @@ import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-disk.ts'
 export const RAFT_PEER_LISTENER_NAME = 'peer'
 const STOP_LOOK_MS = 1
 
-export interface SimCoordinatorOptions extends SimProcessContext {
+export interface SimCoordinatorOptions extends SimProcessAndNetwork {
   /**
    * The process names of all coordinators, including this one. Each name ends in a number, as in
    * `coordinator-1`.
@@ -153,7 +153,7 @@ export class SimCoordinator implements ObservedCoordinator {
       harsh,
       events: {
         onPayload: (from, payload) => this.#onPayload(from, payload),
-        onDown: (peer, _reason, isRefused) => present()?.onLinkLost(asMemberId(peer), isRefused),
+        onDown: (peer, _reason, isRefused) => present()?.onLinkLost(asRaftMemberId(peer), isRefused),
       },
     })
     network.listen(process, COORDINATOR_CLIENT_LISTENER_NAME, (link, from) => {
@@ -169,7 +169,7 @@ export class SimCoordinator implements ObservedCoordinator {
     return new CoordinatorMember(this.#settings, this.#ports(peers), { storage, stored, snapshot })
   }
 
-  #ports(peers: SimRaftPeerTransport): MemberEnvironment {
+  #ports(peers: SimRaftPeerTransport): CoordinatorMemberEnvironment {
     const { process } = this.#options
     const rng = process.rng.fork(`member ${process.incarnation}`)
     return {
@@ -199,7 +199,7 @@ export class SimCoordinator implements ObservedCoordinator {
     if (this.#failure !== null) return
     process.note('hears', () => `${from}: ${wordsOf(payload)}`)
     try {
-      this.#member?.onPayload(asMemberId(from), unpackRaftPeerMessages(payload, codec))
+      this.#member?.onPayload(asRaftMemberId(from), unpackRaftPeerMessages(payload, codec))
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       process.note('not our protocol', () => `${from}: ${error.message}`)

@@ -3,11 +3,11 @@
  * files.
  */
 
-import type { RecoveredRaftState } from '../../coordinator/process/member-environment.ts'
+import type { OpenedRaftStorageAndSnapshot } from '../../coordinator/process/member-environment.ts'
 import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../../coordinator/raft/events.ts'
-import { EMPTY_SNAPSHOT } from '../../coordinator/raft/state.ts'
+import { EMPTY_SNAPSHOT_META } from '../../coordinator/raft/state.ts'
 import { concatBytes } from '../../protocol/concat-bytes.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 
@@ -44,11 +44,11 @@ export class SimSnapshotStorage implements SnapshotStore {
   }
 
   get newest(): SnapshotMeta {
-    return this.#stored[0]?.meta ?? EMPTY_SNAPSHOT
+    return this.#stored[0]?.meta ?? EMPTY_SNAPSHOT_META
   }
 
   /** Loads the newest snapshot for a new incarnation. @throws {CorruptSimSnapshotError} */
-  load(): RecoveredRaftState['snapshot'] {
+  load(): OpenedRaftStorageAndSnapshot['snapshot'] {
     this.#staged = null
     const [newest] = this.#stored
     return newest === undefined ? null : { meta: newest.meta, payload: verified(newest.bytes) }

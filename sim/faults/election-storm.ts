@@ -1,7 +1,13 @@
 import type { Rng } from '../kernel/rng.ts'
 import { type FaultGeneratorOptions, generateOldTermLeaderFault } from './generate-plan.ts'
 import type { FaultKind } from './kinds.ts'
-import type { Fault, FaultPlan, FaultTargetSelector, ScheduledFault, SimEnvironment } from './plan.ts'
+import type {
+  Fault,
+  FaultPlan,
+  FaultTargetSelector,
+  ScheduledFault,
+  SimNetworkDiskClockSettings,
+} from './plan.ts'
 
 /**
  * Draws an election storm: a run with only coordinators and their clients, and several faults per election.
@@ -141,7 +147,7 @@ const FAULTS: { readonly [K in (typeof TROUBLE)[number]]: (context: DrawContext)
   }),
 }
 
-function drawEnvironment(rng: Rng): SimEnvironment {
+function drawEnvironment(rng: Rng): SimNetworkDiskClockSettings {
   const latency = rng.scale(500, 20_000)
   const sync = rng.scale(100, 3_000)
   return {

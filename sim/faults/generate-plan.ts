@@ -5,7 +5,7 @@ import {
   COORDINATOR_DATA_LOSS_FAULT_KINDS,
   DEFAULT_FAULT_KINDS,
   type FaultKind,
-  PERMANENT_FAULT_KINDS,
+  POSSIBLY_PERMANENT_FAULT_KINDS,
 } from './kinds.ts'
 import type {
   Fault,
@@ -13,7 +13,7 @@ import type {
   FaultTargetSelector,
   NetworkPartitionShape,
   ScheduledFault,
-  SimEnvironment,
+  SimNetworkDiskClockSettings,
 } from './plan.ts'
 
 export interface FaultGeneratorOptions {
@@ -190,7 +190,7 @@ function aftershocks(
  */
 function lastingFaults(context: DrawContext, kinds: readonly FaultKind[]): ScheduledFault[] {
   const { rng, durationMs } = context
-  const lasting = kinds.filter((kind) => PERMANENT_FAULT_KINDS.includes(kind))
+  const lasting = kinds.filter((kind) => POSSIBLY_PERMANENT_FAULT_KINDS.includes(kind))
   return Array.from({ length: lasting.length === 0 ? 0 : rng.below(3) }, () => {
     const kind = rng.pick(lasting)
     const fault = FAULTS[kind](context)
@@ -505,7 +505,7 @@ function drawHarsh(rng: Rng): MessageFaultRates {
 function drawEnvironment(
   { rng, coordinators, servers }: DrawContext,
   kinds: readonly FaultKind[],
-): SimEnvironment {
+): SimNetworkDiskClockSettings {
   const latency = rng.scale(50, 20_000)
   const sync = rng.scale(20, 10_000)
   const clockRates: Record<string, number> = {}

@@ -88,7 +88,7 @@ export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
 ]
 
 /** Kinds of faults that may last for ever, and that a chain must get over by itself. */
-export const PERMANENT_FAULT_KINDS: readonly FaultKind[] = [
+export const POSSIBLY_PERMANENT_FAULT_KINDS: readonly FaultKind[] = [
   'vanish',
   'long-pause',
   'partition',

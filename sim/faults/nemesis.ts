@@ -1,6 +1,6 @@
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
-import type { ClusterFaultControls } from '../cluster-faults.ts'
+import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
 import { Rng } from '../kernel/rng.ts'
 import { FAULTS_ALLOWED_AFTER_OLD_RESTORE } from './kinds.ts'
 import { LinkFaultTracker } from './link-faults.ts'
@@ -48,7 +48,7 @@ const AMBUSH_MS = 10
  * nemesis.heal()
  */
 export class NemesisFaultInjector {
-  readonly #cluster: ClusterFaultControls
+  readonly #cluster: FaultInjectorClusterAccess
   readonly #plan: FaultPlan
   readonly #links: LinkFaultTracker
   readonly #timers = new Set<TimerHandle>()
@@ -74,7 +74,7 @@ export class NemesisFaultInjector {
   #harsh = 0
   #healing = false
 
-  constructor(cluster: ClusterFaultControls, plan: FaultPlan) {
+  constructor(cluster: FaultInjectorClusterAccess, plan: FaultPlan) {
     this.#cluster = cluster
     this.#plan = plan
     this.#links = new LinkFaultTracker(cluster.network)

@@ -1,5 +1,5 @@
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
-import type { ClusterFaultControls } from '../cluster-faults.ts'
+import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
 import type { Fault } from './plan.ts'
 import { findRaftLeader } from './targets.ts'
 
@@ -10,7 +10,7 @@ export type OldTermLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
  * these faults when it heals the cluster.
  */
 interface OldLeaderTools {
-  readonly cluster: ClusterFaultControls
+  readonly cluster: FaultInjectorClusterAccess
   after(ms: number, run: () => void): void
   cut(pairs: readonly (readonly [string, string])[]): void
   restore(pairs: readonly (readonly [string, string])[]): void

@@ -195,7 +195,7 @@ const environment = v.object({
   // Rate of each process's clock, by name. Default: 1.
   clockRates: recordSchema(positiveNumberSchema),
 })
-export type SimEnvironment = SchemaOutput<typeof environment>
+export type SimNetworkDiskClockSettings = SchemaOutput<typeof environment>
 
 const plan = v.object({
   seed: countSchema,

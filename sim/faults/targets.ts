@@ -1,7 +1,7 @@
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
-import { type ClusterFaultControls, resolveFaultTargetChain } from '../cluster-faults.ts'
+import { type FaultInjectorClusterAccess, resolveFaultTargetChain } from '../cluster-faults.ts'
 import type { ObservedCluster } from '../observer/view.ts'
 import { findMemberByIncarnation } from '../rules/configurations.ts'
 import type { FaultTargetSelector } from './plan.ts'
@@ -11,7 +11,7 @@ import type { FaultTargetSelector } from './plan.ts'
  * skipped.
  */
 export function resolveFaultTarget(
-  cluster: ClusterFaultControls,
+  cluster: FaultInjectorClusterAccess,
   target: FaultTargetSelector,
 ): string | null {
   switch (target.role) {
@@ -39,7 +39,7 @@ export function resolveFaultTarget(
   }
 }
 
-function moverOf(cluster: ClusterFaultControls, part: 'manager' | 'from' | 'to'): string | null {
+function moverOf(cluster: FaultInjectorClusterAccess, part: 'manager' | 'from' | 'to'): string | null {
   const [move] = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
   if (move === undefined) return null
   return part === 'manager'
@@ -49,7 +49,7 @@ function moverOf(cluster: ClusterFaultControls, part: 'manager' | 'from' | 'to')
 
 /** Returns the heads of the old and the new chain, if a slot move is in this stage. */
 export function findChainHeadsOfSlotMove(
-  cluster: ClusterFaultControls,
+  cluster: FaultInjectorClusterAccess,
   stage: 'copy' | 'handover',
 ): [string, string] | null {
   const moves = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
@@ -97,7 +97,7 @@ function memberAt(
  * A server counts as present if it is connected with a live session, and has heard of its drops. A session
  * alone is not enough, because a frozen member is dropped before its session ends.
  */
-export function mayRestoreStaleBackup(cluster: ClusterFaultControls): boolean {
+export function mayRestoreStaleBackup(cluster: FaultInjectorClusterAccess): boolean {
   const { view } = cluster
   const trees = view.coordinators.flatMap(({ tree }) => tree ?? [])
   const [newest] = trees.sort((a, b) => b.zxid - a.zxid)
@@ -111,7 +111,7 @@ export function mayRestoreStaleBackup(cluster: ClusterFaultControls): boolean {
 }
 
 function hasMissedItsDrop(
-  cluster: ClusterFaultControls,
+  cluster: FaultInjectorClusterAccess,
   { chain, serving, self, incarnation }: Replica,
 ): boolean {
   const config = cluster.config(chain)
@@ -131,7 +131,7 @@ function hasMissedItsDrop(
  *   that lacks them (docs/OPERATIONS.md, Losing coordinators).
  */
 export function isDiskLossTolerable(
-  cluster: ClusterFaultControls,
+  cluster: FaultInjectorClusterAccess,
   name: string,
   rotten: ReadonlySet<string>,
 ): boolean {

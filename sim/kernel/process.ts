@@ -15,7 +15,7 @@ const ITERATIONS_MAX = 1000
 type StopReason = 'pause' | 'suspend'
 
 /** The parts that all processes of one simulation share. */
-export interface SharedSimServices {
+export interface SimKernelServices {
   readonly scheduler: VirtualTimeScheduler
   readonly trace: HashedEventTrace
   /**
@@ -36,7 +36,7 @@ export interface SharedSimServices {
  */
 export class SimProcess {
   readonly name: string
-  readonly kernel: SharedSimServices
+  readonly kernel: SimKernelServices
   readonly rng: Rng
   /** Number of this incarnation. Callbacks of earlier incarnations do nothing. */
   incarnation = 0
@@ -73,7 +73,7 @@ export class SimProcess {
    */
   #acting = false
 
-  constructor(kernel: SharedSimServices, name: string, rng: Rng) {
+  constructor(kernel: SimKernelServices, name: string, rng: Rng) {
     this.kernel = kernel
     this.#iterationUs = kernel.iterationUs ?? ITERATION_US
     this.name = name

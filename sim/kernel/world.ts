@@ -1,6 +1,6 @@
 import { Network } from './network.ts'
 import { LAN_TIMING_MODEL, type NetworkTimingModel } from './network-model.ts'
-import { type SharedSimServices, SimProcess } from './process.ts'
+import { type SimKernelServices, SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
 import { VirtualTimeScheduler } from './scheduler.ts'
 import { HashedEventTrace } from './trace.ts'
@@ -10,7 +10,7 @@ export interface SimWorldOptions {
   readonly trace?: HashedEventTrace
   /** Default: `LAN_TIMING_MODEL`. */
   readonly network?: NetworkTimingModel
-  /** See `SharedSimServices.iterationUs`. */
+  /** See `SimKernelServices.iterationUs`. */
   readonly iterationUs?: number
 }
 
@@ -31,7 +31,7 @@ export class SimWorld {
   /** Unexpected exceptions. Each has crashed its process. */
   readonly bugs: { readonly process: string; readonly error: unknown }[] = []
   readonly processes = new Map<string, SimProcess>()
-  readonly #kernel: SharedSimServices
+  readonly #kernel: SimKernelServices
 
   constructor({
     rng,

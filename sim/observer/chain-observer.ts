@@ -25,7 +25,7 @@ import { checkAdjacentReplicaInvariants } from '../rules/neighbours.ts'
 import { assertInvariant } from '../rules/violation.ts'
 import { CommittedLog } from './committed-log.ts'
 import {
-  createObservedState,
+  createObservedReplicaState,
   findNewReadWaitingForTail,
   matchesObservedState,
   type ObservedReplicaState,
@@ -179,7 +179,7 @@ export class ChainInvariantObserver {
     let seen = chain.seen.get(server.name)
     if (seen?.replica === replica && matchesObservedState(seen, replica)) return
     if (seen?.replica !== replica) {
-      seen = createObservedState(replica)
+      seen = createObservedReplicaState(replica)
       chain.seen.set(server.name, seen)
     }
     if (replica.config !== seen.config) this.#checkConfig(chain, seen, replica)

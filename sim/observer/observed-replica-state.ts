@@ -30,7 +30,7 @@ export interface ObservedReplicaState {
   linked: boolean
 }
 
-export const createObservedState = (replica: Replica): ObservedReplicaState => ({
+export const createObservedReplicaState = (replica: Replica): ObservedReplicaState => ({
   replica,
   config: null,
   incarnation: replica.incarnation,

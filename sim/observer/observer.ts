@@ -5,7 +5,7 @@ import { LeaseInvariantObserver } from './lease-observer.ts'
 import { RaftInvariantObserver } from './raft-observer.ts'
 import { ReplicaRuleObserver } from './replica-observer.ts'
 import { SessionGuaranteeObserver } from './session-observer.ts'
-import { CommittedZnodeTreeObserver, type ZnodeCommitCallbacks } from './tree-observer.ts'
+import { CommittedZnodeTreeObserver, type CoordinatorCommitCallbacks } from './tree-observer.ts'
 import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
 /**
@@ -42,7 +42,7 @@ export class ClusterInvariantObserver {
     this.raft = new RaftInvariantObserver(view, (entry, who) => this.tree.commit(entry, who))
   }
 
-  readonly #treeListener: ZnodeCommitCallbacks = {
+  readonly #treeListener: CoordinatorCommitCallbacks = {
     onConfig: (before, config) => {
       this.chains.onConfig(before, config)
       this.leases.onConfig(before, config)

@@ -3,13 +3,13 @@ import type { Term } from '../../coordinator/raft/ids.ts'
 import { asLogIndex } from '../../coordinator/raft/ids.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import {
-  type CommittedEntry,
   checkDurableOnMajority,
   checkElectionSafety,
   checkLeaderCompleteness,
   checkLogMatching,
   type EntryWithPreviousTerm,
-  isSameEntry,
+  isSameRaftEntry,
+  type RaftEntryWithCommitTerm,
 } from '../rules/raft.ts'
 import { assertInvariant } from '../rules/violation.ts'
 import type { ObservedCluster, ObservedCoordinator } from './view.ts'
@@ -43,7 +43,7 @@ export class RaftInvariantObserver {
   /** For each index and term, the first entry with them that the observer saw in any member's log. */
   readonly #known = new Map<number, Map<number, EntryWithPreviousTerm>>()
   /** `#committed[i]` has index i + 1. */
-  readonly #committed: CommittedEntry[]
+  readonly #committed: RaftEntryWithCommitTerm[]
   /** Members whose disk was lost since they were seen last. */
   readonly #wiped = new Set<string>()
   readonly #onCommitted: (entry: LogEntry, who: string) => void
@@ -144,7 +144,7 @@ export class RaftInvariantObserver {
     if (seen.led?.term === term) {
       const { last, lastIndex } = seen.led
       const held = log.slice(asLogIndex(lastIndex), asLogIndex(lastIndex))[0]
-      const kept = lastIndex <= log.base.lastIndex || last === null || isSameEntry(last, held)
+      const kept = lastIndex <= log.base.lastIndex || last === null || isSameRaftEntry(last, held)
       assertInvariant(
         'LeaderAppendOnly',
         log.last >= lastIndex && kept,

@@ -1,5 +1,5 @@
 import {
-  chainDurableSeq,
+  durableSeqFromHeadToHere,
   isJoiner,
   localDurableSeq,
   ownMemberRecord,
@@ -161,7 +161,7 @@ export class ReplicaRuleObserver {
   #checkHeir(replica: Replica): void {
     const { chain, self, incarnation } = replica
     const committed = this.#known.committed(chain)
-    if (chainDurableSeq(replica) >= committed || this.#overridden.has(chain)) return
+    if (durableSeqFromHeadToHere(replica) >= committed || this.#overridden.has(chain)) return
     const newest = this.#known.config(chain)
     if (newest === null || findMemberByIncarnation(newest, { server: self, incarnation }) === null) return
     assertInvariant(
@@ -169,7 +169,7 @@ export class ReplicaRuleObserver {
       !this.#sync,
       self,
       () =>
-        `serves in ${describeChainConfig(newest)} and knows only ${chainDurableSeq(replica)} to be durable here and above ` +
+        `serves in ${describeChainConfig(newest)} and knows only ${durableSeqFromHeadToHere(replica)} to be durable here and above ` +
         `(${replica.walDurable} here); committed is up to ${committed}: as the tail it would know less than was shown`,
     )
   }

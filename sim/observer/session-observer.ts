@@ -1,7 +1,7 @@
 import type {
+  CoordinatorSessionEnvironment,
   CoordinatorSocket,
   CoordinatorSocketEvents,
-  SessionSocketsAndClock,
 } from '../../client/coordinator/platform.ts'
 import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import { RESERVED_XIDS, WATCH_EVENT_TYPES, type ZkRequest } from '../../protocol/zookeeper/ops.ts'
@@ -79,7 +79,7 @@ export class SessionGuaranteeObserver {
    * Wraps the client's network interface, so that this observer reads every packet before it is passed on. A
    * violation is thrown from the code that receives the packet.
    */
-  watching(platform: SessionSocketsAndClock): SessionSocketsAndClock {
+  watching(platform: CoordinatorSessionEnvironment): CoordinatorSessionEnvironment {
     return {
       ...platform,
       dial: (address, events) => {

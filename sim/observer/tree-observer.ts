@@ -23,7 +23,7 @@ const LEASES = `${CLUSTER_ZNODE_PATHS.leases}/`
 const TEXT = new TextDecoder()
 
 /** Receives the changes that the coordinators have committed. */
-export interface ZnodeCommitCallbacks {
+export interface CoordinatorCommitCallbacks {
   /** A configuration was written. `before` is the one that it replaces. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void
   /** A server has stated the length of its lease. `isRenewal` is false if that has created the znode. */
@@ -39,7 +39,7 @@ export type WatchKind = 'data' | 'child'
  */
 export class CommittedZnodeTreeObserver {
   readonly #view: ObservedCluster
-  readonly #listener: ZnodeCommitCallbacks
+  readonly #listener: CoordinatorCommitCallbacks
   readonly #machine = new CoordinatorStateMachine()
   readonly #configs = new Map<string, ChainConfig>()
   /** The zxids of all changes, ascending, by kind and path. */
@@ -55,7 +55,7 @@ export class CommittedZnodeTreeObserver {
     { owner: SessionOwnerConnection; order: number; readonly newest: Map<number, number> }
   >()
 
-  constructor(view: ObservedCluster, listener: ZnodeCommitCallbacks) {
+  constructor(view: ObservedCluster, listener: CoordinatorCommitCallbacks) {
     this.#view = view
     this.#listener = listener
   }

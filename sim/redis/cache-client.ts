@@ -2,9 +2,9 @@
 
 import type { Key } from '../../protocol/ids.ts'
 import { databaseKeyPrefix, splitDatabaseKey } from '../../redis/keys/databases.ts'
-import type { SimRedisConnection } from './connection.ts'
+import type { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
-import { normalizeReplies, type RedisModelInput } from './model.ts'
+import { formatRepliesForComparison, type RedisModelInput } from './model.ts'
 import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
 import { type GeneratedRedisCommand, redisOperationKeys } from './operation.ts'
 import { isErrorReply, RESP_NULL, type RespReply, stringsInArrayReply } from './resp.ts'
@@ -29,7 +29,7 @@ interface Cached {
 const MODES = [[], ['OPTIN'], ['OPTOUT'], ['BCAST'], ['BCAST', 'PREFIX', '{']]
 const READS_PER_ROUND = 2
 
-export class CachingClient extends NotificationClient {
+export class CacheInvalidationCheckingClient extends NotificationClient {
   protected readonly rule = 'a cached key that changes is invalidated'
   /**
    * An invalidation must arrive before the server has answered this many pings. That takes longer than 3 s.
@@ -40,14 +40,14 @@ export class CachingClient extends NotificationClient {
   #database = 0
   #isOptIn = false
   /** The connection on which the server has confirmed CLIENT TRACKING, or null if there is none yet. */
-  #tracked: SimRedisConnection | null = null
+  #tracked: SimRedisClientConnection | null = null
 
   constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
     context.changeListeners.push(({ key }) => this.#onChange(key))
   }
 
-  protected greet(connection: SimRedisConnection): void {
+  protected greet(connection: SimRedisClientConnection): void {
     const { rng, context } = this
     const mode = rng.pick(MODES)
     const databases = context.isProxy(connection.server)
@@ -72,7 +72,7 @@ export class CachingClient extends NotificationClient {
       names === RESP_NULL ? [] : this.#cache.filter((cached) => !cached.keys.some((key) => keys.has(key)))
   }
 
-  protected async work(connection: SimRedisConnection): Promise<readonly ExpectedNotification[]> {
+  protected async work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]> {
     if (this.#tracked === connection && this.context.phase !== 'ending')
       for (let i = 0; i < READS_PER_ROUND; i++)
         this.#read(connection, this.#drawReads(this.rng.chance(0.3) ? 2 : 1))
@@ -94,7 +94,7 @@ export class CachingClient extends NotificationClient {
    * Reads keys and caches the replies. It sends a single command, or a MULTI transaction as the Go client
    * rueidis does.
    */
-  #read(connection: SimRedisConnection, commands: readonly GeneratedRedisCommand[]): void {
+  #read(connection: SimRedisClientConnection, commands: readonly GeneratedRedisCommand[]): void {
     const isTransaction = commands.length > 1
     const input = { commands, area: databaseKeyPrefix(this.#database), protocol: 3 } as const
     const askedUs = this.context.nowUs
@@ -106,7 +106,7 @@ export class CachingClient extends NotificationClient {
       this.#cache.push({
         input,
         keys: redisOperationKeys(input),
-        replies: normalizeReplies(commands, replies),
+        replies: formatRepliesForComparison(commands, replies),
         askedUs,
         debt: null,
       })
@@ -141,7 +141,8 @@ export class CachingClient extends NotificationClient {
   #debtFor({ input, keys, replies, askedUs }: Cached): ExpectedNotification | null {
     const { committed, model } = this.context
     if (!keys.some((key) => committed.changedSince(key, askedUs))) return null
-    if (normalizeReplies(input.commands, model.run(input, committed.now).replies) === replies) return null
+    if (formatRepliesForComparison(input.commands, model.run(input, committed.now).replies) === replies)
+      return null
     const asked = input.commands.map(({ words }) => words.join(' ')).join('; ')
     return {
       pings: 0,

@@ -1,7 +1,7 @@
 import type { PluggableSimClient } from '../client/extra-client.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
-import { SimRedisConnection } from './connection.ts'
+import { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
 import { SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT } from './listener.ts'
 import {
@@ -16,7 +16,7 @@ import {
 const PATIENCE_MS = [1_000, 15_000] as const
 /** Clients pause this many times longer while the cluster recovers, which may take minutes. */
 const SLOWER_WHEN_HEALED = 4
-export const REDIS_RETRY_MS = 200
+export const SIM_REDIS_RETRY_DELAY_MS = 200
 
 /** A simulated process that speaks to Redis listeners. It works in rounds until the run ends. */
 export abstract class SimRedisClient implements PluggableSimClient {
@@ -25,10 +25,10 @@ export abstract class SimRedisClient implements PluggableSimClient {
   waitsFor: string | null = 'a reply'
   protected readonly context: RedisWorkloadContext
   protected readonly rng: Rng
-  readonly #site: SimProcessContext
+  readonly #site: SimProcessAndNetwork
   readonly #patienceMs: number
   #incarnation: SimIncarnationTimersAndLinks
-  #connections = new Map<string, SimRedisConnection>()
+  #connections = new Map<string, SimRedisClientConnection>()
   #wake: (() => void) | null = null
 
   constructor(context: RedisWorkloadContext, name: string) {
@@ -51,7 +51,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
    */
   protected abstract lastRound(): Promise<void>
   /** Sends the first requests of a new connection. */
-  protected abstract greet(connection: SimRedisConnection): void
+  protected abstract greet(connection: SimRedisClientConnection): void
 
   start(): void {
     this.#site.process.start(() => {
@@ -103,10 +103,10 @@ export abstract class SimRedisClient implements PluggableSimClient {
   }
 
   /** Returns the connection to this address, and dials if there is none. */
-  protected connectionTo(address: string): SimRedisConnection {
+  protected connectionTo(address: string): SimRedisClientConnection {
     const known = this.#connections.get(address)
     if (known?.isOpen) return known
-    const connection = new SimRedisConnection(this.#site, {
+    const connection = new SimRedisClientConnection(this.#site, {
       address,
       patienceMs: () => (this.context.phase === 'faults' ? this.#patienceMs : null),
       onSent: ([name = '']) => this.context.sent.add(name),
@@ -125,7 +125,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
     words: RedisCommandWithArguments,
     givesUp?: (reply: RespReply) => boolean,
   ): Promise<RespReply> {
-    for (let address = first; ; await this.sleep(REDIS_RETRY_MS)) {
+    for (let address = first; ; await this.sleep(SIM_REDIS_RETRY_DELAY_MS)) {
       const reply = await this.connectionTo(address).ask(words)
       if (reply !== null && !isRetryableError(reply) && !isOutcomeUnknown(reply)) return reply
       if (reply !== null && givesUp?.(reply)) return reply

@@ -1,5 +1,5 @@
 import type { TimerHandle } from '../../protocol/timers.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
 import type { SimConnectionEndpoint } from '../kernel/connection.ts'
 import { encodeRequest, type RedisCommandWithArguments, type RespReply, readReply } from './resp.ts'
 
@@ -16,13 +16,13 @@ const PUSHES = ['$message', '$pmessage', '$smessage', '$invalidate']
 const SPLIT_SHARE = 0.1
 
 /** A client's end of a Redis connection. */
-export class SimRedisConnection {
+export class SimRedisClientConnection {
   readonly address: string
   readonly server: string
   isOpen = true
   /** Receives the server's push messages. */
   onPush: (message: readonly RespReply[]) => void = () => {}
-  readonly #site: SimProcessContext
+  readonly #site: SimProcessAndNetwork
   readonly #incarnation: SimIncarnationTimersAndLinks
   readonly #options: ConnectionOptions
   readonly #link: SimConnectionEndpoint
@@ -31,7 +31,7 @@ export class SimRedisConnection {
   #output = ''
   #timeout: TimerHandle | null = null
 
-  constructor(site: SimProcessContext, options: ConnectionOptions) {
+  constructor(site: SimProcessAndNetwork, options: ConnectionOptions) {
     const [server = '', port = ''] = options.address.split(':')
     this.address = options.address
     this.server = server

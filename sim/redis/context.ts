@@ -2,9 +2,9 @@ import type { Entry } from '../../protocol/entry.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { CommittedKeyHistory, type CommittedKeyWrite } from './committed-keys.ts'
-import { RedisKeyGroups } from './key-groups.ts'
+import { RedisKeyGroupPool } from './key-groups.ts'
 import { RedisReferenceModel } from './model.ts'
-import { createSimRedisListenerIo } from './ports.ts'
+import { createSimRedisListenerRuntime } from './ports.ts'
 
 /** The commit of an entry. */
 export interface ObservedCommit {
@@ -20,7 +20,7 @@ export interface ObservedCommit {
 export class RedisWorkloadContext {
   readonly cluster: SimCluster
   readonly model: RedisReferenceModel
-  readonly groups: RedisKeyGroups
+  readonly groups: RedisKeyGroupPool
   readonly committed = new CommittedKeyHistory()
   readonly isProxy: (server: string) => boolean
   /**
@@ -44,9 +44,9 @@ export class RedisWorkloadContext {
     this.cluster = cluster
     this.isProxy = isProxy
     this.model = new RedisReferenceModel(
-      createSimRedisListenerIo({ network: cluster.network, process: cluster.addProcess('model') }),
+      createSimRedisListenerRuntime({ network: cluster.network, process: cluster.addProcess('model') }),
     )
-    this.groups = new RedisKeyGroups(rng, this.model.dumpOf('restored'))
+    this.groups = new RedisKeyGroupPool(rng, this.model.dumpOf('restored'))
     cluster.observer.chains.onCommitted = (chain, entry) => this.#onCommitted(chain, entry)
   }
 

@@ -14,7 +14,7 @@ import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { absoluteExpiryTime } from '../../redis/programs/program-keyspace.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../checker/machine.ts'
 import {
-  normalizeReplies,
+  formatRepliesForComparison,
   REDIS_MODEL_FIXED_CLOCK_MS,
   type RedisModelKeyspace,
   type RedisReferenceModel,
@@ -81,13 +81,13 @@ export class KeyGroupStateMachine implements ModelStateMachine {
     const operation = this.#operations[index]
     if (operation === undefined) return ILLEGAL_MODEL_TRANSITION
     const { commands, outcome } = operation
-    const seen = outcome === 'open' ? null : normalizeReplies(commands, operation.replies)
+    const seen = outcome === 'open' ? null : formatRepliesForComparison(commands, operation.replies)
     const next: Content[] = []
     for (const before of this.#states[state] ?? [])
       for (const content of this.#withExpiries(before, operation, this.#keys[index] ?? []))
         for (const variant of variantsOf(operation)) {
           const { replies, writes } = this.#model.run(variant, keysOf(content), index + 1)
-          if (seen === null || seen === normalizeReplies(commands, replies))
+          if (seen === null || seen === formatRepliesForComparison(commands, replies))
             next.push(changed(content, writes))
         }
     return next.length === 0 ? ILLEGAL_MODEL_TRANSITION : this.#numberOf(next)

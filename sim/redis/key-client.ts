@@ -1,7 +1,7 @@
 /** A client that sends pipelines of commands, transactions and scripts, and records the replies. */
 import { databaseKeyPrefix } from '../../redis/keys/databases.ts'
-import { REDIS_RETRY_MS, SimRedisClient } from './client.ts'
-import type { SimRedisConnection } from './connection.ts'
+import { SIM_REDIS_RETRY_DELAY_MS, SimRedisClient } from './client.ts'
+import type { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
 import type { CommandDatabaseAndHashTags, RedisKeyGroup } from './key-groups.ts'
 import { SIM_REDIS_PORT } from './listener.ts'
@@ -57,7 +57,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
     this.#burst = Math.min(requests, BURST_MAX)
   }
 
-  protected greet(connection: SimRedisConnection): void {
+  protected greet(connection: SimRedisClientConnection): void {
     const { mode, database } = this.#options
     connection.send(['hello', `${this.#protocol}`])
     if (database !== 0) connection.send(['select', `${database}`])
@@ -100,7 +100,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
       ...['$a', '$b'].map((key) => FULL_READ_COMMAND_BY_KEY_TYPE[group.type].replace('$', key)),
     ]
     const commands = templates.map((template) => this.#draw(template, { ...group, tags: [tag] }))
-    for (; ; await this.sleep(REDIS_RETRY_MS)) {
+    for (; ; await this.sleep(SIM_REDIS_RETRY_DELAY_MS)) {
       this.waitsFor = `the keys of ${tag}`
       const { outcome } = await this.#perform(this.#connectionFor(tag), group, commands)
       if (outcome === 'done') return
@@ -111,7 +111,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
     return this.context.groups.of(this.#options.database)
   }
 
-  #connectionFor(tag: string): SimRedisConnection {
+  #connectionFor(tag: string): SimRedisClientConnection {
     const isPlain = this.#options.mode === 'plain'
     if (this.#home === null || this.rng.chance(isPlain ? 0.05 : 0.3))
       this.#home = this.anyAddress(isPlain ? 'proxy' : 'any port')
@@ -124,7 +124,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
     for (const [tag, master] of this.#masters) if (master === address) this.#masters.delete(tag)
   }
 
-  async #leave(connection: SimRedisConnection): Promise<void> {
+  async #leave(connection: SimRedisClientConnection): Promise<void> {
     await connection.ask([this.rng.pick(['quit', 'reset'])])
     connection.close()
   }
@@ -135,7 +135,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
    */
   #targetIn(
     { database, tags }: RedisKeyGroup,
-    connection: SimRedisConnection,
+    connection: SimRedisClientConnection,
     side: number,
   ): CommandDatabaseAndHashTags {
     if (!this.context.isProxy(connection.server)) return { database, tags: [tags[side] ?? ''] }
@@ -161,7 +161,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
     return Array.from({ length: count }, () => this.#draw(this.rng.pick(this.rng.pick(tables)), target))
   }
 
-  #sendAny(connection: SimRedisConnection, side: number): Promise<unknown> {
+  #sendAny(connection: SimRedisClientConnection, side: number): Promise<unknown> {
     if (this.rng.chance(0.1)) return this.#sendKeyless(connection)
     const group = this.#group
     const count = this.rng.chance(0.12) ? this.rng.between(2, 4) : 1
@@ -173,7 +173,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
     return connection.ask(['discard'])
   }
 
-  async #sendKeyless(connection: SimRedisConnection): Promise<void> {
+  async #sendKeyless(connection: SimRedisClientConnection): Promise<void> {
     const isOfCluster = !this.context.isProxy(connection.server) && this.rng.chance(0.2)
     const table = this.rng.chance(0.1)
       ? UNSUPPORTED_COMMAND_TEMPLATES
@@ -195,7 +195,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
    * Reads a key under WATCH, and later sends a transaction. Redis may run that transaction only if the key
    * has not changed since the WATCH.
    */
-  async #checkAndSet(connection: SimRedisConnection, side: number): Promise<void> {
+  async #checkAndSet(connection: SimRedisClientConnection, side: number): Promise<void> {
     const group = this.#group
     const target = this.#targetIn(group, connection, side)
     const template = this.rng.pick([
@@ -220,7 +220,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
 
   /** Sends one command, or several as a transaction, and records the operation. */
   #perform(
-    connection: SimRedisConnection,
+    connection: SimRedisClientConnection,
     group: RedisKeyGroup,
     commands: readonly GeneratedRedisCommand[],
   ): Promise<RedisOperation> {

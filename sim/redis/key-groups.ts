@@ -4,7 +4,7 @@ import { databaseKeyPrefix } from '../../redis/keys/databases.ts'
 import { sha1 } from '../../redis/programs/sha1.ts'
 import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { GeneratedRedisCommand, RedisOperation, TimeToLive } from './operation.ts'
+import type { GeneratedRedisCommand, RedisOperation, TtlWithModelPlaceholder } from './operation.ts'
 import { COMMAND_TEMPLATES_BY_KEY_TYPE, LUA_SCRIPT_TEMPLATES } from './templates.ts'
 
 /** Keys whose history is checked together. They have two hash tags, so they may be in two chains. */
@@ -38,13 +38,13 @@ const NAMES = ['a', 'b', 's', 'n']
 const TYPES = Object.keys(COMMAND_TEMPLATES_BY_KEY_TYPE) as (keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE)[]
 /**
  * The clock of the reference model stands still, so the model replaces each short time to live with a unique
- * number of seconds, its code (see `TimeToLive`). This is the first code. It is far above the run's real
+ * number of seconds, its code (see `TtlWithModelPlaceholder`). This is the first code. It is far above the run's real
  * times to live, but a key with it still expires before the year 2100.
  */
 const FIRST_CODE = 1_000_000
 
 /** The keys that the Redis clients of a run use, and the commands on them. */
-export class RedisKeyGroups {
+export class RedisKeyGroupPool {
   readonly all: RedisKeyGroup[] = []
   readonly #current = new Map<number, RedisKeyGroup>()
   readonly #rng: Rng
@@ -80,7 +80,7 @@ export class RedisKeyGroups {
   /** Fills in a template from templates.ts. */
   draw(rng: Rng, template: string, { database, tags }: CommandDatabaseAndHashTags): GeneratedRedisCommand {
     const keys: Key[] = []
-    const timesToLive: TimeToLive[] = []
+    const timesToLive: TtlWithModelPlaceholder[] = []
     const fill = (token: string): readonly [word: string, modelWord?: string] => {
       const name = token.slice(1)
       if (token.startsWith('@')) return [LUA_SCRIPT_TEMPLATES[name] ?? '']

@@ -1,31 +1,34 @@
 /** The real Redis listener of a simulated data server, with or without the proxy. */
 
-import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL } from '../../protocol/access.ts'
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
-import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
+import { encodeServerToClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { Transport, TransportEvents } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { RedisListenerCore } from '../../redis/listener/listener.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
-import { ProgramHost } from '../../redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../../redis/routing/proxy-store.ts'
 import type { DataServer } from '../../server/data-server.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
 import { SimTransport } from '../kernel/transport.ts'
 import type { SimServerExtension } from '../server/extension.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
-import { createSimRedisListenerIo } from './ports.ts'
-import { SimSocket } from './socket.ts'
+import { createSimRedisListenerRuntime } from './ports.ts'
+import { SimRedisServerSocket } from './socket.ts'
 
 export const SIM_REDIS_PORT = 6379
 export const SIM_REDIS_REPLICA_PORT = 16_379
 const PROXY = 'proxy-'
 
 /** Makes the Redis parts of one incarnation of a server. */
-export function createSimRedisServerExtension(site: SimProcessContext, proxies: boolean): SimServerExtension {
+export function createSimRedisServerExtension(
+  site: SimProcessAndNetwork,
+  proxies: boolean,
+): SimServerExtension {
   site.process.usesPromises = true
-  const programs = new ProgramHost(createSimRedisListenerIo(site))
+  const programs = new SharedProgramServices(createSimRedisListenerRuntime(site))
   // Simulated work takes no time, so the server would never seem busy. To make requests queue, this stopwatch
   // jumps ahead by `msPerLook` each time that it is read.
   const msPerLook = site.process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
@@ -39,7 +42,12 @@ export function createSimRedisServerExtension(site: SimProcessContext, proxies: 
   }
 }
 
-function listen(site: SimProcessContext, server: DataServer, programs: ProgramHost, proxies: boolean): void {
+function listen(
+  site: SimProcessAndNetwork,
+  server: DataServer,
+  programs: SharedProgramServices,
+  proxies: boolean,
+): void {
   const { network, process } = site
   const { ports } = programs
   const local = new LocalReplicaRedisStore(server)
@@ -56,7 +64,7 @@ function listen(site: SimProcessContext, server: DataServer, programs: ProgramHo
   listener.port = SIM_REDIS_PORT
   for (const port of [SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT])
     network.listen(process, `${port}`, (link) => {
-      const socket = new SimSocket(link, ports.nextIteration)
+      const socket = new SimRedisServerSocket(link, ports.nextIteration)
       return {
         onOpen: () => listener.accept(socket, port === SIM_REDIS_REPLICA_PORT),
         onReceive: (payload) => socket.onReceive(payload),
@@ -69,18 +77,18 @@ function listen(site: SimProcessContext, server: DataServer, programs: ProgramHo
  * Creates the transport over which a Redis proxy forwards requests to other servers. It carries bytes, and
  * finds servers by their names.
  */
-function proxyTransport(site: SimProcessContext, self: string, events: TransportEvents): Transport {
+function proxyTransport(site: SimProcessAndNetwork, self: string, events: TransportEvents): Transport {
   const bytesOf = (payload: unknown) =>
     payload instanceof Uint8Array
       ? payload
-      : encodeServerBatch((payload as { messages: ServerToClientMessage[] }).messages)
+      : encodeServerToClientBatch((payload as { messages: ServerToClientMessage[] }).messages)
   const transport = new SimTransport({
     ...site,
     self,
     listener: DATA_SERVER_LISTENER_NAME,
     listens: false,
     events: {
-      onPayload: (from, payload) => events.onPayload(from, bytesOf(payload), CLUSTER_PRINCIPAL),
+      onPayload: (from, payload) => events.onPayload(from, bytesOf(payload), CLUSTER_MEMBER_PRINCIPAL),
       onDown: events.onDown,
     },
   })

@@ -9,7 +9,7 @@ import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { decodeProgramAnswer, encodeProgram } from '../../protocol/programs.ts'
 import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
-import { ProgramHost } from '../../redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { type GeneratedRedisCommand, type RedisOperation, redisOperationKeys } from './operation.ts'
 import { type RespReply, readReply } from './resp.ts'
@@ -26,7 +26,7 @@ export class RedisReferenceModel {
   readonly #programRunner: ProgramRunner
 
   constructor(ports: RedisListenerRuntime) {
-    this.#programRunner = createProgramRunner(new ProgramHost(ports))
+    this.#programRunner = createProgramRunner(new SharedProgramServices(ports))
   }
 
   /**
@@ -84,7 +84,7 @@ const TIMES = ['ttl', 'pttl', 'expiretime', 'pexpiretime']
 const IN_ANY_ORDER = ['spop', 'srandmember', 'hrandfield', 'zrandmember']
 
 /** Formats the replies for comparison, without the parts that depend on a clock or on randomness. */
-export function normalizeReplies(
+export function formatRepliesForComparison(
   commands: readonly GeneratedRedisCommand[],
   replies: readonly RespReply[],
 ): string {

@@ -1,5 +1,5 @@
 import { SimRedisClient } from './client.ts'
-import type { SimRedisConnection } from './connection.ts'
+import type { SimRedisClientConnection } from './connection.ts'
 
 /**
  * A notification that the server must send to this client but has not sent yet, such as a cache invalidation
@@ -25,10 +25,10 @@ export abstract class NotificationClient extends SimRedisClient {
    * does not run while the server is paused or cut off.
    */
   protected abstract readonly pingsMax: number
-  #connection: SimRedisConnection | null = null
+  #connection: SimRedisClientConnection | null = null
 
   /** Does some work on the connection, and returns the messages that are still expected. */
-  protected abstract work(connection: SimRedisConnection): Promise<readonly ExpectedNotification[]>
+  protected abstract work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]>
 
   override start(): void {
     this.#connection = null

@@ -6,14 +6,14 @@ export interface GeneratedRedisCommand {
   readonly words: RedisCommandWithArguments
   /**
    * The command as the reference model runs it. A script's hash is replaced by the script's text, and each
-   * time to live by its code (see `TimeToLive`).
+   * time to live by its code (see `TtlWithModelPlaceholder`).
    */
   readonly modelWords: RedisCommandWithArguments
   /** Whether it may change keys. */
   readonly writes: boolean
   /** The keys that it may use, by their names in the store. */
   readonly keys: readonly Key[]
-  readonly timesToLive: readonly TimeToLive[]
+  readonly timesToLive: readonly TtlWithModelPlaceholder[]
 }
 
 /**
@@ -21,7 +21,7 @@ export interface GeneratedRedisCommand {
  * use the real value. It stores a unique number (`code`) instead, which identifies the operation that set the
  * time to live.
  */
-export interface TimeToLive {
+export interface TtlWithModelPlaceholder {
   readonly ms: number
   readonly codeMs: number
 }

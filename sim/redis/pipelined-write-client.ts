@@ -5,7 +5,7 @@
 import { asKey } from '../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey } from '../../protocol/slots.ts'
 import { SimRedisClient } from './client.ts'
-import type { SimRedisConnection } from './connection.ts'
+import type { SimRedisClientConnection } from './connection.ts'
 import type { ObservedCommit } from './context.ts'
 import { parseMovedAddress } from './resp.ts'
 
@@ -38,7 +38,7 @@ export class PipelinedWriteClient extends SimRedisClient {
     return keys.find((key) => rangesContainSlot(moving, slotOfKey(key))) ?? keys[0] ?? ''
   }
 
-  async #stream(connection: SimRedisConnection, keys: readonly string[]): Promise<void> {
+  async #stream(connection: SimRedisClientConnection, keys: readonly string[]): Promise<void> {
     const { rng, context } = this
     const gapMs = rng.scale(3, 60)
     let last: { readonly value: string; readonly commit: ObservedCommit } | null = null

@@ -1,6 +1,6 @@
 import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
 import { deterministicScriptTimer } from '../../redis/lua/script-timer.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
 
 const FACTS = {
   pid: 1,
@@ -18,7 +18,7 @@ const FACTS = {
  * Creates the simulated interfaces to the outside ("ports") that the Redis listener uses. They work until the
  * process crashes.
  */
-export function createSimRedisListenerIo(site: SimProcessContext): RedisListenerRuntime {
+export function createSimRedisListenerRuntime(site: SimProcessAndNetwork): RedisListenerRuntime {
   const { process } = site
   const incarnation = new SimIncarnationTimersAndLinks(site)
   const rng = process.rng.fork(`redis ${process.incarnation}`)

@@ -3,12 +3,12 @@
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
 import type { SimCluster } from '../cluster.ts'
-import type { SimProcessContext } from '../control/session-platform.ts'
+import type { SimProcessAndNetwork } from '../control/session-platform.ts'
 import type { FaultPlan } from '../faults/plan.ts'
 import { advanceTimeUntilOrFail } from '../finish.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RedisWorkloadResult } from '../result.ts'
-import { CachingClient } from './cache-client.ts'
+import { CacheInvalidationCheckingClient } from './cache-client.ts'
 import { checkKeyGroupHistory } from './check-group.ts'
 import type { SimRedisClient } from './client.ts'
 import { RedisWorkloadContext } from './context.ts'
@@ -16,8 +16,8 @@ import { drainMicrotasks } from './drain-microtasks.ts'
 import { RandomKeyCommandClient } from './key-client.ts'
 import { createSimRedisServerExtension } from './listener.ts'
 import { PipelinedWriteClient } from './pipelined-write-client.ts'
-import { ScanClient } from './scan-client.ts'
-import { SimRedisSubscriber } from './subscriber.ts'
+import { ScanGuaranteeCheckingClient } from './scan-client.ts'
+import { KeyspaceEventCheckingSubscriber } from './subscriber.ts'
 
 /** Number of the clients that a `RedisWorkload` adds. */
 export const REDIS_CLIENT_COUNT = 11
@@ -29,20 +29,20 @@ const DONE_WITHIN_S = 120
 const CLOCK_STEP_US = 2_000
 
 /** Draws which servers are proxies: all, none or some of them. */
-export function chooseServersInProxyMode(rng: Rng): (server: string) => boolean {
+export function drawProxyModePredicate(rng: Rng): (server: string) => boolean {
   const share = rng.pick([0, 0.5, 0.5, 1, 1])
   return (server) => rng.fork(server).chance(share)
 }
 
 export const createRedisExtensionFactory =
-  (isProxy: (server: string) => boolean) => (site: SimProcessContext) =>
+  (isProxy: (server: string) => boolean) => (site: SimProcessAndNetwork) =>
     createSimRedisServerExtension(site, isProxy(site.process.name))
 
 export class RedisWorkload {
   readonly #context: RedisWorkloadContext
   readonly #rng: Rng
   readonly #clients: readonly SimRedisClient[]
-  readonly #scanner: ScanClient
+  readonly #scanner: ScanGuaranteeCheckingClient
 
   /** Adds the Redis clients to a cluster whose servers were created with `createRedisExtensionFactory`. */
   constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
@@ -63,14 +63,14 @@ export class RedisWorkload {
     })
     this.#context = context
     this.#rng = rng
-    this.#scanner = new ScanClient(context, 'scanner-1')
+    this.#scanner = new ScanGuaranteeCheckingClient(context, 'scanner-1')
     this.#clients = [
       ...keyClients,
       new PipelinedWriteClient(context, 'stream-1'),
       this.#scanner,
-      new ScanClient(context, 'scanner-2'),
-      ...[1, 2].map((number) => new CachingClient(context, `cache-${number}`)),
-      ...[1, 2].map((number) => new SimRedisSubscriber(context, `subscriber-${number}`)),
+      new ScanGuaranteeCheckingClient(context, 'scanner-2'),
+      ...[1, 2].map((number) => new CacheInvalidationCheckingClient(context, `cache-${number}`)),
+      ...[1, 2].map((number) => new KeyspaceEventCheckingSubscriber(context, `subscriber-${number}`)),
     ]
     cluster.furtherClients.push(...this.#clients)
     cluster.scheduler.settle = drainMicrotasks

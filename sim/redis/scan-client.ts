@@ -2,8 +2,8 @@
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey } from '../../protocol/slots.ts'
 import { databaseKeyPrefix, splitDatabaseKey } from '../../redis/keys/databases.ts'
-import { REDIS_RETRY_MS, SimRedisClient } from './client.ts'
-import type { SimRedisConnection } from './connection.ts'
+import { SIM_REDIS_RETRY_DELAY_MS, SimRedisClient } from './client.ts'
+import type { SimRedisClientConnection } from './connection.ts'
 import { SIM_REDIS_PORT } from './listener.ts'
 import {
   isErrorReply,
@@ -35,7 +35,7 @@ interface Scope {
   has(key: Key): boolean
 }
 
-export class ScanClient extends SimRedisClient {
+export class ScanGuaranteeCheckingClient extends SimRedisClient {
   protected greet(): void {}
 
   protected async round(): Promise<void> {
@@ -67,7 +67,8 @@ export class ScanClient extends SimRedisClient {
   protected async lastRound(): Promise<void> {
     for (const server of this.context.servers) {
       const work = this.rng.pick(['scan', 'keys', 'dbsize'] as const)
-      while (!(await this.#try(work, `${server}:${SIM_REDIS_PORT}`, BULK))) await this.sleep(REDIS_RETRY_MS)
+      while (!(await this.#try(work, `${server}:${SIM_REDIS_PORT}`, BULK)))
+        await this.sleep(SIM_REDIS_RETRY_DELAY_MS)
     }
   }
 
@@ -87,7 +88,7 @@ export class ScanClient extends SimRedisClient {
     const isReadOnly = (reply: RespReply) => isErrorReply(reply) && reply.startsWith('-READONLY')
     for (const address of addresses)
       if (isReadOnly(await this.insist(address, ['flushall'], isReadOnly)))
-        return this.flushAll(REDIS_RETRY_MS)
+        return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
     this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, has: () => true })
     this.waitsFor = null
   }
@@ -109,7 +110,7 @@ export class ScanClient extends SimRedisClient {
     await Promise.all(Array.from({ length: count }, () => change(draw())))
   }
 
-  #inDatabase(address: string, database: number): SimRedisConnection {
+  #inDatabase(address: string, database: number): SimRedisClientConnection {
     const connection = this.connectionTo(address)
     if (this.context.isProxy(connection.server)) connection.send(['select', `${database}`])
     return connection
@@ -138,7 +139,10 @@ export class ScanClient extends SimRedisClient {
   }
 
   /** @returns null if the request did not succeed. */
-  async #ask(connection: SimRedisConnection, words: RedisCommandWithArguments): Promise<RespReply | null> {
+  async #ask(
+    connection: SimRedisClientConnection,
+    words: RedisCommandWithArguments,
+  ): Promise<RespReply | null> {
     const reply = await connection.ask(words)
     if (reply !== null && !isErrorReply(reply)) return reply
     this.waitsFor = `${words.join(' ')} at ${connection.address}, which answers ${reply}`
@@ -150,7 +154,7 @@ export class ScanClient extends SimRedisClient {
     return null
   }
 
-  async #scan(connection: SimRedisConnection, scope: Scope): Promise<boolean> {
+  async #scan(connection: SimRedisClientConnection, scope: Scope): Promise<boolean> {
     const count = `${this.rng.scale(8, 200)}`
     const gapMs = this.rng.pick([0, 10, 100])
     const shown: string[] = []
@@ -166,7 +170,7 @@ export class ScanClient extends SimRedisClient {
           return true
         }
       }
-      await this.sleep(page === null ? REDIS_RETRY_MS : gapMs)
+      await this.sleep(page === null ? SIM_REDIS_RETRY_DELAY_MS : gapMs)
     }
     return false
   }

@@ -2,7 +2,7 @@ import type { ClientSocket } from '../../redis/listener/ports.ts'
 import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from '../kernel/connection.ts'
 
 /** The server's end of a Redis connection. The link carries texts with one character for each byte. */
-export class SimSocket implements ClientSocket, ConnectionEndpointHandlers {
+export class SimRedisServerSocket implements ClientSocket, ConnectionEndpointHandlers {
   readonly remoteAddress: string
   readonly remotePort = 1
   /** Always 0: simulated clients always read, so nothing is buffered. */

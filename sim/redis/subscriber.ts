@@ -11,7 +11,7 @@ import {
 } from '../../protocol/slots.ts'
 import { splitDatabaseKey } from '../../redis/keys/databases.ts'
 import type { CommittedKeyWrite } from './committed-keys.ts'
-import type { SimRedisConnection } from './connection.ts'
+import type { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
 import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
 import { isErrorReply, type RespReply, stringsInArrayReply } from './resp.ts'
@@ -20,7 +20,7 @@ interface OwedEvent extends ExpectedNotification {
   readonly event: string
 }
 
-export class SimRedisSubscriber extends NotificationClient {
+export class KeyspaceEventCheckingSubscriber extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
   /**
    * An expected event must arrive before the server has answered this many pings. That takes longer than 6 s.
@@ -28,7 +28,7 @@ export class SimRedisSubscriber extends NotificationClient {
    */
   protected readonly pingsMax = 20
   /** The connection whose subscription was confirmed. */
-  #subscribed: SimRedisConnection | null = null
+  #subscribed: SimRedisClientConnection | null = null
   /**
    * The hash slots whose keyspace events the server was publishing when this client subscribed. The server
    * must keep publishing these events, or close the connection.
@@ -43,7 +43,7 @@ export class SimRedisSubscriber extends NotificationClient {
     context.changeListeners.push((change) => this.#onChange(change))
   }
 
-  protected greet(connection: SimRedisConnection): void {
+  protected greet(connection: SimRedisClientConnection): void {
     this.#owed = new Map()
     this.#heard = new Set()
     this.#subscribed = null
@@ -59,7 +59,7 @@ export class SimRedisSubscriber extends NotificationClient {
     })
   }
 
-  protected async work(connection: SimRedisConnection): Promise<readonly ExpectedNotification[]> {
+  protected async work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]> {
     if (this.rng.chance(0.05)) {
       const prefix = this.rng.pick(['', 'p', 's'])
       connection.send([`${prefix}subscribe`, 'other'])

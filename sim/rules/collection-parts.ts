@@ -7,7 +7,7 @@ import {
   isChangefeedHintKey,
   partPrefixOfTombstoneOrTrim,
   RESERVED_KEYS_START,
-  TOMBSTONE_KEYS_START,
+  TOMBSTONE_KEY_PREFIX,
   trimRecordKey,
 } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
@@ -27,7 +27,7 @@ export function checkNoLeakedCollectionParts(store: CleanStore, who: string): vo
   if (!store.hasParts) return
   const all = { after: null, limit: Number.MAX_SAFE_INTEGER }
   const dead = new Set(
-    store.scan({ ...all, prefix: TOMBSTONE_KEYS_START }).map(({ key }) => partPrefixOfTombstoneOrTrim(key)),
+    store.scan({ ...all, prefix: TOMBSTONE_KEY_PREFIX }).map(({ key }) => partPrefixOfTombstoneOrTrim(key)),
   )
   const checked = new Set<Key>()
   for (const { key } of store.scan({ ...all, prefix: RESERVED_KEYS_START })) {

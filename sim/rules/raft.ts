@@ -12,7 +12,7 @@ export interface EntryWithPreviousTerm {
 }
 
 /** A committed entry, and the term of the leader that committed it, which may be a later one (§5.4.2). */
-export interface CommittedEntry {
+export interface RaftEntryWithCommitTerm {
   readonly entry: LogEntry
   readonly inTerm: number
 }
@@ -39,7 +39,7 @@ export function checkLogMatching(
   const follows = previousTerm === null || other.previousTerm === null || previousTerm === other.previousTerm
   assertInvariant(
     'LogMatching',
-    follows && isSameEntry(entry, other.entry),
+    follows && isSameRaftEntry(entry, other.entry),
     who,
     () =>
       `entry ${entry.index} of term ${entry.term} differs from another member's, or follows another entry`,
@@ -54,7 +54,7 @@ export function checkLogMatching(
 export function checkLeaderCompleteness(
   who: string,
   term: number,
-  committed: readonly CommittedEntry[],
+  committed: readonly RaftEntryWithCommitTerm[],
   holds: (entry: LogEntry) => boolean,
 ): void {
   const lost = committed.findLast(({ entry, inTerm }) => inTerm < term && !holds(entry))?.entry
@@ -81,7 +81,7 @@ export function checkDurableOnMajority<Voter>(
   assertInvariant('AckAfterDurable', count * 2 > voters.length, who, words)
 }
 
-export function isSameEntry(one: LogEntry, other: LogEntry | undefined): boolean {
+export function isSameRaftEntry(one: LogEntry, other: LogEntry | undefined): boolean {
   if (one.term !== other?.term || one.index !== other.index) return false
   const [a, b] = [one.command, other.command]
   if (a === b) return true

@@ -1,14 +1,14 @@
-import type { CleanStore, SessionRecord, StoredItem, StoreMeta } from '../../chain/store/clean-store.ts'
+import type { CleanStore, ClientSessionRecord, StoredItem, StoreMeta } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asKey, asSessionId } from '../../protocol/ids.ts'
 
-export type StoreWrite = (store: MemoryStore) => void
+export type DeferredStoreWrite = (store: MemoryStore) => void
 
 /** Writes that reach the disk together or not at all. */
-export interface StoreBatch {
+export interface AtomicStoreWriteBatch {
   readonly number: number
-  readonly writes: readonly StoreWrite[]
+  readonly writes: readonly DeferredStoreWrite[]
   /** The store's metadata, such as its last applied log position, after these writes. */
   readonly meta: StoreMeta
 }
@@ -20,8 +20,8 @@ export interface StoreBatch {
  */
 export class CrashableStore extends MemoryStore {
   #flushed = new MemoryStore()
-  #open: StoreWrite[] = []
-  #sealed: StoreBatch[] = []
+  #open: DeferredStoreWrite[] = []
+  #sealed: AtomicStoreWriteBatch[] = []
   #sealCount = 0
   /** Called for each entry that is applied. The same entry may be applied more than once. */
   onApply: (entry: Entry) => void = () => {}
@@ -32,7 +32,7 @@ export class CrashableStore extends MemoryStore {
   }
 
   /** Sealed (complete) batches that are not on the disk yet, oldest first. */
-  get sealed(): readonly StoreBatch[] {
+  get sealed(): readonly AtomicStoreWriteBatch[] {
     return this.#sealed
   }
 
@@ -78,7 +78,7 @@ export class CrashableStore extends MemoryStore {
   }
 
   /** Records a write, so that it can be replayed on the disk's copy. */
-  protected wrote(write: StoreWrite): void {
+  protected wrote(write: DeferredStoreWrite): void {
     this.#open.push(write)
   }
 
@@ -93,7 +93,7 @@ export class CrashableStore extends MemoryStore {
     this.wrote((store) => store.putSnapshotItem(item))
   }
 
-  override putSnapshotSession(record: SessionRecord): void {
+  override putSnapshotSession(record: ClientSessionRecord): void {
     super.putSnapshotSession(record)
     this.wrote((store) => store.putSnapshotSession(record))
   }

@@ -1,13 +1,13 @@
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
-import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL } from '../../protocol/access.ts'
 import { findMember } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import { decodeMessageBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
-import { encodeChainPayloads, type MessageWithChainId } from '../../protocol/codec/chain-codec.ts'
-import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
+import { encodePeerPayloads, type PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
+import { encodeServerToClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import {
@@ -28,10 +28,10 @@ import type { DataServerOptions } from '../../server/context.ts'
 import { DataServer } from '../../server/data-server.ts'
 import type { ChainWalRecord, DataServerEnvironment, MessageSender } from '../../server/environment.ts'
 import type { ReplicaHost, ReplicaHostFactory } from '../../server/hosting/replica-host.ts'
-import { runSimProgram } from '../client/programs.ts'
+import { runKvOperationProgram } from '../client/programs.ts'
 import { traceLogger } from '../control/control-ports.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
-import { SimServerMembership } from '../control/sim-membership.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
+import { SimMembershipAgent } from '../control/sim-membership.ts'
 import { CorruptSimLogError, type DiskLatencyModel, SimDisk, SimLog } from '../kernel/disk.ts'
 import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
@@ -48,7 +48,7 @@ import { createSimUserPrincipal, INTRUDER_USER_NAME, maybeForgeWriteInOthersSess
 export const DATA_SERVER_LISTENER_NAME = 'store'
 
 /** The cluster that simulated servers belong to, unless another one is named. */
-export const CLUSTER_ID = 'simulated'
+export const DEFAULT_SIM_CLUSTER_ID = 'simulated'
 
 interface SimDataServerOptions {
   readonly network: Network
@@ -57,7 +57,7 @@ interface SimDataServerOptions {
   readonly diskModel: DiskLatencyModel
   /** Names of the coordinators' processes. */
   readonly coordinators: readonly string[]
-  /** The cluster whose data it holds. Default: `CLUSTER_ID`. */
+  /** The cluster whose data it holds. Default: `DEFAULT_SIM_CLUSTER_ID`. */
   readonly clusterId?: string
   /** Its data centre. Default: none. */
   readonly site?: string
@@ -96,7 +96,7 @@ interface SimDataServerOptions {
   readonly hasIntruder?: boolean
   readonly hooks?: ServerHooks
   /** Creates the server's extension, such as the Redis listener, at each start of its process. */
-  readonly extend?: ((site: SimProcessContext) => SimServerExtension) | undefined
+  readonly extend?: ((site: SimProcessAndNetwork) => SimServerExtension) | undefined
 }
 
 /**
@@ -146,7 +146,7 @@ export class SimDataServer {
   #lastIncarnation = 0
   #directories = 1
   #server: DataServer | null = null
-  #membership: SimServerMembership | null = null
+  #membership: SimMembershipAgent | null = null
   #extension: SimServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
@@ -160,7 +160,7 @@ export class SimDataServer {
     this.process = options.process
     this.id = asServerId(options.process.name)
     this.disk = new SimDisk(options.process, options.diskModel)
-    this.clusterId = options.clusterId ?? CLUSTER_ID
+    this.clusterId = options.clusterId ?? DEFAULT_SIM_CLUSTER_ID
     this.#options = options
     this.#hooks = options.hooks ?? {}
     this.#fsync = FSYNC[options.durability ?? 'sync']
@@ -304,7 +304,7 @@ export class SimDataServer {
         incarnation,
         clusterId: this.clusterId,
         fsync: this.#fsync,
-        programRunner: this.#extension?.programRunner ?? runSimProgram,
+        programRunner: this.#extension?.programRunner ?? runKvOperationProgram,
         ...settings,
         protocol: makeHost === undefined ? protocol : { ...protocol, makeHost: makeHost(process) },
         onReader: (isCaching) => this.#membership?.noteReader(isCaching),
@@ -329,7 +329,7 @@ export class SimDataServer {
     addLeasesToTrace(server, process)
     server.listen(this.#carrier(transport), null)
     this.#extension?.open(server)
-    this.#membership = new SimServerMembership(site, {
+    this.#membership = new SimMembershipAgent(site, {
       server,
       coordinators,
       clusterId: this.clusterId,
@@ -439,7 +439,7 @@ export class SimDataServer {
   }
 
   /** Handles each message of a batch separately, so that observers see the effect of each. */
-  #onItem(server: DataServer, from: string, item: MessageWithChainId, cluster?: string): void {
+  #onItem(server: DataServer, from: string, item: PeerMessageWithChainId, cluster?: string): void {
     const replica = getChainReplica(server.hosted(item.chain))
     const handled =
       replica === null || !isChainMessage(item.message)
@@ -481,7 +481,7 @@ export class SimDataServer {
         createSimUserPrincipal(INTRUDER_USER_NAME),
       )
     const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
-    const principal = isMember ? CLUSTER_PRINCIPAL : createSimUserPrincipal(client)
+    const principal = isMember ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(client)
     server.incoming.onBatch(client, { type: 'client', cluster, messages: [message] }, principal)
   }
 
@@ -489,8 +489,8 @@ export class SimDataServer {
     const codec = this.#options.codec ?? false
     const cluster = this.clusterId
     const { network } = this.#options
-    const tell = (to: ServerId, items: readonly MessageWithChainId[]) => {
-      const payloads = codec ? encodeChainPayloads(items, cluster) : [{ type: 'chain', cluster, items }]
+    const tell = (to: ServerId, items: readonly PeerMessageWithChainId[]) => {
+      const payloads = codec ? encodePeerPayloads(items, cluster) : [{ type: 'chain', cluster, items }]
       for (const payload of payloads) transport.send(to, payload)
     }
     return {
@@ -499,7 +499,7 @@ export class SimDataServer {
         tell(to, items)
       },
       toClient: (to, messages) => {
-        transport.send(to, codec ? encodeServerBatch(messages) : { type: 'server', messages }, true)
+        transport.send(to, codec ? encodeServerToClientBatch(messages) : { type: 'server', messages }, true)
         return true
       },
       waitingBytes: (to) => network.transit?.waitingBytes(this.id, to) ?? 0,
@@ -521,7 +521,7 @@ export class SimDataServer {
     }
   }
 
-  #watchVersions(to: string, items: readonly MessageWithChainId[]): void {
+  #watchVersions(to: string, items: readonly PeerMessageWithChainId[]): void {
     for (const { chain, message } of items) {
       if (message.type !== 'version-reply' || message.commit === null) continue
       const wrong = this.#wrongVersions.get(askedOf(chain, to, message))

@@ -4,7 +4,7 @@ import type { TimerHandle } from '../../protocol/timers.ts'
 import type { DurableStoreCallbacks } from '../../server/environment.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import type { SimDisk } from '../kernel/disk.ts'
-import { CrashableStore, type StoreBatch, type StoreWrite } from './crashable-store.ts'
+import { type AtomicStoreWriteBatch, CrashableStore, type DeferredStoreWrite } from './crashable-store.ts'
 
 /**
  * The store collects writes for this long before it writes them to the disk as one batch. A flush ends the
@@ -48,7 +48,7 @@ export class SimStore extends CrashableStore implements DurableStore {
     this.#events = null
   }
 
-  protected override wrote(write: StoreWrite): void {
+  protected override wrote(write: DeferredStoreWrite): void {
     super.wrote(write)
     this.#timer ??= this.#disk.process.timers.after(this.#batchDelayMs, () => this.#endBatch())
   }
@@ -80,7 +80,7 @@ export class SimStore extends CrashableStore implements DurableStore {
     }, 2)
   }
 
-  #onFlushed({ number, meta }: StoreBatch): void {
+  #onFlushed({ number, meta }: AtomicStoreWriteBatch): void {
     this.#events?.onFlushed(meta.applied, meta.memberEpoch)
     const told = this.#waiters.filter((waiter) => waiter.number <= number)
     if (told.length === 0) return

@@ -1,8 +1,8 @@
 /** Replays an order of operations, to describe the state after each of them. */
-import { extractKeyFactsFromOperation, toKeyValueOperation } from '../checker/explain/facts.ts'
+import { extractKeyObservations, toKeyValueOperation } from '../checker/explain/facts.ts'
 import { formatLabelValue, truncateText } from '../checker/explain/text.ts'
 import type { ModelKeyState } from '../checker/models/key-state.ts'
-import { applyToKeyValueModel, operationKeys } from '../checker/models/key-value-step.ts'
+import { applyToKeyValueModel, kvOperationKeys } from '../checker/models/key-value-step.ts'
 import type { CheckerModelName, HistoryOperation } from '../checker/operations.ts'
 
 /**
@@ -21,7 +21,7 @@ export const canReplayModel = (model: CheckerModelName): boolean => model !== 'z
  */
 export function replayOperation(state: ReplayedKeyValueState, operation: HistoryOperation): string | null {
   const { input, output } = toKeyValueOperation(operation)
-  const { shows } = extractKeyFactsFromOperation(operation)
+  const { shows } = extractKeyObservations(operation)
   // In some history formats a key starts with the value '', and in others it starts absent. Accept both here,
   // because the checker has already verified the initial value.
   const isEmpty = (key: string) => shows.some((shown) => shown.key === key && shown.value === '')
@@ -30,7 +30,7 @@ export function replayOperation(state: ReplayedKeyValueState, operation: History
     version: 0,
     isExact: false,
   })
-  const before = new Map(operationKeys(input).map((key) => [key, state.get(key) ?? untouched(key)]))
+  const before = new Map(kvOperationKeys(input).map((key) => [key, state.get(key) ?? untouched(key)]))
   const after = applyToKeyValueModel(before, input, output, true)
   for (const [key, cell] of after ?? []) state.set(key, cell)
   if (after !== null) return null

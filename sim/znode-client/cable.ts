@@ -1,7 +1,7 @@
 import type {
+  CoordinatorSessionEnvironment,
   CoordinatorSocket,
   CoordinatorSocketEvents,
-  SessionSocketsAndClock,
 } from '../../client/coordinator/platform.ts'
 
 /**
@@ -12,7 +12,7 @@ export class SimNetworkCable {
   #present: { readonly link: CoordinatorSocket; readonly events: CoordinatorSocketEvents } | null = null
   #silent = false
 
-  over(platform: SessionSocketsAndClock): SessionSocketsAndClock {
+  over(platform: CoordinatorSessionEnvironment): CoordinatorSessionEnvironment {
     return {
       ...platform,
       dial: (address, events) => {

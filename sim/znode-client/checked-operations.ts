@@ -16,7 +16,7 @@ const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY'] as const
 type Told = Omit<ZnodeOutput, 'zxid'>
 
 /** One operation of a history, and the client call that performs it. */
-export interface RecordableZnodeOperation {
+export interface ZnodeInputWithClientCall {
   readonly input: ZnodeInput
   readonly call: (client: CoordinatorClient) => Promise<Told>
 }
@@ -33,7 +33,7 @@ export function generateZnodeOperation(
   rng: Rng,
   subtree: WorkloadSubtree,
   { value, watch }: { readonly value: string; readonly watch: WatchCallback },
-): RecordableZnodeOperation {
+): ZnodeInputWithClientCall {
   const path = subtree.pick(rng)
   const version = rng.chance(0.5) ? -1 : subtree.versionOf(path) + (rng.chance(0.1) ? 1 : 0)
   const watching = rng.chance(0.5) ? { watch } : {}
@@ -50,27 +50,27 @@ export function generateZnodeOperation(
 }
 
 /** ZooKeeper's `sync`, which makes the client's coordinator catch up with the leader before the next read. */
-export const znodeSyncOperation = (): RecordableZnodeOperation => ({
+export const znodeSyncOperation = (): ZnodeInputWithClientCall => ({
   input: { f: 'sync' },
   call: (client) => client.sync('/').then(() => DONE),
 })
 
-export function generateZnodeRead(rng: Rng, subtree: WorkloadSubtree): RecordableZnodeOperation {
+export function generateZnodeRead(rng: Rng, subtree: WorkloadSubtree): ZnodeInputWithClientCall {
   const path = subtree.pick(rng)
   return rng.pick([read, exists, children])(path, {})
 }
 
-const create = (path: string, data: string): RecordableZnodeOperation => ({
+const create = (path: string, data: string): ZnodeInputWithClientCall => ({
   input: { f: 'create', path, data },
   call: (client) => client.create(path, data).then((made) => ({ ...DONE, path: made })),
 })
 
-const createSequential = (path: string, data: string): RecordableZnodeOperation => ({
+const createSequential = (path: string, data: string): ZnodeInputWithClientCall => ({
   input: { f: 'create', path, data, sequential: true },
   call: (client) => client.create(path, data, { sequential: true }).then((made) => ({ ...DONE, path: made })),
 })
 
-const set = (path: string, data: string, version: number): RecordableZnodeOperation => ({
+const set = (path: string, data: string, version: number): ZnodeInputWithClientCall => ({
   input: { f: 'set', path, data, version },
   call: (client) => client.setData(path, data, version).then((stat) => ({ ...DONE, version: stat.version })),
 })
@@ -79,7 +79,7 @@ const set = (path: string, data: string, version: number): RecordableZnodeOperat
  * A ZooKeeper transaction (`multi`) that checks a znode's version and then sets its data. The checker sees it
  * as one conditional set.
  */
-const checkedSet = (path: string, data: string, version: number): RecordableZnodeOperation => ({
+const checkedSet = (path: string, data: string, version: number): ZnodeInputWithClientCall => ({
   input: { f: 'set', path, data, version },
   call: (client) =>
     client
@@ -94,14 +94,14 @@ const checkedSet = (path: string, data: string, version: number): RecordableZnod
       ),
 })
 
-const remove = (path: string, version: number): RecordableZnodeOperation => ({
+const remove = (path: string, version: number): ZnodeInputWithClientCall => ({
   input: { f: 'remove', path, version },
   call: (client) => client.delete(path, version).then(() => DONE),
 })
 
 type Watching = { readonly watch?: WatchCallback }
 
-const read = (path: string, watching: Watching): RecordableZnodeOperation => ({
+const read = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
   input: { f: 'read', path },
   call: (client) =>
     client
@@ -109,7 +109,7 @@ const read = (path: string, watching: Watching): RecordableZnodeOperation => ({
       .then(({ data, stat }) => ({ ...DONE, data: TEXT.decode(data), version: stat.version })),
 })
 
-const exists = (path: string, watching: Watching): RecordableZnodeOperation => ({
+const exists = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
   input: { f: 'read', path },
   call: (client) =>
     client
@@ -117,7 +117,7 @@ const exists = (path: string, watching: Watching): RecordableZnodeOperation => (
       .then((stat) => (stat === null ? { error: 'NO_NODE' } : { ...DONE, version: stat.version })),
 })
 
-const children = (path: string, watching: Watching): RecordableZnodeOperation => ({
+const children = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
   input: { f: 'children', path },
   call: (client) => client.getChildren(path, watching).then((names) => ({ ...DONE, children: names })),
 })
@@ -136,7 +136,7 @@ export interface PendingZnodeOperation {
  * alive.
  */
 export async function runAndRecordZnodeOperation(
-  { input, call }: RecordableZnodeOperation,
+  { input, call }: ZnodeInputWithClientCall,
   at: {
     readonly session: AutoRenewingZnodeSession
     readonly subtree: WorkloadSubtree

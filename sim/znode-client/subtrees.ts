@@ -55,7 +55,7 @@ export class WorkloadSubtree {
 }
 
 /** The subtrees of a run, one after the other. All clients share them. */
-export class WorkloadSubtrees {
+export class WorkloadSubtreeSequence {
   readonly #rng: Rng
   #count = 0
   #present: WorkloadSubtree

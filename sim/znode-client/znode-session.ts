@@ -4,13 +4,13 @@ import { openCoordinatorClient } from '../../client/coordinator/session-client.t
 import {
   createSimSessionEnvironment,
   SimIncarnationTimersAndLinks,
-  type SimProcessContext,
+  type SimProcessAndNetwork,
 } from '../control/session-platform.ts'
 import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import { SimNetworkCable } from './cable.ts'
 
 interface ZnodeSessionOptions {
-  readonly site: SimProcessContext
+  readonly site: SimProcessAndNetwork
   /** Names of coordinators' processes. */
   readonly servers: readonly string[]
   readonly sessionTimeoutMs: number

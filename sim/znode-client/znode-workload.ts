@@ -1,14 +1,14 @@
 import type { HistoryRecorder } from '../client/history.ts'
-import type { SimProcessContext } from '../control/session-platform.ts'
+import type { SimProcessAndNetwork } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import {
   generateZnodeOperation,
   generateZnodeRead,
   type PendingZnodeOperation,
-  type RecordableZnodeOperation,
   recordUnknownOutcome,
   runAndRecordZnodeOperation,
+  type ZnodeInputWithClientCall,
   znodeSyncOperation,
 } from './checked-operations.ts'
 import { EphemeralOwnerChecker } from './ephemerals.ts'
@@ -17,23 +17,23 @@ import {
   ReadyZnodeConfigWriter,
   readConfigGuardedByReadyZnode,
 } from './ready-znode.ts'
-import { WorkloadSubtrees } from './subtrees.ts'
+import { WorkloadSubtreeSequence } from './subtrees.ts'
 import { AutoRenewingZnodeSession } from './znode-session.ts'
 
 /** The state that all clients of the tree share in a run. */
 export class SharedZnodeWorkloadState {
   readonly history: HistoryRecorder
-  readonly subtrees: WorkloadSubtrees
+  readonly subtrees: WorkloadSubtreeSequence
   readonly ephemerals = new EphemeralOwnerChecker()
   readonly readings = emptyConfigReadOutcomeCounts()
 
   constructor(history: HistoryRecorder, rng: Rng) {
     this.history = history
-    this.subtrees = new WorkloadSubtrees(rng)
+    this.subtrees = new WorkloadSubtreeSequence(rng)
   }
 }
 
-interface ZnodeWorkloadOptions extends SimProcessContext {
+interface ZnodeWorkloadOptions extends SimProcessAndNetwork {
   readonly run: SharedZnodeWorkloadState
   /** Names of coordinators' processes. */
   readonly coordinators: readonly string[]
@@ -195,12 +195,12 @@ export class ZnodeWorkload {
     return rng < 988 ? this.#beSilent(session) : this.#close(session)
   }
 
-  #draw(): RecordableZnodeOperation {
+  #draw(): ZnodeInputWithClientCall {
     const value = `${this.#options.process.name.replace(/\D+/g, '')}.${++this.#values}`
     return generateZnodeOperation(this.#rng, this.#options.run.subtrees.present, { value, watch: () => {} })
   }
 
-  #perform(session: AutoRenewingZnodeSession, operation: RecordableZnodeOperation): Promise<void> {
+  #perform(session: AutoRenewingZnodeSession, operation: ZnodeInputWithClientCall): Promise<void> {
     const { run, process } = this.#options
     process.note('asks', () => `${session.process} ${JSON.stringify(operation.input)}`)
     return runAndRecordZnodeOperation(operation, {

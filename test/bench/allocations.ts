@@ -12,19 +12,19 @@ import { createReplica } from '../../chain/extensions.ts'
 import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import {
-  decodeChainBatch,
-  encodeChainBatch,
-  type MessageWithChainId,
+  decodePeerBatch,
+  encodePeerBatch,
+  type PeerMessageWithChainId,
 } from '../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
-  decodeServerBatch,
+  decodeServerToClientBatch,
   encodeClientBatch,
-  encodeServerBatch,
+  encodeServerToClientBatch,
 } from '../../protocol/codec/client-codec.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
 import {
@@ -64,7 +64,7 @@ export interface Allocations {
  */
 class Node implements ReplicaOutbox {
   readonly replica: Replica
-  readonly #outgoing = new Map<ServerId, MessageWithChainId[]>()
+  readonly #outgoing = new Map<ServerId, PeerMessageWithChainId[]>()
   readonly #replies: ServerToClientMessage[] = []
 
   constructor(id: ServerId) {
@@ -105,7 +105,7 @@ class Node implements ReplicaOutbox {
     this.step({ type: 'flush' })
     const payloads = [...this.#outgoing].map(([to, items]): [ServerId, Uint8Array] => [
       to,
-      encodeChainBatch(items),
+      encodePeerBatch(items),
     ])
     this.#outgoing.clear()
     return payloads
@@ -134,7 +134,7 @@ function settle(nodes: ReadonlyMap<ServerId, Node>): void {
     for (const [from, node] of nodes)
       for (const [to, payload] of node.endIteration()) {
         busy = true
-        for (const { message } of decodeChainBatch(payload))
+        for (const { message } of decodePeerBatch(payload))
           if (isChainMessage(message)) nodes.get(to)?.step({ type: 'message', from, message })
       }
   }
@@ -151,12 +151,12 @@ function serve(
     const request = asRequestId(message.call)
     if (message.type === 'write') {
       const { identity, command } = message
-      node.step({ type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity, command })
+      node.step({ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity, command })
     } else if (message.type === 'read')
       node.step({ type: 'read', request, command: message.command, options: message.options })
   }
   settle(nodes)
-  const answers = decodeServerBatch(encodeServerBatch(node.takeReplies()))
+  const answers = decodeServerToClientBatch(encodeServerToClientBatch(node.takeReplies()))
   if (answers.length !== messages.length)
     throw new Error(`${answers.length} answers to ${messages.length} requests`)
 }

@@ -4,7 +4,7 @@
  * long run is spent in that state.
  */
 import { SimCluster } from '../../sim/cluster.ts'
-import type { SimClusterSpec } from '../../sim/cluster-shape.ts'
+import type { SimClusterAndWorkloadSpec } from '../../sim/cluster-shape.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { simulate } from '../../sim/simulate.ts'
 
@@ -29,7 +29,7 @@ interface Cost {
  * A cluster without faults: three coordinators, one chain of three servers, and eight clients that each send
  * one request a second.
  */
-const calm = (pace: number): Partial<SimClusterSpec> => ({
+const calm = (pace: number): Partial<SimClusterAndWorkloadSpec> => ({
   coordinators: 3,
   clients: 8,
   sessionTimeoutMs: 4_000 * pace,

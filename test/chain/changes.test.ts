@@ -8,7 +8,7 @@ import type { ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChangefeedPage } from '../../protocol/commands.ts'
 import {
   asChainId,
@@ -83,7 +83,7 @@ function soleMember(
         {
           type: 'write',
           request: asRequestId(++requests),
-          owner: OPERATOR_SESSION_OWNER,
+          owner: NON_USER_SESSION_OWNER,
           identity: null,
           command,
         },

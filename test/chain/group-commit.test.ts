@@ -5,7 +5,7 @@ import { createReplica } from '../../chain/extensions.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import {
   asChainId,
@@ -113,7 +113,7 @@ class Chain {
 
   write(count: number): void {
     const command = { type: 'increment', key: asKey('k'), by: 1 } as const
-    const write = { type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity: null, command } as const
+    const write = { type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command } as const
     this.run(head, ...Array.from({ length: count }, () => write))
   }
 

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { SessionResultBuffer } from '../../chain/store/session-result-buffer.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
-import { type EntryOriginRequest, writeResultBytes } from '../../protocol/entry.ts'
+import { bytesOfWriteResult, type EntryOriginRequest } from '../../protocol/entry.ts'
 import {
   asMillis,
   asSeq,
@@ -59,7 +59,7 @@ test('it keeps, counts and forgets as a list searched from the front would (trap
         if (i === copiedAt) live = SessionResultBuffer.of(live.record)
         expect(live.record).toEqual({ session, owner: 'ann', lastSeq: seq, origins: list })
         expect(live.count).toBe(list.length)
-        expect(live.bytes).toBe(list.reduce((sum, kept) => sum + writeResultBytes(kept.origin.result), 0))
+        expect(live.bytes).toBe(list.reduce((sum, kept) => sum + bytesOfWriteResult(kept.origin.result), 0))
         expect(live.answeredBelow).toBe(Math.max(...list.map((kept) => kept.origin.answeredBelow)))
         for (let number = 0; number <= sequence.length; number++) {
           const kept = list.find((one) => one.origin.requestNumber === number)

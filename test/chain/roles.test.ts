@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { ReplicaEvent } from '../../chain/events.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { predecessorOf, successorOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import {
@@ -50,7 +50,7 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
       condition: null,
     } as const
     server(0).iterate([
-      { type: 'write', request: world.nextRequest(), owner: OPERATOR_SESSION_OWNER, identity: null, command },
+      { type: 'write', request: world.nextRequest(), owner: NON_USER_SESSION_OWNER, identity: null, command },
     ])
   }
   const publish = (change: Partial<typeof world.config>) =>
@@ -110,7 +110,7 @@ function eventOf(
       return { type }
     case 'write': {
       const command = { type: 'delete', key: asKey('a'), condition: null } as const
-      return { type, request, owner: OPERATOR_SESSION_OWNER, identity: null, command }
+      return { type, request, owner: NON_USER_SESSION_OWNER, identity: null, command }
     }
     case 'read':
     case 'cleared-read': {

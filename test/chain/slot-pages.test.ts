@@ -10,7 +10,7 @@ import type { ChainLimits } from '../../chain/limits.ts'
 import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import {
@@ -93,7 +93,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
         iterate({
           type: 'write',
           request: asRequestId(1),
-          owner: OPERATOR_SESSION_OWNER,
+          owner: NON_USER_SESSION_OWNER,
           identity: null,
           command,
         })

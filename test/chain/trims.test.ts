@@ -1,7 +1,7 @@
 /** The background steps that finish a large trim, and what can happen between them. */
 import { expect, test } from 'vitest'
 import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
-import { RESERVED_KEYS_START, TRIM_RECORD_KEYS_START } from '../../protocol/collections.ts'
+import { RESERVED_KEYS_START, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
 import { checkNoLeakedCollectionParts } from '../../sim/rules/collection-parts.ts'
 import { RedisHead } from '../support/redis-head.ts'
@@ -15,14 +15,14 @@ function afterTrim(...more: readonly string[][]): RedisHead {
   head.send(['RPUSH', 'k', ...numbers(1500)], ...more)
   head.send(['LTRIM', 'k', '0', '0'])
   head.commit()
-  expect(head.keysIn(TRIM_RECORD_KEYS_START)).toHaveLength(1)
+  expect(head.keysIn(TRIM_RECORD_KEY_PREFIX)).toHaveLength(1)
   return head
 }
 
 function expectFinished(head: RedisHead, key: string, items: readonly string[]): void {
   head.finishBackgroundWork()
   expect(head.send(['LRANGE', key, '0', '-1'])).toEqual([items])
-  expect(head.keysIn(TRIM_RECORD_KEYS_START)).toEqual([])
+  expect(head.keysIn(TRIM_RECORD_KEY_PREFIX)).toEqual([])
   checkNoLeakedCollectionParts(head.store, 'the head')
 }
 
@@ -80,7 +80,7 @@ test('the trim moves with its slot, and only the owner works on it', () => {
   const copied = target.keysIn(RESERVED_KEYS_START)
   target.tick()
   expect(target.keysIn(RESERVED_KEYS_START)).toEqual(copied)
-  expect(target.keysIn(TRIM_RECORD_KEYS_START)).toHaveLength(1)
+  expect(target.keysIn(TRIM_RECORD_KEY_PREFIX)).toHaveLength(1)
   target.configure({})
   expectFinished(target, 'k', ['0'])
 })

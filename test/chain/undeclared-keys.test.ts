@@ -10,7 +10,7 @@ import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { appendAtHead } from '../../chain/write-path.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { type ProgramCall, STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.ts'
@@ -90,7 +90,7 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
     handle,
     read: (command: ProgramCall) => handle({ type: 'read', request, command, options: STRONG_READ_OPTIONS }),
     write: (command: WriteCommand) =>
-      handle({ type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity: null, command }),
+      handle({ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command }),
     giveUpSlots: () => {
       const at = replica.log.lastPosition
       const value = Buffer.from(JSON.stringify({ move: MOVE.number, to: MOVE.to, slots: MOVE.slots, at }))

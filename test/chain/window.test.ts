@@ -6,10 +6,10 @@ import { mergeSnapshotSession } from '../../chain/recovery/snapshot-outgoing.ts'
 import { step } from '../../chain/step.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
+import { decodePeerBatch, encodePeerBatch } from '../../protocol/codec/chain-codec.ts'
 import type { VersionedValue, WriteResult } from '../../protocol/commands.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import {
@@ -25,7 +25,7 @@ import {
   asSessionRequestNumber,
   type LogPosition,
 } from '../../protocol/ids.ts'
-import { chainMessageBytes } from '../../protocol/message-bytes.ts'
+import { peerMessageBytes } from '../../protocol/message-bytes.ts'
 import { isChainMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import type { MessageSender } from '../../server/environment.ts'
@@ -79,7 +79,7 @@ function soleMember() {
       {
         type: 'write',
         request: asRequestId(++requests),
-        owner: OPERATOR_SESSION_OWNER,
+        owner: NON_USER_SESSION_OWNER,
         identity: null,
         command,
       },
@@ -195,7 +195,7 @@ function withResults(store: CleanStore, { sessions, results }: { sessions: numbe
     })
     store.putSnapshotSession({
       session: asSessionId(session),
-      owner: OPERATOR_SESSION_OWNER,
+      owner: NON_USER_SESSION_OWNER,
       lastSeq: asSeq(seq),
       origins,
     })
@@ -214,9 +214,9 @@ function carried(messages: readonly ChainMessage[]): ChainMessage[] {
   const arrived: ChainMessage[] = []
   const carrier: MessageSender = {
     toServer: (_, items) => {
-      const payload = encodeChainBatch(items)
+      const payload = encodePeerBatch(items)
       expect(payload.length).toBeLessThanOrEqual(TRANSPORT_LIMITS.frameBytesMax)
-      for (const { message } of decodeChainBatch(payload)) if (isChainMessage(message)) arrived.push(message)
+      for (const { message } of decodePeerBatch(payload)) if (isChainMessage(message)) arrived.push(message)
     },
     toClient: () => true,
     flush: () => {},
@@ -246,7 +246,7 @@ test.each([
   let done = false
   for (let iteration = 0; iteration < 5000 && !done; iteration++) {
     const messages = sent.splice(0)
-    const bytes = messages.reduce((sum, message) => sum + chainMessageBytes(message), 0)
+    const bytes = messages.reduce((sum, message) => sum + peerMessageBytes(message), 0)
     expect(bytes).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
     for (const message of carried(messages)) {
       if (message.type !== 'snapshot-page') continue

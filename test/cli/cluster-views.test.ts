@@ -7,13 +7,13 @@ import {
   listClusterAlarms,
 } from '../../cli/cluster/cluster-status.ts'
 import type { ClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
-import { trackPendingSlotMoves } from '../../cli/cluster/scale-chains.ts'
+import { createPendingSlotMovesDescriber } from '../../cli/cluster/scale-chains.ts'
 import { describeSessionTimeoutMismatches } from '../../cli/cluster/session-timeouts.ts'
 import { describePendingJoin } from '../../cli/commands/chain/add.ts'
 import { describeChainsLeftToDrain } from '../../cli/commands/chain/drain.ts'
 import { formatChainResetCandidates, predictChainReset } from '../../cli/commands/chain/reset.ts'
 import { formatRebalancePlan } from '../../cli/commands/rebalance.ts'
-import { describeUnfinishedScaling, withReplicationFactor } from '../../cli/commands/scale.ts'
+import { describePendingReplicaScaling, withReplicationFactor } from '../../cli/commands/scale.ts'
 import { describePendingDurabilityChange, formatClusterSettings } from '../../cli/commands/settings.ts'
 import { ZnodeChildrenChangeDescriber, ZnodeDataChangeDescriber } from '../../cli/commands/znode/watch.ts'
 import {
@@ -221,7 +221,7 @@ describe('what drain and add wait for', () => {
 test('scale and rebalance wait until the slots have arrived, and fail if their orders are cancelled', () => {
   const idle = tree([member('n1')], [])
   const waitingFor = (to: string) => {
-    const underWay = trackPendingSlotMoves()
+    const underWay = createPendingSlotMovesDescriber()
     const slotOrders = [{ name: 'order-1', to: asChainId(to), slots: [[0, 99] as const] }]
     expect(underWay({ ...idle, slotOrders })).toBe(`${to} will get more slots`)
     return underWay
@@ -245,11 +245,15 @@ describe('scale', () => {
 
   test('waits until each chain has exactly its members', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
-    expect(describeUnfinishedScaling(tree([member('n1'), member('n2')], servers), undefined)).toBeNull()
-    expect(describeUnfinishedScaling(tree([member('n1')], servers), undefined)).toBe('c0: n1 (2 are wanted)')
-    expect(describeUnfinishedScaling(tree([member('n1')], servers), 'c1')).toBeNull()
+    expect(describePendingReplicaScaling(tree([member('n1'), member('n2')], servers), undefined)).toBeNull()
+    expect(describePendingReplicaScaling(tree([member('n1')], servers), undefined)).toBe(
+      'c0: n1 (2 are wanted)',
+    )
+    expect(describePendingReplicaScaling(tree([member('n1')], servers), 'c1')).toBeNull()
     const three = [member('n1'), member('n2'), member('n3', { leaving: true })]
-    expect(describeUnfinishedScaling(tree(three, servers), 'c0')).toMatch(/n3 \(leaving\) \(2 are wanted\)$/)
+    expect(describePendingReplicaScaling(tree(three, servers), 'c0')).toMatch(
+      /n3 \(leaving\) \(2 are wanted\)$/,
+    )
   })
 })
 

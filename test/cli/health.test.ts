@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { collectReportedChains } from '../../cli/cluster/cluster-status.ts'
 import { formatHealthReport } from '../../cli/commands/health.ts'
 import {
-  type CoordinatorHealth,
+  type CollectedClusterState,
+  type DetailedCoordinatorProbeResult,
   describeHealthProblems,
   describeOngoingClusterChanges,
-  type HealthFindings,
 } from '../../cli/health/problems.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
@@ -23,7 +23,7 @@ function answer(server: string, more: object = {}, replica: object = {}): Server
   return { server, status, error: null }
 }
 
-const coordinator = (more: Partial<CoordinatorHealth> = {}): CoordinatorHealth => ({
+const coordinator = (more: Partial<DetailedCoordinatorProbeResult> = {}): DetailedCoordinatorProbeResult => ({
   client: 'a:2181',
   answers: true,
   serves: true,
@@ -33,7 +33,10 @@ const coordinator = (more: Partial<CoordinatorHealth> = {}): CoordinatorHealth =
   ...more,
 })
 
-const seen = (servers: readonly ServerStatus[], more: Partial<HealthFindings> = {}): HealthFindings => ({
+const seen = (
+  servers: readonly ServerStatus[],
+  more: Partial<CollectedClusterState> = {},
+): CollectedClusterState => ({
   chains: collectReportedChains(servers),
   servers,
   coordinators: [coordinator()],
@@ -65,7 +68,7 @@ test('the session timeout of each server is shown, and may differ from the setti
 
 const dead: ServerStatus = { server: 'n3', status: null, error: new Error('no reply') }
 
-test.each<[string, HealthFindings, RegExp]>([
+test.each<[string, CollectedClusterState, RegExp]>([
   ['a dead server', seen([answer('n1'), dead]), /^n3 does not answer: start it/],
   ['no server to ask', seen([]), /^no data server was asked/],
   ['no server at all', seen([dead]), /^no data server answers/],

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { type ImportDestination, Importer } from '../../cli/records/importer.ts'
+import { type ImportDestination, RecordImporter } from '../../cli/records/importer.ts'
 import { readNumberedLines } from '../../cli/records/ndjson.ts'
-import { type ImportRecord, parseImportRecord } from '../../cli/records/record.ts'
+import { type ImportExportRecord, parseImportRecord } from '../../cli/records/record.ts'
 import type { WriteOutcome } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
@@ -86,7 +86,7 @@ describe('records', () => {
 })
 
 describe('the importer', () => {
-  const record = (key: string): ImportRecord => ({
+  const record = (key: string): ImportExportRecord => ({
     key: Buffer.from(key),
     value: Buffer.from('v'),
     expiresAt: null,
@@ -114,7 +114,7 @@ describe('the importer', () => {
 
   test('keeps no more than so many outstanding', async () => {
     const store = new HeldStore()
-    const importer = new Importer(store.client, { outstandingMax: 2, outstandingBytesMax: 1000 })
+    const importer = new RecordImporter(store.client, { outstandingMax: 2, outstandingBytesMax: 1000 })
     await importer.put(1, record('a'))
     await importer.put(2, record('b'))
     const third = importer.put(3, record('c'))
@@ -134,7 +134,7 @@ describe('the importer', () => {
 
   test('nor so many bytes, but one record always', async () => {
     const store = new HeldStore()
-    const importer = new Importer(store.client, { outstandingMax: 10, outstandingBytesMax: 1 })
+    const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1 })
     await importer.put(1, record('a'))
     const second = importer.put(2, record('b'))
     await nextIteration()
@@ -148,7 +148,7 @@ describe('the importer', () => {
 
   test('of one key the later line is put after the earlier one has ended', async () => {
     const store = new HeldStore()
-    const importer = new Importer(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
+    const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
     await importer.put(1, record('a'))
     const second = importer.put(2, record('a'))
     await nextIteration()
@@ -178,7 +178,7 @@ describe('the importer', () => {
           return { applied: true, version: 1, reads: [] }
         },
       }
-      const importer = new Importer(client, { outstandingMax: 10, outstandingBytesMax: 1000 })
+      const importer = new RecordImporter(client, { outstandingMax: 10, outstandingBytesMax: 1000 })
       for (const [i, key] of ['a1', 'b1', 'a2', 'b2'].entries()) await importer.put(i + 1, record(key))
       await nextIteration()
       for (const { end } of store.waiting) end()
@@ -191,7 +191,7 @@ describe('the importer', () => {
 
   test('a put that fails: the lines before it are what can be relied on', async () => {
     const store = new HeldStore()
-    const importer = new Importer(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
+    const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
     for (const [i, key] of ['a', 'b', 'c'].entries()) await importer.put(i + 1, record(key))
     store.waiting[0]?.end()
     store.waiting[1]?.end(new Error('no reply'))
@@ -212,7 +212,7 @@ describe('the importer', () => {
         written.push(`${more ? 'add' : 'replace'} ${members.map(([, value]) => value).join('')}`)
       },
     }
-    const importer = new Importer(client, { outstandingMax: 10 })
+    const importer = new RecordImporter(client, { outstandingMax: 10 })
     const members = [...'abcde'].map((item) => [Buffer.alloc(0), Buffer.from(item)] as const)
     await importer.put(1, { key: Buffer.from('list'), type: 'list', members, expiresAt: null, more: false })
     await importer.drain()
@@ -226,7 +226,7 @@ describe('the importer', () => {
         if (more) throw new StoreError('TIMEOUT', 'no answer')
       },
     }
-    const importer = new Importer(client, { outstandingMax: 10 })
+    const importer = new RecordImporter(client, { outstandingMax: 10 })
     const list = { key: Buffer.from('list'), type: 'list', members: [], expiresAt: null } as const
     await importer.put(7, { ...list, more: false })
     await importer.put(8, { ...list, more: true })

@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { slotMoveOrderCreateOp } from '../../coordinator/manager-process/chain-orders.ts'
-import { ensureParentZnodes } from '../../coordinator/manager-process/cluster-znode.ts'
+import { ensureClusterParentZnodes } from '../../coordinator/manager-process/cluster-znode.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { CLUSTER_ZNODE_PATHS, chainConfigPath } from '../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
@@ -24,7 +24,7 @@ beforeAll(async () => {
   const { host, port } = ensemble.addressOf(1)
   servers = `${host}:${port}`
   client = coordinator({ servers })
-  await ensureParentZnodes(client)
+  await ensureClusterParentZnodes(client)
   await client.create(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify({ ...CLUSTER, chainCount: 2 }))
   const removed = { ...fakeChain({ chain: 'c1', servers: [] }), slots: [], removed: true }
   await client.create(chainConfigPath('c0'), JSON.stringify(fakeChain({ chain: 'c0', servers: ['n1'] })))

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type Change, type Client, connect, StoreError, type Watch } from '../../client/index.ts'
 import { type CollectionKeyCommand, scanCollectionMembers } from '../../client/key-commands.ts'
-import { TOMBSTONE_KEYS_START } from '../../protocol/collections.ts'
+import { TOMBSTONE_KEY_PREFIX } from '../../protocol/collections.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer
@@ -173,7 +173,7 @@ describe('a watch', () => {
     await vi.waitFor(() => {
       for (const { chain } of solo.server.status().replicas) {
         const store = solo.server.hosted(chain)?.store
-        expect(store?.scan({ prefix: TOMBSTONE_KEYS_START, after: null, limit: 1 })).toEqual([])
+        expect(store?.scan({ prefix: TOMBSTONE_KEY_PREFIX, after: null, limit: 1 })).toEqual([])
       }
     }, 20_000)
     await client.put('{w}last', '')

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { encodeChainBatch, type MessageWithChainId } from '../../protocol/codec/chain-codec.ts'
+import { encodePeerBatch, type PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { encodeFrame } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
@@ -244,9 +244,9 @@ describe('our protocol, ill used', () => {
     }
     const [id, other] = [{ incarnation: asIncarnation(7), attempt: far }, 'nobody' as const]
     const accept = { last: asSeq(HUGE), transfer: 3, serving: true, from: nowhere }
-    const items = [0, status.epoch, status.epoch + 9, HUGE].flatMap((number): MessageWithChainId[] => {
+    const items = [0, status.epoch, status.epoch + 9, HUGE].flatMap((number): PeerMessageWithChainId[] => {
       const epoch = asEpoch(number)
-      const messages: MessageWithChainId['message'][] = [
+      const messages: PeerMessageWithChainId['message'][] = [
         { type: 'link-request', epoch, ...id, last: nowhere, commit: nowhere, transfer: -1 },
         { type: 'link-accept', epoch, ...id, ...accept },
         { type: 'append', epoch, attempt: far, ...append, entries: [entry, entry] },
@@ -285,7 +285,7 @@ describe('our protocol, ill used', () => {
       for (const from of [...names, 'n9', 'client-1']) {
         const rawClient = new RawNativeClient(cluster.port(target), { from, listens: from !== 'client-1' })
         await until('it is greeted', () => rawClient.isGreeted)
-        rawClient.payload(encodeChainBatch(items))
+        rawClient.payload(encodePeerBatch(items))
         await sleep(20)
         rawClient.end()
       }

@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { cachedProgramOutput } from '../../compare/systems/installed.ts'
+import { cachedExecutableOutput } from '../../compare/systems/installed.ts'
 import { STORY_TIMEOUT_MS } from '../support/cluster.ts'
 import { runWithKills, withCoordinators } from '../support/coordinators.ts'
 
@@ -15,7 +15,7 @@ const CLASS_PATH = JARS.map((jar) => join(JAVA, `${jar}.jar`))
 test('Curator, which was told of one member alone, goes on when that one dies', {
   timeout: STORY_TIMEOUT_MS,
 }, ({ skip }) => {
-  if (!CLASS_PATH.every(existsSync) || cachedProgramOutput('javac', ['-version']) === null)
+  if (!CLASS_PATH.every(existsSync) || cachedExecutableOutput('javac', ['-version']) === null)
     return skip('Curator or a JDK is not installed: scripts/install-test-servers.sh --long installs them')
   return withCoordinators(async ({ cluster, ...coordinators }) => {
     const known = 'coordinator-1'

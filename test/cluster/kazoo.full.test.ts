@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, test } from 'vitest'
-import { NodeTls } from '../../runtime/security/tls.ts'
+import { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 import { withCoordinators } from '../support/coordinators.ts'
@@ -40,7 +40,7 @@ test('kazoo over TLS waits for no packet that has come already', async () => {
   if ((await run(['-c', 'import kazoo'])).code !== 0) throw new Error(ADVICE)
   const authority = new CertificateAuthority()
   const files = { ...authority.sign('/CN=coordinator'), ca: authority.cert, mutual: false }
-  const tls = new NodeTls(files, pino({ level: 'silent' }))
+  const tls = new ProcessTlsCertificates(files, pino({ level: 'silent' }))
   const ensemble = await Ensemble.prepare(1, { tls })
   try {
     await ensemble.up(1)

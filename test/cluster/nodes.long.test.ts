@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
-import { NodeDirectory, PORT_NAMES, readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { NODE_PORT_OPTION_NAMES, NodeDirectory, readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { readEnsembleAndRoster } from '../../launcher/node/roster.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
@@ -69,7 +69,7 @@ const files = (name: string) =>
 
 /** Starts a node. The options that `more` lacks are 127.0.0.1 and free ports. */
 function node(name: string, more: Readonly<Record<string, string | number>> = {}): Run {
-  const ports = Object.fromEntries(PORT_NAMES.map((port) => [port, 0]))
+  const ports = Object.fromEntries(NODE_PORT_OPTION_NAMES.map((port) => [port, 0]))
   const options = { data: join(root, name), host: '127.0.0.1', ...ports, ...more }
   return new Run(['node', ...Object.entries(options).map(([option, value]) => `--${option}=${value}`)])
 }

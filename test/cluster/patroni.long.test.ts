@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import { expect, test } from 'vitest'
-import { NodeTls } from '../../runtime/security/tls.ts'
+import { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 import { until } from '../support/cluster.ts'
@@ -90,7 +90,7 @@ test('patronictl makes another node the primary, over TLS', { timeout: STORY_MS 
   if (missing !== null) return skip(missing)
   const authority = new CertificateAuthority()
   const files = { ...authority.sign('/CN=coordinator'), ca: authority.cert, mutual: false }
-  const tls = new NodeTls(files, pino({ level: 'silent' }))
+  const tls = new ProcessTlsCertificates(files, pino({ level: 'silent' }))
   const ensemble = await Ensemble.prepare(1, { tls, tickMs: 100 })
   const directory = mkdtempSync(join(tmpdir(), 'catenary-patroni-'))
   let nodes: readonly PatroniNode[] = []

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
 import { asChainId } from '../../protocol/ids.ts'
-import { registrationFromJson, serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
+import { serverRegistrationFromJson, serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
 import { builtEntry, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 
 const run = promisify(execFile)
@@ -156,7 +156,9 @@ test('slots move under load: no client sees an error, nothing is lost, nothing c
   // servers must now report these sizes.
   const tree = coordinator({ servers: testing.cluster.coordinatorAddresses })
   const told = async () =>
-    registrationFromJson(Buffer.from((await tree.getData(serverRegistrationPath('n1'))).data).toString())
+    serverRegistrationFromJson(
+      Buffer.from((await tree.getData(serverRegistrationPath('n1'))).data).toString(),
+    )
   await until('n1 tells the size of c2', async () => ((await told())?.bytes?.[asChainId('c2')] ?? 0) > 0)
   await tree.close()
   ioredis.disconnect()

@@ -7,7 +7,7 @@ import { connect } from '../../client/connect.ts'
 import type { ExperimentDescription } from '../../compare/description/description.ts'
 import { buildExperiment } from '../../compare/description/experiment.ts'
 import {
-  adaptDescriptionToCluster,
+  adaptExperimentToExistingCluster,
   type ExistingClusterOptions,
 } from '../../compare/measure/existing-cluster.ts'
 import { measureExperiment } from '../../compare/measure/measure.ts'
@@ -85,8 +85,10 @@ test('a cluster that runs already is measured as it is, and keeps only its own k
   await client.put('mine', 'stays')
 
   for (const wrong of [{ replicas: 3 }, { protocols: ['raft'] }, { kill: ['n1@1s'] }, { cpu: 10 }])
-    await expect(adaptDescriptionToCluster(cluster, wrong)).rejects.toThrow(`${Object.keys(wrong)[0]}: `)
-  const description = await adaptDescriptionToCluster(cluster, { ...SHORT, ycsb: 'E', values: 10 })
+    await expect(adaptExperimentToExistingCluster(cluster, wrong)).rejects.toThrow(
+      `${Object.keys(wrong)[0]}: `,
+    )
+  const description = await adaptExperimentToExistingCluster(cluster, { ...SHORT, ycsb: 'E', values: 10 })
   expect(description).toMatchObject({ protocols: ['chain'], replicas: 2, chains: 1, durability: 'memory' })
   const slices = await run(description, cluster)
   expect(slices.map(sideOf)).toEqual(['chain', 'chain*'])

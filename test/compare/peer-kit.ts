@@ -7,8 +7,8 @@ import { connect } from 'nats'
 import { vi } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { keyToNatsSubjectToken } from '../../compare/load/drivers/jetstream-driver.ts'
-import { keyToZnodeName } from '../../compare/load/drivers/zookeeper-driver.ts'
-import type { LoadTarget, LoadTargetSpec, SingleRequestOperation } from '../../compare/load/target.ts'
+import { keyToZnodePath } from '../../compare/load/drivers/zookeeper-driver.ts'
+import type { LoadTarget, LoadTargetSpec, SingleRequestLoadOperation } from '../../compare/load/target.ts'
 import { THIRD_PARTY_SYSTEMS_UNDER_TEST } from '../../compare/systems/foreign-systems.ts'
 import type { RunningSystemUnderTest, SystemUnderTest } from '../../compare/systems/system.ts'
 
@@ -74,8 +74,8 @@ export async function openReader(spec: LoadTargetSpec): Promise<Reader> {
     case 'zookeeper': {
       const client = coordinator({ servers: spec.endpoints, sessionTimeoutMs: 30_000 })
       const get = async (key: string) => {
-        await client.sync(keyToZnodeName(key))
-        return (await client.getData(keyToZnodeName(key)))?.data ?? null
+        await client.sync(keyToZnodePath(key))
+        return (await client.getData(keyToZnodePath(key)))?.data ?? null
       }
       return { get, close: () => client.close() }
     }
@@ -107,7 +107,7 @@ export async function openReader(spec: LoadTargetSpec): Promise<Reader> {
 /** Submits all operations in one iteration. Returns each one's error, or null for a success. */
 export function submitAll(
   target: LoadTarget,
-  operations: readonly SingleRequestOperation[],
+  operations: readonly SingleRequestLoadOperation[],
 ): Promise<(string | null)[]> {
   const answers = operations.map(
     (operation) => new Promise<string | null>((resolve) => target.submit(operation, resolve)),
@@ -117,7 +117,7 @@ export function submitAll(
 
 export async function submitOne(
   target: LoadTarget,
-  operation: SingleRequestOperation,
+  operation: SingleRequestLoadOperation,
 ): Promise<string | null> {
   const [answer] = await submitAll(target, [operation])
   return answer ?? null

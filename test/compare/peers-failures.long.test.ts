@@ -3,7 +3,7 @@ import { createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { openLoadTarget } from '../../compare/load/open-target.ts'
-import type { SingleRequestOperation } from '../../compare/load/target.ts'
+import type { SingleRequestLoadOperation } from '../../compare/load/target.ts'
 import { ThirdPartyServerProcess } from '../../compare/systems/foreign-server-process.ts'
 import type { SystemUnderTestOptions } from '../../compare/systems/system.ts'
 import {
@@ -59,7 +59,7 @@ test.each([
           const members = await running.members()
           const victim = running.servers.find((server) => server.name === members[position])
           if (victim === undefined) throw new Error(`no member at position ${position}`)
-          const write = (i: number): SingleRequestOperation => ({
+          const write = (i: number): SingleRequestLoadOperation => ({
             type: 'insert',
             key: `k${i % 50}`,
             value: bytes(String(i)),

@@ -6,15 +6,15 @@ import { EtcdDriver } from '../../compare/load/drivers/etcd-driver.ts'
 import { JetStreamDriver, keyToNatsSubjectToken } from '../../compare/load/drivers/jetstream-driver.ts'
 import { openThirdPartyLoadTarget } from '../../compare/load/drivers/open-foreign-store.ts'
 import { RedisDriver } from '../../compare/load/drivers/redis-driver.ts'
-import { keyToZnodeName, ZooKeeperDriver } from '../../compare/load/drivers/zookeeper-driver.ts'
-import type { SingleRequestOperation } from '../../compare/load/target.ts'
+import { keyToZnodePath, ZooKeeperDriver } from '../../compare/load/drivers/zookeeper-driver.ts'
+import type { SingleRequestLoadOperation } from '../../compare/load/target.ts'
 import { bytes, submitAll, submitOne } from './peer-kit.ts'
 
 /** Runs a driver without a socket, and records its answers and the bytes that it writes. */
 function world(driverOf: (wire: DriverConnection) => StoreProtocolDriver) {
   const out = new ByteQueue()
   const answers: string[] = []
-  const operations: SingleRequestOperation[] = []
+  const operations: SingleRequestLoadOperation[] = []
   let isReady = false
   let oldest = 0
   const answer = (call: number, error: string | null) => answers.push(`${call}: ${error ?? 'done'}`)
@@ -32,7 +32,8 @@ function world(driverOf: (wire: DriverConnection) => StoreProtocolDriver) {
   return {
     driver,
     answers,
-    submit: (operation: SingleRequestOperation) => driver.request(operations.push(operation) - 1, operation),
+    submit: (operation: SingleRequestLoadOperation) =>
+      driver.request(operations.push(operation) - 1, operation),
     written: () => Buffer.from(out.take()),
     /** Feeds one byte at a time, because the driver must not depend on chunk boundaries. */
     feed(bytes: Buffer) {
@@ -111,9 +112,9 @@ describe('jetstream', () => {
 
 describe('names', () => {
   test('a key becomes one path component, and one subject token, and no two become the same', () => {
-    expect(keyToZnodeName('user42')).toBe('/bench/user42')
-    expect(keyToZnodeName('a/b%')).toBe('/bench/a%2fb%25')
-    expect(keyToZnodeName('..')).toBe('/bench/%2e%2e')
+    expect(keyToZnodePath('user42')).toBe('/bench/user42')
+    expect(keyToZnodePath('a/b%')).toBe('/bench/a%2fb%25')
+    expect(keyToZnodePath('..')).toBe('/bench/%2e%2e')
     expect(keyToNatsSubjectToken('user-42')).toBe('user-42')
     expect(keyToNatsSubjectToken('a.b=*')).toBe('a=2eb=3d=2a')
   })

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { COMPARED_PROTOCOLS_AND_STORES } from '../../compare/description/contenders.ts'
 import { parseNetworkConditions } from '../../compare/description/network.ts'
 import { openLoadTarget } from '../../compare/load/open-target.ts'
-import type { LoadTarget, LoadTargetSpec, SingleRequestOperation } from '../../compare/load/target.ts'
+import type { LoadTarget, LoadTargetSpec, SingleRequestLoadOperation } from '../../compare/load/target.ts'
 import { THIRD_PARTY_SYSTEMS_UNDER_TEST } from '../../compare/systems/foreign-systems.ts'
 import {
   bytes,
@@ -119,7 +119,7 @@ async function storesValues(kind: string, target: LoadTarget, reader: Reader) {
 async function takesStrangeKeys(kind: string, target: LoadTarget, reader: Reader) {
   const keys = ['.', '..', 'a/b', 'a.b', 'a b', '*', '>', '%25', '=25', '\xe9\xff', '\r\n', '\x01']
   const operations = keys.map(
-    (key): SingleRequestOperation => ({ type: 'insert', key, value: bytes(`of ${key}`) }),
+    (key): SingleRequestLoadOperation => ({ type: 'insert', key, value: bytes(`of ${key}`) }),
   )
   expect(await submitAll(target, operations)).toEqual(keys.map(() => null))
   for (const key of keys) await expectValue(kind, reader, key, bytes(`of ${key}`))
@@ -128,9 +128,9 @@ async function takesStrangeKeys(kind: string, target: LoadTarget, reader: Reader
 /** Submits more concurrent operations than any connection pool has connections. */
 async function takesMany(target: LoadTarget) {
   const keys = Array.from({ length: 300 }, (_, i) => `key${String(i).padStart(4, '0')}`)
-  const inserts = keys.map((key): SingleRequestOperation => ({ type: 'insert', key, value: bytes(key) }))
+  const inserts = keys.map((key): SingleRequestLoadOperation => ({ type: 'insert', key, value: bytes(key) }))
   expect((await submitAll(target, inserts)).filter((error) => error !== null)).toEqual([])
-  const reads = keys.map((key): SingleRequestOperation => ({ type: 'read', key }))
+  const reads = keys.map((key): SingleRequestLoadOperation => ({ type: 'read', key }))
   expect((await submitAll(target, reads)).filter((error) => error !== null)).toEqual([])
 }
 

@@ -3,7 +3,7 @@ import { parseExperimentDescription } from '../../compare/description/descriptio
 import { buildExperiment } from '../../compare/description/experiment.ts'
 import type { MetricName } from '../../compare/description/metrics.ts'
 import { ResultsAnalysis } from '../../compare/report/analysis.ts'
-import { predictMetric } from '../../compare/report/formulas.ts'
+import { predictMetricByFormula } from '../../compare/report/formulas.ts'
 import { buildComparisonReport } from '../../compare/report/report.ts'
 import {
   type ExperimentResults,
@@ -139,7 +139,9 @@ describe('the formulas, for CRAQ, Raft with a lease, primary/backup, Hermes and 
     )
     return analysis.experiment.cases.flatMap((one) =>
       one.points.flatMap((point) =>
-        analysis.contenders.map((contender) => predictMetric({ analysis, one, point, contender }, metric)),
+        analysis.contenders.map((contender) =>
+          predictMetricByFormula({ analysis, one, point, contender }, metric),
+        ),
       ),
     )
   }

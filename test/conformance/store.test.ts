@@ -3,7 +3,7 @@ import os from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import type { CleanStore, SessionRecord, StoredItem } from '../../chain/store/clean-store.ts'
+import type { CleanStore, ClientSessionRecord, StoredItem } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
@@ -390,7 +390,7 @@ describe.each([
 
   test('session records of a snapshot: the newer copy wins; pages ascend', async () => {
     const subject = begin()
-    const record = (session: number, lastSeq: number): SessionRecord => ({
+    const record = (session: number, lastSeq: number): ClientSessionRecord => ({
       session: asSessionId(session),
       owner: session > 100 ? 'ann/1' : '',
       lastSeq: asSeq(lastSeq),

@@ -1,6 +1,6 @@
 /** Runs one hostile connection (a visit), and checks how it ends. */
 import { connect, type Socket } from 'node:net'
-import { decodeServerBatch } from '../../protocol/codec/client-codec.ts'
+import { decodeServerToClientBatch } from '../../protocol/codec/client-codec.ts'
 import { FrameSplitter } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { FuzzError } from './target.ts'
@@ -88,7 +88,7 @@ class HostileClient {
     this.#replies.push(chunk)
     for (let payload = this.#replies.next(); payload !== null; payload = this.#replies.next()) {
       if (!this.#greeted) this.#greeted = true
-      else if (decodeServerBatch(payload).some(({ call }) => call === ending.call)) this.#end(false)
+      else if (decodeServerToClientBatch(payload).some(({ call }) => call === ending.call)) this.#end(false)
     }
   }
 

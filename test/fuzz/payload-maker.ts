@@ -1,8 +1,8 @@
 /** Generates valid and invalid payloads of the native protocol. */
 
 import type { ClientToServerMessage, ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
-import { encodeChainBatch, type MessageWithChainId } from '../../protocol/codec/chain-codec.ts'
-import { encodeClientBatch, encodeServerBatch } from '../../protocol/codec/client-codec.ts'
+import { encodePeerBatch, type PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
+import { encodeClientBatch, encodeServerToClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { Expiry, ReadOptions, WriteCommand, WriteCondition } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import {
@@ -96,7 +96,7 @@ export class PayloadMaker {
   /** Generates messages between replicas, with absurd numbers. */
   chain(): Uint8Array {
     const items = Array.from({ length: this.#rng.scale(1, 8) }, () => this.#item(this.#rng.pick(NUMBERS)))
-    return this.#spoiltAtTimes(encodeChainBatch(items).slice())
+    return this.#spoiltAtTimes(encodePeerBatch(items).slice())
   }
 
   /**
@@ -104,18 +104,18 @@ export class PayloadMaker {
    * effect.
    */
   fenced(): Uint8Array {
-    const items: MessageWithChainId[] = []
+    const items: PeerMessageWithChainId[] = []
     while (items.length < 4) {
       const item = this.#item(this.#rng.pick(FENCED_EPOCHS))
       if (!UNFENCED.has(item.message.type)) items.push(item)
     }
-    return encodeChainBatch(items).slice()
+    return encodePeerBatch(items).slice()
   }
 
   /** Makes messages that a server sends to clients. */
   replies(): Uint8Array {
     return this.#spoiltAtTimes(
-      encodeServerBatch([
+      encodeServerToClientBatch([
         { type: 'status-reply', call: this.#number(), json: '['.repeat(this.#rng.scale(1, 5000)) },
         { type: 'write-reply', call: 1, result: { type: 'written', version: asSeq(1), number: null } },
       ]).slice(),
@@ -275,7 +275,7 @@ export class PayloadMaker {
 
   // Generates a message between replicas.
 
-  #item(epoch: number): MessageWithChainId {
+  #item(epoch: number): PeerMessageWithChainId {
     return { chain: this.#chain(), message: this.#chainMessage(epoch) }
   }
 

@@ -7,7 +7,7 @@ import { type LocalCluster, startLocalCluster } from '../../launcher/local-clust
 import type { LocalProcess } from '../../launcher/local-process.ts'
 import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
-import type { Credentials } from '../../transport/node-scram.ts'
+import type { PasswordCredentials } from '../../transport/node-scram.ts'
 import { ClosedReasons } from './closed-reasons.ts'
 import { FuzzError, heldBy, type Target } from './target.ts'
 import type { ListenerName } from './visit-maker.ts'
@@ -45,7 +45,7 @@ export async function startProcessTarget({
 class ProcessTarget implements Target {
   readonly cluster = 'catenary'
   readonly coordinator = COORDINATOR
-  readonly credentials: Credentials | null
+  readonly credentials: PasswordCredentials | null
   readonly saysAll = false
   readonly reasons = new ClosedReasons()
   readonly servers: readonly string[]

@@ -1,4 +1,4 @@
-import type { Credentials } from '../../transport/node-scram.ts'
+import type { PasswordCredentials } from '../../transport/node-scram.ts'
 import type { ClosedReasons } from './closed-reasons.ts'
 import type { ListenerName } from './visit-maker.ts'
 
@@ -11,7 +11,7 @@ export interface Target {
   readonly servers: readonly string[]
   readonly coordinator: string
   /** Credentials of the members and of the well-behaved client, or null if none are needed. */
-  readonly credentials: Credentials | null
+  readonly credentials: PasswordCredentials | null
   /** Returns the port of a listener, on the given server or on the coordinator. */
   port(listener: ListenerName, server: string): number
   /** Addresses for clients. */

@@ -1,9 +1,9 @@
 /** Decides what one hostile connection (a visit) sends, and how it must end. */
 
-import { decodeRequestBatch } from '../../protocol/codec/batch.ts'
+import { decodeClientOrPeerBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
-import { encodeFrame, encodeHello, HELLO_BYTES_MAX, type Hello } from '../../protocol/frame.ts'
+import { encodeFrame, encodeHello, HANDSHAKE_FRAME_BYTES_MAX, type Hello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
@@ -252,7 +252,7 @@ export class VisitMaker {
       () => [cutFrame(hello, rng.between(6, hello.length - 5)), /cut short|not a hello/],
       () => [encodeFrame(joined(hello.subarray(4), randomBytes(rng, 20))), /after its end|too long/],
       () => [Uint8Array.of(0, 0, 0, 0), /not a hello/],
-      () => [numberedFrame(HELLO_BYTES_MAX + 1 + rng.below(2 ** 31)), /frame of \d+ bytes/],
+      () => [numberedFrame(HANDSHAKE_FRAME_BYTES_MAX + 1 + rng.below(2 ** 31)), /frame of \d+ bytes/],
       () => [ascii('GET / HTTP/1.1\r\nHost: x\r\n\r\n'), /frame of \d+ bytes/],
       () => [ascii('*1\r\n$4\r\nPING\r\n'), /frame of \d+ bytes/],
       () => [Uint8Array.of(0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3), /it speaks TLS|frame of \d+ bytes/],
@@ -272,7 +272,10 @@ export class VisitMaker {
   /** Disconnects while the server waits for the rest of a message. */
   #unfinished(): Visit {
     const rng = this.#rng
-    const length = rng.scale(100, this.#around.secured ? HELLO_BYTES_MAX : TRANSPORT_LIMITS.frameBytesMax)
+    const length = rng.scale(
+      100,
+      this.#around.secured ? HANDSHAKE_FRAME_BYTES_MAX : TRANSPORT_LIMITS.frameBytesMax,
+    )
     const begun = joined(this.#hello(), numberedFrame(length), randomBytes(rng, rng.scale(1, 90)))
     const hello = this.#hello()
     const bytes = rng.chance(0.7) ? begun : hello.subarray(0, rng.below(hello.length))
@@ -346,7 +349,7 @@ export class VisitMaker {
  */
 function refusalOf(payload: Uint8Array): RegExp | null {
   try {
-    decodeRequestBatch(payload)
+    decodeClientOrPeerBatch(payload)
     return null
   } catch (error) {
     if (!(error instanceof CodecError)) throw error

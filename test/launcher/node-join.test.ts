@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { parseEnsembleConfigLines } from '../../coordinator/znodes/ensemble-rows.ts'
 import { chooseEnsembleReconcileAction, type LocalNodeInfo } from '../../launcher/node/ensemble-step.ts'
-import { buildJoinRequest, readJoinRequest } from '../../launcher/node/join-messages.ts'
-import { DEFAULT_PORTS } from '../../launcher/node/node-directory.ts'
+import { authenticateJoinRequest, buildJoinRequest } from '../../launcher/node/join-messages.ts'
+import { DEFAULT_NODE_PORTS } from '../../launcher/node/node-directory.ts'
 import { createJoinToken, parseJoinToken } from '../../launcher/node/token.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 
@@ -16,7 +16,7 @@ const coordinators = [{ id: 'coordinator-1', host: 'fd00::1', peerPort: 2881, cl
 const verdict = { secret: 'the secret of this cluster', coordinators }
 
 function accepted(request: string) {
-  const join = readJoinRequest(request, { secret, cluster })
+  const join = authenticateJoinRequest(request, { secret, cluster })
   if (typeof join === 'string') throw new Error(join)
   return join
 }
@@ -50,7 +50,7 @@ describe('the exchange of a token', () => {
 
   test('refuses another cluster, another secret, a changed expiry and an expired token', () => {
     const ask = (change: object, at = { secret, cluster }) =>
-      readJoinRequest(buildJoinRequest({ ...token, ...change }, application).text, at)
+      authenticateJoinRequest(buildJoinRequest({ ...token, ...change }, application).text, at)
     expect(ask({ cluster: 'ff'.repeat(8) })).toBe('other-cluster')
     expect(ask({}, { secret: new ClusterSecret(Buffer.from('another')), cluster })).toBe('wrong-token')
     expect(ask({ expires: token.expires + 1 })).toBe('wrong-token')
@@ -61,13 +61,13 @@ describe('the exchange of a token', () => {
   test('refuses a request whose public key was replaced', () => {
     const [one, other] = [1, 2].map(() => JSON.parse(buildJoinRequest(token, application).text))
     const forged = JSON.stringify({ ...one, publicKey: other.publicKey })
-    expect(readJoinRequest(forged, { secret, cluster })).toBe('wrong-token')
+    expect(authenticateJoinRequest(forged, { secret, cluster })).toBe('wrong-token')
   })
 
   test('refuses requests and replies that are not ours', () => {
     const empty = JSON.stringify({ cluster, expires: token.expires, publicKey: '', sealed: '' })
     for (const junk of ['', 'null', '{}', empty]) {
-      expect(readJoinRequest(junk, { secret, cluster })).toMatch(/no-request|wrong-token/)
+      expect(authenticateJoinRequest(junk, { secret, cluster })).toMatch(/no-request|wrong-token/)
       expect(buildJoinRequest(token, application).readReply(junk)).toBeNull()
     }
   })
@@ -85,7 +85,7 @@ describe('the next step of a node', () => {
     const rows = ensemble.split(' ').map(([n, learns]) => {
       return `server.${n}=h${n}:2881:3881:${learns ? 'observer' : 'participant'};h${n}:2181`
     })
-    const node = { number, host, ports: DEFAULT_PORTS, coordinator }
+    const node = { number, host, ports: DEFAULT_NODE_PORTS, coordinator }
     const next = chooseEnsembleReconcileAction(parseEnsembleConfigLines(rows.join(',')) ?? [], roster, node)
     return next?.type === 'promote' ? `promote ${next.learners.map((row) => row.number)}` : next?.type
   }

@@ -1,7 +1,7 @@
 import type {
+  CoordinatorSessionEnvironment,
   CoordinatorSocket,
   CoordinatorSocketEvents,
-  SessionSocketsAndClock,
 } from '../../client/coordinator/platform.ts'
 import type { ZnodeChange } from '../../coordinator/znodes/tree.ts'
 import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
@@ -34,7 +34,7 @@ interface Watch {
 export class WatchTranscript {
   readonly connections: Heard[][] = []
 
-  over(platform: SessionSocketsAndClock): SessionSocketsAndClock {
+  over(platform: CoordinatorSessionEnvironment): CoordinatorSessionEnvironment {
     return {
       ...platform,
       dial: (address, events) => this.#listen((inner) => platform.dial(address, inner), events),

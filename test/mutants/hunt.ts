@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { dirname, join } from 'node:path'
-import type { MutantSimulationOptions } from '../../sim/broken/rule.ts'
+import type { MutantKillingSimulationOptions } from '../../sim/broken/rule.ts'
 import type { Mutant } from './mutants.ts'
 
 /** The failure that exposed a mutant (a build with one deliberate bug). */
@@ -70,7 +70,11 @@ async function explore(cli: string, options: string): Promise<Kill | null> {
   )
 }
 
-async function simulate(cli: string, noticed: MutantSimulationOptions, seeds: number): Promise<Kill | null> {
+async function simulate(
+  cli: string,
+  noticed: MutantKillingSimulationOptions,
+  seeds: number,
+): Promise<Kill | null> {
   // Give the number of clients explicitly. Otherwise some seeds would simulate no data servers.
   const clients = noticed.redis ? ['--redis'] : ['--clients', '8']
   const chosen = [...clients, ...(noticed.faults === undefined ? [] : ['--faults', noticed.faults])]

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import {
   type AccessGrant,
-  CLUSTER_PRINCIPAL,
+  CLUSTER_MEMBER_PRINCIPAL,
   grantFromText,
   hasRoleOnPrefix,
   isAdmin,
@@ -57,7 +57,7 @@ describe('grants', () => {
 
   test('nobody without a grant gets at a key, whoever has the secret at all', () => {
     expect(whyAccessDenied(ann(), get('a'))).toMatch(/may not read/)
-    for (const principal of [UNRESTRICTED_PRINCIPAL, CLUSTER_PRINCIPAL]) {
+    for (const principal of [UNRESTRICTED_PRINCIPAL, CLUSTER_MEMBER_PRINCIPAL]) {
       expect(whyAccessDenied(principal, put('a'))).toBeNull()
       expect(isAdmin(principal)).toBe(true)
     }
@@ -111,7 +111,7 @@ describe('what a message needs', () => {
     for (const principal of [
       ann('write:a'),
       ann('read:', 'admin:b'),
-      CLUSTER_PRINCIPAL,
+      CLUSTER_MEMBER_PRINCIPAL,
       UNRESTRICTED_PRINCIPAL,
     ])
       expect(whyAccessDenied(principal, open)).toBeNull()

@@ -1,7 +1,7 @@
 import { pbkdf2Sync } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL } from '../../protocol/access.ts'
 import { fromBase64, toBase64 } from '../../protocol/base64.ts'
 import {
   createScramPasswordRecord,
@@ -34,7 +34,7 @@ const RFC = {
 function directory(user: string, password: string, salt: Uint8Array = RFC.salt): UserDirectory {
   const salted = derive(password, salt, PBKDF2_ITERATIONS_MIN)
   const record = createScramPasswordRecord(primitives, { salted, salt, iterations: PBKDF2_ITERATIONS_MIN })
-  return { find: (name) => (name === user ? { ...record, principal: CLUSTER_PRINCIPAL } : null) }
+  return { find: (name) => (name === user ? { ...record, principal: CLUSTER_MEMBER_PRINCIPAL } : null) }
 }
 
 const users = directory('user', 'pencil')
@@ -71,7 +71,7 @@ describe('SCRAM-SHA-256', () => {
     expect(client.proof(derive('pencil', salt, iterations))).toBe(RFC.proof)
     expect(server.onFinal(RFC.proof)).toEqual({
       type: 'proved',
-      principal: CLUSTER_PRINCIPAL,
+      principal: CLUSTER_MEMBER_PRINCIPAL,
       text: RFC.verdict,
     })
     client.onVerdict(RFC.verdict)

@@ -3,7 +3,7 @@ import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts
 import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { decodeProgramSideEffects } from '../../protocol/programs.ts'
 import { RedisProgram } from '../../redis/programs/program.ts'
-import { encodePubSubMessage } from '../../redis/pubsub/channels.ts'
+import { encodePubSubMessageForServers } from '../../redis/pubsub/channels.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
 import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { host, runProgram } from '../support/program-host.ts'
@@ -58,7 +58,7 @@ describe('channels', () => {
     await one.ask('SUBSCRIBE', '\xffnews')
     const told: Uint8Array[] = []
     solo.listener.store.tellOthers = (payload) => void told.push(payload)
-    solo.listener.channels.publish(encodePubSubMessage('channels', '\xffnews', Buffer.from('one')))
+    solo.listener.channels.publish(encodePubSubMessageForServers('channels', '\xffnews', Buffer.from('one')))
     expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
     for (const payload of told) solo.listener.channels.onTold(payload)
     expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
@@ -171,7 +171,7 @@ describe('messages of scripts', () => {
       const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(0) }
       return runProgram({ type, keys, payload }, state).reply
     }
-    const message = encodePubSubMessage('channels', 'told', Buffer.from('news'))
+    const message = encodePubSubMessageForServers('channels', 'told', Buffer.from('news'))
     expect(decodeProgramSideEffects(run(UNRESTRICTED_PRINCIPAL)).messages).toEqual([message])
     // A native client has no channels, so its script gets an error.
     expect(decodeProgramSideEffects(run(null)).messages).toEqual([])

@@ -10,7 +10,7 @@ import { decodeProgramAnswer } from '../../protocol/programs.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
 import { deterministicScriptTimer, type ScriptTimer } from '../../redis/lua/script-timer.ts'
 import { RedisProgram, runProgram } from '../../redis/programs/program.ts'
-import { ProgramHost } from '../../redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { lookUpCommand, REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { untimedPorts } from '../support/program-host.ts'
@@ -93,7 +93,7 @@ function run(
   state = EMPTY,
   scriptTimer: ScriptTimer = deterministicScriptTimer(),
 ) {
-  const host = new ProgramHost({ ...untimedPorts, scriptTimer }, () => {})
+  const host = new SharedProgramServices({ ...untimedPorts, scriptTimer }, () => {})
   const given = requests
     .map((words) => RespRequestArguments.of(words))
     .map((args) => ({ command: lookUpCommand(args), args }))

@@ -1,6 +1,6 @@
 /** Tests the script cache, in which a server finds scripts by their hash. */
 import { expect, test } from 'vitest'
-import { ScriptEngine } from '../../redis/programs/script-cache.ts'
+import { ScriptCacheAndInterpreter } from '../../redis/programs/script-cache.ts'
 import { sha1 } from '../../redis/programs/sha1.ts'
 
 const LIMITS = { evaluatedBytesMax: 10_000, loadedBytesMax: 10_000 }
@@ -9,7 +9,7 @@ const script = (number: number) => `return ${number}`.padEnd(744)
 const hashOf = (source: string) => sha1(Buffer.from(source))
 
 test('EVAL evicts what came with EVAL, and never what was loaded', () => {
-  const scripts = new ScriptEngine(LIMITS)
+  const scripts = new ScriptCacheAndInterpreter(LIMITS)
   scripts.remember(script(0))
   const hashes = [scripts.keep(script(0), 'ann'), scripts.keep(script(1), 'ann')]
   for (let i = 0; i < 100; i++) scripts.remember(script(i))
@@ -18,7 +18,7 @@ test('EVAL evicts what came with EVAL, and never what was loaded', () => {
 })
 
 test('a user who loads too much gets an error, and leaves room for others', () => {
-  const scripts = new ScriptEngine(LIMITS)
+  const scripts = new ScriptCacheAndInterpreter(LIMITS)
   for (let i = 0; i < 5; i++) scripts.keep(script(i), 'ann')
   expect(() => scripts.keep(script(5), 'ann')).toThrow(
     'OOM the loaded scripts of this user may have 5000 bytes',

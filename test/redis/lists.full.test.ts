@@ -7,7 +7,7 @@ import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
 import {
   decodeCollectionPartKey,
   RESERVED_KEYS_START,
-  TRIM_RECORD_KEYS_START,
+  TRIM_RECORD_KEY_PREFIX,
 } from '../../protocol/collections.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkNoLeakedCollectionParts } from '../../sim/rules/collection-parts.ts'
@@ -127,7 +127,7 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed))('lists behave like a
   }
   head.finishBackgroundWork()
   expect(head.send(['LRANGE', 'a', '0', '-1'], ['LRANGE', 'b', '0', '-1'])).toEqual([lists['a'], lists['b']])
-  expect(head.keysIn(TRIM_RECORD_KEYS_START)).toEqual([])
+  expect(head.keysIn(TRIM_RECORD_KEY_PREFIX)).toEqual([])
   checkNoLeakedCollectionParts(head.store, 'the head')
   head.send(['DEL', 'a', 'b'])
   head.finishBackgroundWork()

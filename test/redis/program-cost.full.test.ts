@@ -7,7 +7,7 @@ import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
 import { REDIS_LISTENER_LIMITS } from '../../redis/listener/settings.ts'
 import { threadCpuTimeMs } from '../../redis/lua/thread-time.ts'
-import { ProgramHost } from '../../redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { ProgramKeyspace } from '../../redis/programs/program-keyspace.ts'
 import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
@@ -174,7 +174,7 @@ test('short calls of a long script cannot fill the memory', async () => {
 test('slow pages end a walk, unless other replicas run the same program', () => {
   let nowMs = 0
   const timers = { ...host.ports.timers, nowMs: () => nowMs }
-  const timed = new ProgramHost({ ...host.ports, timers, cpuMs: () => nowMs })
+  const timed = new SharedProgramServices({ ...host.ports, timers, cpuMs: () => nowMs })
   const walk = (more: Partial<ProgramStoreView>) => () => {
     const space = new ProgramKeyspace({ newestFrom: () => [], ...more } as ProgramStoreView, 0, null, timed)
     for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)

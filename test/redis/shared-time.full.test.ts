@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
 import type { RedisClientState } from '../../redis/connection/client-state.ts'
-import { encodePubSubMessage, PubSubChannels } from '../../redis/pubsub/channels.ts'
+import { encodePubSubMessageForServers, PubSubBroker } from '../../redis/pubsub/channels.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { handScheduler } from '../support/scheduler.ts'
@@ -78,7 +78,7 @@ test('a refused SUBSCRIBE subscribes to nothing', async () => {
 /** Creates subscribers of one channel. Sending a message to each of them takes a millisecond. */
 function subscribers(count: number) {
   const { scheduler, clock, iterate } = handScheduler()
-  const channels = new PubSubChannels(() => {}, scheduler)
+  const channels = new PubSubBroker(() => {}, scheduler)
   const [told, gone]: [string[], string[]] = [[], []]
   for (const _ of numbers(count)) {
     const client: Partial<RedisClientState> = {
@@ -93,7 +93,8 @@ function subscribers(count: number) {
     }
     channels.subscribe(client as RedisClientState, 'channels', 'news')
   }
-  const hear = (payload: Uint8Array) => channels.onTold(encodePubSubMessage('channels', 'news', payload))
+  const hear = (payload: Uint8Array) =>
+    channels.onTold(encodePubSubMessageForServers('channels', 'news', payload))
   return { channels, hear, iterate, told, gone }
 }
 
@@ -108,7 +109,7 @@ test('messages of other servers reach many subscribers in several iterations, in
 
 test('subscribers are disconnected if messages for them have to be dropped', () => {
   const { channels, gone } = subscribers(3)
-  const payload = encodePubSubMessage('channels', 'news', new Uint8Array(8 * 1024 * 1024))
+  const payload = encodePubSubMessageForServers('channels', 'news', new Uint8Array(8 * 1024 * 1024))
   for (const _ of numbers(15)) channels.onTold(payload)
   expect(gone).toEqual([])
   channels.onTold(payload)

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Principal } from '../../protocol/access.ts'
 import { asKey } from '../../protocol/ids.ts'
-import { NO_LOGIN_AUTHENTICATOR } from '../../redis/access/logins.ts'
+import { UNRESTRICTED_AUTHENTICATOR } from '../../redis/access/logins.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -20,7 +20,7 @@ const KINDS = {
   one: {},
   two: { chains: 2 },
   proxy: { chains: 2, proxies: true },
-  ann: { proxies: true, access: { ...NO_LOGIN_AUTHENTICATOR, initial: ANN } },
+  ann: { proxies: true, access: { ...UNRESTRICTED_AUTHENTICATOR, initial: ANN } },
 }
 const servers: SoloServer[] = []
 const at = {} as Record<keyof typeof KINDS, RedisWire>

@@ -4,14 +4,14 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Client, type ConnectOptions, connect } from '../../client/index.ts'
 import {
   type AccessGrant,
-  CLUSTER_PRINCIPAL,
+  CLUSTER_MEMBER_PRINCIPAL,
   grantFromText,
   type Principal,
   UNRESTRICTED_PRINCIPAL,
 } from '../../protocol/access.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asChainId, asKey, asMillis, asServerId } from '../../protocol/ids.ts'
-import { NO_CHAIN } from '../../protocol/peer-messages.ts'
+import { NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import {
   clusterMemberCredentials,
@@ -155,7 +155,7 @@ test('a user who writes as much as he can leaves room for the writes of others',
     solo.server.incoming.onBatch(
       'client-m',
       { type: 'client', messages: [put(1, `orders/${bytes}`, 1)] },
-      CLUSTER_PRINCIPAL,
+      CLUSTER_MEMBER_PRINCIPAL,
     )
     takeAllRequests()
     expect(replicaIn(solo.server, chain)?.log.isDirty(asKey(`orders/${bytes}`))).toBe(true)
@@ -199,7 +199,7 @@ test('replicas and listeners are heard from members only', () => {
         type: 'chain',
         items: [
           {
-            chain: NO_CHAIN,
+            chain: NO_CHAIN_ID,
             message: { type: 'pubsub', payload: Uint8Array.of(1) },
           },
         ],
@@ -209,7 +209,7 @@ test('replicas and listeners are heard from members only', () => {
   expect(solo.server.view.knows(asServerId('n1'))).toBe(true)
   expect(() => tell(ann)).toThrow(FrameError)
   expect(heard).toHaveLength(0)
-  tell(CLUSTER_PRINCIPAL)
+  tell(CLUSTER_MEMBER_PRINCIPAL)
   tell(UNRESTRICTED_PRINCIPAL)
   expect(heard).toHaveLength(2)
 })

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { DiskHealthSensor } from '../../server/health/disk-sensor.ts'
-import { classifyHealthChange } from '../../server/health/health-change.ts'
+import { classifyHealthReportChange } from '../../server/health/health-change.ts'
 import { PeerLinkHealthSensor } from '../../server/health/link-sensor.ts'
 import { EventLoopSensor } from '../../server/health/loop-sensor.ts'
 
@@ -179,11 +179,11 @@ test('a report is news only if a state has changed, or a number has changed much
     ...own,
   })
   const published = reportOf()
-  expect(classifyHealthChange(published, null)).toBe('state')
-  expect(classifyHealthChange(reportOf({ syncMs: 9 }, { roundTripMs: 100 }), published)).toBe('nothing')
-  expect(classifyHealthChange(reportOf({ syncMs: 12 }), published)).toBe('numbers')
-  expect(classifyHealthChange(reportOf({ links: {} }), published)).toBe('numbers')
-  expect(classifyHealthChange(reportOf({}, { state: 'silent' }), published)).toBe('state')
-  expect(classifyHealthChange(reportOf({ isDiskHung: true }), published)).toBe('state')
-  expect(classifyHealthChange(reportOf({ incarnation: asIncarnation(2) }), published)).toBe('state')
+  expect(classifyHealthReportChange(published, null)).toBe('state')
+  expect(classifyHealthReportChange(reportOf({ syncMs: 9 }, { roundTripMs: 100 }), published)).toBe('nothing')
+  expect(classifyHealthReportChange(reportOf({ syncMs: 12 }), published)).toBe('numbers')
+  expect(classifyHealthReportChange(reportOf({ links: {} }), published)).toBe('numbers')
+  expect(classifyHealthReportChange(reportOf({}, { state: 'silent' }), published)).toBe('state')
+  expect(classifyHealthReportChange(reportOf({ isDiskHung: true }), published)).toBe('state')
+  expect(classifyHealthReportChange(reportOf({ incarnation: asIncarnation(2) }), published)).toBe('state')
 })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { asChainId } from '../../protocol/ids.ts'
 import { ChainOutboxHost } from '../../replication/chain/outbox-host.ts'
 import { QuorumHost } from '../../replication/quorum/quorum-host.ts'
-import { LogMemoryBudget } from '../../server/hosting/log-memory-budget.ts'
+import { CommittedEntryMemoryBudget } from '../../server/hosting/log-memory-budget.ts'
 import type { ReplicaHost } from '../../server/hosting/replica-host.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -20,7 +20,7 @@ class FakeLog {
 }
 
 function serverOf(chains: number) {
-  const window = new LogMemoryBudget(WINDOW_BYTES)
+  const window = new CommittedEntryMemoryBudget(WINDOW_BYTES)
   const logs = Array.from({ length: chains }, () => new FakeLog())
   const replicas = new Map(logs.map((log, i) => [asChainId(`c${i}`), log]))
   return {

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { changeClusterOptions, ensureParentZnodes } from '../../coordinator/manager-process/cluster-znode.ts'
+import {
+  changeClusterOptions,
+  ensureClusterParentZnodes,
+} from '../../coordinator/manager-process/cluster-znode.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -75,7 +78,7 @@ test('a server whose registration the coordinators refuse says so, and registers
   const ensemble = await Ensemble.start(1)
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const client = coordinator({ servers })
-  await ensureParentZnodes(client)
+  await ensureClusterParentZnodes(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
   const quota = '/zookeeper/quota/catenary'
   await client.ensurePath(quota)
@@ -98,7 +101,7 @@ test('a server that asks for a longer session than it gets keeps its lease, and 
   const ensemble = await Ensemble.start(1, { maxSessionTimeoutMs: 1000 })
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const client = coordinator({ servers })
-  await ensureParentZnodes(client)
+  await ensureClusterParentZnodes(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
   const { membership, leases, memory } = memberOf(servers, 3_600_000)
   membership.start(asIncarnation(1))

@@ -1,7 +1,7 @@
 /** Tests what a data server accepts from peers that address a different cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
-import { encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
+import { encodePeerPayloads } from '../../protocol/codec/chain-codec.ts'
 import { asChainId, asEpoch } from '../../protocol/ids.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { useCountedTime } from '../support/counted-time.ts'
@@ -40,7 +40,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
   const config = solo.server.view.config(C0)
   if (config === null) throw new Error('it has no chain')
   const newer = { ...config, epoch: asEpoch(config.epoch + 1), members: [] }
-  const [payload = new Uint8Array()] = encodeChainPayloads(
+  const [payload = new Uint8Array()] = encodePeerPayloads(
     [{ chain: C0, message: { type: 'config', epoch: newer.epoch, config: newer } }],
     'theirs',
   )

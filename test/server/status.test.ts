@@ -1,6 +1,6 @@
 /** Checks that the status that real servers send matches its schema. */
 import { expect, test } from 'vitest'
-import { parseJson } from '../../protocol/json.ts'
+import { parseJsonWithSchema } from '../../protocol/json.ts'
 import { dataServerStatusSchema } from '../../protocol/status.ts'
 import { protocolOf } from '../support/protocols.ts'
 import { startSoloServer } from '../support/solo-server.ts'
@@ -12,7 +12,9 @@ test.each(['craq', 'primary-backup', 'raft'] as const)(
     try {
       const status = solo.server.status()
       expect(status.replicas).not.toEqual([])
-      expect(parseJson(dataServerStatusSchema, JSON.stringify({ addedLater: 1, ...status }))).toEqual(status)
+      expect(
+        parseJsonWithSchema(dataServerStatusSchema, JSON.stringify({ addedLater: 1, ...status })),
+      ).toEqual(status)
     } finally {
       await solo.close()
     }

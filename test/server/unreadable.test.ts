@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
+import { encodePeerBatch } from '../../protocol/codec/chain-codec.ts'
 import { encodeEntries } from '../../protocol/codec/entry-codec.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
@@ -48,7 +48,7 @@ test('a server that cannot read its predecessor says of which chain and which en
     sentAt: asMillis(1),
     aboveMs: 0,
   }
-  const payload = spoiled(encodeChainBatch([{ chain: c0, message: append }]))
+  const payload = spoiled(encodePeerBatch([{ chain: c0, message: append }]))
   for (let i = 0; i < 2; i++)
     expect(() => server.incoming.onPayload(n0, payload, UNRESTRICTED_PRINCIPAL)).toThrow(FrameError)
   const status = server.status()

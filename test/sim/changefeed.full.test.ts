@@ -8,15 +8,15 @@ import type { ChangefeedPage, ReadResult } from '../../protocol/commands.ts'
 import { type Entry, entryVersion } from '../../protocol/entry.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
 import { SimCluster } from '../../sim/cluster.ts'
-import type { SimClusterSpec } from '../../sim/cluster-shape.ts'
-import { finishSimulation } from '../../sim/finish.ts'
+import type { SimClusterAndWorkloadSpec } from '../../sim/cluster-shape.ts'
+import { stopClientsAndRunFinalChecks } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 const C0 = asChainId('c0')
 
 async function begun(
   seed: number,
-  shape: Partial<SimClusterSpec> = {},
+  shape: Partial<SimClusterAndWorkloadSpec> = {},
   slotsStay = true,
 ): Promise<SimCluster> {
   const cluster = new SimCluster({ rng: new Rng(seed), shape, slotsStay })
@@ -95,7 +95,7 @@ test.each([21, 22, 23])(
       victim?.boot()
       expect(await cluster.until(() => cluster.isWhole)).toBe(true)
     }
-    await finishSimulation(cluster)
+    await stopClientsAndRunFinalChecks(cluster)
     await cluster.seconds(5)
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
@@ -115,7 +115,7 @@ test('a snapshot, then what changes: together they are the state at any time', a
   await cluster.seconds(2)
   const { shown, state } = watcher(cluster, { snapshot: true })
   await cluster.seconds(2)
-  await finishSimulation(cluster)
+  await stopClientsAndRunFinalChecks(cluster)
   await cluster.seconds(5)
   expect(state.error).toBeNull()
   expect(shown.filter(({ snapshot }) => snapshot).length).toBeGreaterThan(5)
@@ -159,7 +159,7 @@ test.each([26])(
       await cluster.seconds(1)
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
     }
-    await finishSimulation(cluster)
+    await stopClientsAndRunFinalChecks(cluster)
     await cluster.seconds(8)
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()

@@ -5,11 +5,11 @@
 import { expect, test, vi } from 'vitest'
 import type { HealthReport } from '../../protocol/health.ts'
 import { SimCluster } from '../../sim/cluster.ts'
-import { SimServerMembership } from '../../sim/control/sim-membership.ts'
+import { SimMembershipAgent } from '../../sim/control/sim-membership.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
 
-const published = vi.spyOn(SimServerMembership.prototype, 'reportHealth')
+const published = vi.spyOn(SimMembershipAgent.prototype, 'reportHealth')
 
 async function begin() {
   published.mockClear()

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { SimDisk, SimLog } from '../../sim/kernel/disk.ts'
 import { Network } from '../../sim/kernel/network.ts'
-import { type SharedSimServices, SimProcess } from '../../sim/kernel/process.ts'
+import { type SimKernelServices, SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
 import { HashedEventTrace } from '../../sim/kernel/trace.ts'
@@ -18,7 +18,7 @@ function world(iterationUs?: number) {
   const scheduler = new VirtualTimeScheduler()
   const rng = new Rng(1)
   const bugs: unknown[] = []
-  const kernel: SharedSimServices = {
+  const kernel: SimKernelServices = {
     scheduler,
     trace: new HashedEventTrace(),
     onBug: (_, error) => bugs.push(error),
@@ -342,7 +342,7 @@ describe('logs', () => {
     const kept = new Set<number>()
     for (let seed = 0; seed < 50; seed++) {
       const scheduler = new VirtualTimeScheduler()
-      const kernel: SharedSimServices = { scheduler, trace: new HashedEventTrace(), onBug: () => {} }
+      const kernel: SimKernelServices = { scheduler, trace: new HashedEventTrace(), onBug: () => {} }
       const it = new SimProcess(kernel, 'it', new Rng(seed))
       const log = new SimLog<number>(new SimDisk(it))
       let durable = 0
@@ -373,7 +373,7 @@ test('the same seed gives the same trace, another seed another', async () => {
   const run = async (seed: number) => {
     const scheduler = new VirtualTimeScheduler()
     const trace = new HashedEventTrace()
-    const kernel: SharedSimServices = { scheduler, trace, onBug: () => {} }
+    const kernel: SimKernelServices = { scheduler, trace, onBug: () => {} }
     const rng = new Rng(seed)
     const network = new Network(scheduler, rng.fork('network'), MODEL)
     const nodes = ['a', 'b', 'c'].map((name) => {

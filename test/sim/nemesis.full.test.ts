@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { SimCluster } from '../../sim/cluster.ts'
-import { createClusterFaultControls } from '../../sim/cluster-faults.ts'
+import { createFaultInjectorClusterAccess } from '../../sim/cluster-faults.ts'
 import { generateFaultPlan } from '../../sim/faults/generate-plan.ts'
 import { DEFAULT_FAULT_KINDS, type FaultKind } from '../../sim/faults/kinds.ts'
 import { NemesisFaultInjector } from '../../sim/faults/nemesis.ts'
@@ -26,7 +26,7 @@ async function struck(plan: FaultPlan) {
     shape: { coordinators: 3, servers: 4, clients: plan.clients, sessionTimeoutMs: SESSION_TIMEOUT_MS },
   })
   expect(await cluster.begin()).toBe(true)
-  const nemesis = new NemesisFaultInjector(createClusterFaultControls(cluster), plan)
+  const nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
   nemesis.begin()
   return { cluster, nemesis, faults }
 }

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
-import { asLogIndex, asMemberId, asTerm } from '../../coordinator/raft/ids.ts'
+import { asLogIndex, asRaftMemberId, asTerm } from '../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../coordinator/raft/limits.ts'
-import { createRaft, EMPTY_SNAPSHOT, type RaftNodeState } from '../../coordinator/raft/state.ts'
+import { createRaftNodeState, EMPTY_SNAPSHOT_META, type RaftNodeState } from '../../coordinator/raft/state.ts'
 import { RaftInvariantObserver } from '../../sim/observer/raft-observer.ts'
 
 const MEMBERS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
@@ -16,12 +16,12 @@ const log = (...terms: number[]) => terms.map((term, i) => entry(i + 1, term))
 
 /** Creates a member as restored from its disk. The tests then change its state by hand. */
 function member(self: string, term: number, entries: readonly LogEntry[]): RaftNodeState {
-  return createRaft({
-    self: asMemberId(self),
-    voters: MEMBERS.map(asMemberId),
+  return createRaftNodeState({
+    self: asRaftMemberId(self),
+    voters: MEMBERS.map(asRaftMemberId),
     hardState: { term: asTerm(term), votedFor: null },
     entries,
-    snapshot: EMPTY_SNAPSHOT,
+    snapshot: EMPTY_SNAPSHOT_META,
     rng: { next: () => 0.5 },
     limits: DEFAULT_RAFT_LIMITS,
   })
@@ -132,9 +132,9 @@ describe('Raft’s properties, over all members and all time', () => {
 
   test('ElectionSafety: two votes in one term, and a term that goes back', () => {
     const { look, at } = world(3)
-    at(0).votedFor = asMemberId('coordinator-2')
+    at(0).votedFor = asRaftMemberId('coordinator-2')
     look(0)
-    at(0).votedFor = asMemberId('coordinator-3')
+    at(0).votedFor = asRaftMemberId('coordinator-3')
     expect(() => look(0)).toThrow(/ElectionSafety.*voted for coordinator-2 and then for coordinator-3/)
     at(1).term = asTerm(2)
     expect(() => look(1)).toThrow(/ElectionSafety.*term 2 after term 3/)
@@ -142,12 +142,12 @@ describe('Raft’s properties, over all members and all time', () => {
 
   test('a vote may change with its term, and in another incarnation', () => {
     const { look, at, restart } = world(3)
-    at(0).votedFor = asMemberId('coordinator-2')
+    at(0).votedFor = asRaftMemberId('coordinator-2')
     look(0)
     restart(0, member('coordinator-1', 2, []))
     look(0)
     at(0).term = asTerm(3)
-    at(0).votedFor = asMemberId('coordinator-3')
+    at(0).votedFor = asRaftMemberId('coordinator-3')
     expect(() => look(0)).not.toThrow()
   })
 

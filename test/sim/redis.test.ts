@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkKeyGroupHistory } from '../../sim/redis/check-group.ts'
-import { RedisKeyGroups } from '../../sim/redis/key-groups.ts'
+import { RedisKeyGroupPool } from '../../sim/redis/key-groups.ts'
 import { RedisReferenceModel } from '../../sim/redis/model.ts'
 import type { RedisOperation } from '../../sim/redis/operation.ts'
 import { isErrorReply, type RespReply } from '../../sim/redis/resp.ts'
@@ -52,7 +52,7 @@ test('every command of the table is drawn', () => {
 test('every template makes a command that the model carries out', () => {
   const model = new RedisReferenceModel(host.ports)
   const rng = new Rng(1)
-  const groups = new RedisKeyGroups(rng, model.dumpOf('restored'))
+  const groups = new RedisKeyGroupPool(rng, model.dumpOf('restored'))
   const errors = new Set<RespReply>()
   for (const template of [
     ...Object.values(COMMAND_TEMPLATES_BY_KEY_TYPE),
@@ -85,7 +85,7 @@ test('Redis clients are refused where their checks do not apply', async () => {
 
 describe('the check of a group of keys', () => {
   const model = new RedisReferenceModel(host.ports)
-  const groups = new RedisKeyGroups(new Rng(1), '')
+  const groups = new RedisKeyGroupPool(new Rng(1), '')
   const [one, other] = [{}, {}]
   type Row = readonly [
     connection: object,

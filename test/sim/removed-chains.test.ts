@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../sim/cluster.ts'
-import { createClusterFaultControls } from '../../sim/cluster-faults.ts'
-import { checkKvClientHistory, finishSimulation } from '../../sim/finish.ts'
+import { createFaultInjectorClusterAccess } from '../../sim/cluster-faults.ts'
+import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 async function begin() {
@@ -14,7 +14,7 @@ async function begin() {
   const untilChains = async (names: string) =>
     expect(await cluster.until(() => cluster.chains.join() === names && cluster.slotsRest)).toBe(true)
   const examine = async () => {
-    await finishSimulation(cluster)
+    await stopClientsAndRunFinalChecks(cluster)
     checkKvClientHistory(cluster)
     expect(cluster.failure).toBeNull()
   }
@@ -40,7 +40,7 @@ test('a removed chain leaves no store, also at a server that was away, and its n
 
 test('a recovery finds the chains that were removed and added since the coordinators were copied', async () => {
   const { cluster, untilChains, examine } = await begin()
-  const putBack = createClusterFaultControls(cluster).copyCoordinators('disks')
+  const putBack = createFaultInjectorClusterAccess(cluster).copyCoordinators('disks')
   cluster.operator.scaleChains(1)
   await untilChains('c0')
   cluster.operator.scaleChains(2)

@@ -1,12 +1,12 @@
 import { describe, expect, test, vi } from 'vitest'
 import { asServerId } from '../../protocol/ids.ts'
-import { registrationFromJson, serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
+import { serverRegistrationFromJson, serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
 import { SimCluster } from '../../sim/cluster.ts'
-import type { SimClusterSpec } from '../../sim/cluster-shape.ts'
-import { checkKvClientHistory, finishSimulation } from '../../sim/finish.ts'
+import type { SimClusterAndWorkloadSpec } from '../../sim/cluster-shape.ts'
+import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
-async function begun(seed: number, shape: Partial<SimClusterSpec> = {}): Promise<SimCluster> {
+async function begun(seed: number, shape: Partial<SimClusterAndWorkloadSpec> = {}): Promise<SimCluster> {
   const cluster = new SimCluster({ rng: new Rng(seed), shape })
   expect(await cluster.begin()).toBe(true)
   return cluster
@@ -18,13 +18,13 @@ async function expectWhole(cluster: SimCluster): Promise<void> {
 
 /** Checks that no observer reported a violation, and that the clients' history passes the checker. */
 async function expectWell(cluster: SimCluster): Promise<void> {
-  await finishSimulation(cluster)
+  await stopClientsAndRunFinalChecks(cluster)
   checkKvClientHistory(cluster)
   expect(cluster.failure).toBeNull()
 }
 
 /** A run in which the head, the middle and the tail crash one after the other. */
-async function crashes(seed: number, shape: Partial<SimClusterSpec> = {}): Promise<SimCluster> {
+async function crashes(seed: number, shape: Partial<SimClusterAndWorkloadSpec> = {}): Promise<SimCluster> {
   const cluster = await begun(seed, shape)
   for (const role of [0, 1, 2]) {
     await cluster.seconds(1)
@@ -140,7 +140,7 @@ describe('what servers do because coordinators may be restored from an old copy'
     cluster.addServer().boot()
     await cluster.seconds(3)
     const data = cluster.coordinators[0]?.tree?.nodes.get(serverRegistrationPath('n4'))?.data
-    const registration = registrationFromJson(new TextDecoder().decode(data ?? undefined))
+    const registration = serverRegistrationFromJson(new TextDecoder().decode(data ?? undefined))
     expect(registration?.holds).toEqual({})
     expect(registration?.seen).toEqual({ c0: cluster.config('c0')?.epoch })
   })

@@ -1,5 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import type { CoordinatorSocketEvents, SessionSocketsAndClock } from '../../client/coordinator/platform.ts'
+import type {
+  CoordinatorSessionEnvironment,
+  CoordinatorSocketEvents,
+} from '../../client/coordinator/platform.ts'
 import type { ZkRequest, ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import { WATCH_EVENT_TYPES } from '../../protocol/zookeeper/ops.ts'
 import {
@@ -39,7 +42,7 @@ class Story {
   readonly observer = new SessionGuaranteeObserver('shell', this.#tree())
   #member: CoordinatorSocketEvents | null = null
   #link: { write(bytes: Uint8Array): void } | null = null
-  readonly #platform: SessionSocketsAndClock = this.observer.watching({
+  readonly #platform: CoordinatorSessionEnvironment = this.observer.watching({
     timers: { nowMs: () => 0, after: () => ({ cancel: () => {} }), every: () => ({ cancel: () => {} }) },
     random: () => 0.5,
     uniqueId: () => 'id',

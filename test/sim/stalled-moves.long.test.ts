@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { newestSlotHandover } from '../../chain/slots/slot-owner.ts'
 import { SimCluster } from '../../sim/cluster.ts'
-import { checkKvClientHistory, finishSimulation } from '../../sim/finish.ts'
+import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkLiveness } from '../../sim/liveness.ts'
 
@@ -44,7 +44,7 @@ async function begin(coordinators = 1) {
     },
     async examine() {
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
-      await finishSimulation(cluster)
+      await stopClientsAndRunFinalChecks(cluster)
       checkKvClientHistory(cluster)
       expect(cluster.failure).toBeNull()
     },

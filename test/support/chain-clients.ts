@@ -1,5 +1,5 @@
 import type { ReplicaEvent } from '../../chain/events.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type {
   Consistency,
   Expiry,
@@ -184,7 +184,7 @@ export class Clients implements Watcher {
       session === null || number === null
         ? null
         : { session, requestNumber: asSessionRequestNumber(number), answeredBelow }
-    return { type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity, command }
+    return { type: 'write', request, owner: NON_USER_SESSION_OWNER, identity, command }
   }
 
   #read(client: Client, weak: boolean): ReplicaEvent {

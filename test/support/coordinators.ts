@@ -8,8 +8,8 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { createNodeSocketsAndClock } from '../../client/coordinator/node-platform.ts'
-import type { SessionSocketsAndClock } from '../../client/coordinator/platform.ts'
+import { createNodejsSessionEnvironment } from '../../client/coordinator/node-platform.ts'
+import type { CoordinatorSessionEnvironment } from '../../client/coordinator/platform.ts'
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
 import { findFreePorts } from '../../launcher/free-ports.ts'
 import { LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
@@ -68,12 +68,12 @@ export async function withCoordinators(
       const servers = [...cluster.coordinatorAddresses]
       if (first !== undefined) servers.unshift(...servers.splice(servers.indexOf(cluster.address(first)), 1))
       let dialed = 0
-      const platform: SessionSocketsAndClock = {
-        ...createNodeSocketsAndClock(null),
+      const platform: CoordinatorSessionEnvironment = {
+        ...createNodejsSessionEnvironment(null),
         random: () => (first === undefined ? Math.random() : 0),
         dial: (address, events) => {
           dialed = address.port
-          return createNodeSocketsAndClock(null).dial(address, events)
+          return createNodejsSessionEnvironment(null).dial(address, events)
         },
       }
       const client = openCoordinatorClient({ servers, sessionTimeoutMs }, platform)

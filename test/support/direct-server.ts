@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
-import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
+import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { Consistency, ReadResult } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
 import type { Transport } from '../../protocol/transport.ts'
@@ -47,7 +47,7 @@ export class DirectServer {
   }
 
   #onPayload(payload: Uint8Array): void {
-    for (const reply of decodeServerBatch(payload)) {
+    for (const reply of decodeServerToClientBatch(payload)) {
       this.#waiting.get(reply.call)?.(reply)
       this.#waiting.delete(reply.call)
     }

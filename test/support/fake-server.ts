@@ -1,8 +1,8 @@
-import { validateEarlierWritesLogged } from '../../chain/sessions/write-order.ts'
+import { validateEarlierWritesExecuted } from '../../chain/sessions/write-order.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
-import { decodeClientBatch, encodeServerBatch } from '../../protocol/codec/client-codec.ts'
+import { decodeClientBatch, encodeServerToClientBatch } from '../../protocol/codec/client-codec.ts'
 import type {
   ChangefeedCommand,
   ChangefeedPage,
@@ -123,7 +123,7 @@ export class FakeCluster {
       if (replies.length > 0) send(from, replies)
     }
     const send = (to: string, replies: ServerToClientMessage[]) =>
-      transport?.send(to, encodeServerBatch(replies))
+      transport?.send(to, encodeServerToClientBatch(replies))
     const later = (answer: () => void) => setTimeout(answer, NO_CHANGE_MS).unref()
     transport = await open({ onPayload, onDown: () => {} })
     return transport
@@ -178,7 +178,7 @@ export class FakeCluster {
     const resultOf = (earlier: number) =>
       this.#results.get(`${chain} ${identity?.session} ${earlier}`) ?? null
     const failure =
-      identity === null || first !== undefined ? null : validateEarlierWritesLogged(identity, resultOf)
+      identity === null || first !== undefined ? null : validateEarlierWritesExecuted(identity, resultOf)
     if (failure !== null) return { type: 'failed', call, failure, map: null }
     const never = { type: 'refused', code: 'WRONG_CHAIN', message: 'it never took effect' } as const
     const result = first ?? (command.type === 'settle' ? never : this.#apply(command))

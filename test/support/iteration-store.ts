@@ -1,17 +1,17 @@
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import { CrashableStore, type StoreWrite } from '../../sim/server/crashable-store.ts'
+import { CrashableStore, type DeferredStoreWrite } from '../../sim/server/crashable-store.ts'
 
 /**
  * A store that writes one batch at the end of each iteration of the event loop. It remembers its state after
  * every batch, so that a simulated crash can return to an earlier one.
  */
 export class IterationStore extends CrashableStore {
-  #writes: StoreWrite[] = []
+  #writes: DeferredStoreWrite[] = []
   /** The length of `#writes` at the end of each iteration of the event loop. */
   #states: number[] = [0]
 
-  protected override wrote(write: StoreWrite): void {
+  protected override wrote(write: DeferredStoreWrite): void {
     this.#writes.push(write)
     super.wrote(write)
   }

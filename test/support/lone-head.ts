@@ -6,7 +6,7 @@ import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { ScanOptions, StoredItem } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { type ReadCommand, STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.ts'
@@ -157,7 +157,7 @@ export class LoneHead {
     this.run({
       type: 'write',
       request: asRequestId(2),
-      owner: OPERATOR_SESSION_OWNER,
+      owner: NON_USER_SESSION_OWNER,
       identity: null,
       command,
     })

@@ -1,7 +1,7 @@
 import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../../protocol/transport.ts'
-import { checkNodeName, TRANSPORT_LIMITS } from '../../protocol/transport.ts'
+import { checkClusterNodeOrSiteName, TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
 /**
@@ -74,7 +74,7 @@ class Network implements MemoryNetwork {
   }
 
   open(self: string, events: TransportEvents): Transport {
-    checkNodeName('node', self)
+    checkClusterNodeOrSiteName('node', self)
     this.#remove(self, 'was replaced')
     const node: Node = { events, open: true }
     this.#nodes.set(self, node)

@@ -10,7 +10,7 @@ import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../
 import { mergeRanges, type SlotRange, subtractRanges } from '../../protocol/slots.ts'
 import { openRedisListener, type TcpRedisListener } from '../../redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
-import { ProgramHost } from '../../redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../../redis/routing/proxy-store.ts'
 import type { RedisStore } from '../../redis/routing/redis-store.ts'
@@ -69,7 +69,7 @@ export class MovingCluster {
   async #open(id: string): Promise<void> {
     const onBug = (error: unknown) => void this.#bugs.push(error)
     const timers = { ...untimedPorts.timers, nowMs: () => performance.now() + this.#skippedMs }
-    const programs = new ProgramHost({ ...untimedPorts, timers })
+    const programs = new SharedProgramServices({ ...untimedPorts, timers })
     const server = new DataServer(
       {
         id: asServerId(id),

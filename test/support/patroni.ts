@@ -17,7 +17,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { ThirdPartyServerProcess } from '../../compare/systems/foreign-server-process.ts'
-import { cachedProgramOutput } from '../../compare/systems/installed.ts'
+import { cachedExecutableOutput } from '../../compare/systems/installed.ts'
 import { findFreePorts } from '../../launcher/free-ports.ts'
 import { startTcpProxy, type TcpProxy } from './tcp-proxy.ts'
 
@@ -39,7 +39,7 @@ const binaries = (): string | null => {
 
 /** Returns why Patroni cannot run on this machine, or null if it can. */
 export function missingForPatroni(): string | null {
-  if (cachedProgramOutput('patroni', ['--version']) === null) return `Patroni is not installed: ${ADVICE}`
+  if (cachedExecutableOutput('patroni', ['--version']) === null) return `Patroni is not installed: ${ADVICE}`
   return binaries() === null ? `PostgreSQL's server is not installed: ${ADVICE}` : null
 }
 
@@ -221,7 +221,7 @@ export async function startPatroni(options: {
     writeFileSync(file, JSON.stringify(configuration)) // JSON is YAML, too
     if (isRoot) {
       const [uid = 0, gid = 0] = ['-u', '-g'].map((which) =>
-        Number(cachedProgramOutput('id', [which, 'postgres'])),
+        Number(cachedExecutableOutput('id', [which, 'postgres'])),
       )
       for (const path of [home, file]) chownSync(path, uid, gid)
     }

@@ -1,6 +1,6 @@
 import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
-import { ProgramHost } from '../../redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 
 /**
  * The real dependencies (ports) of the Redis listener, but with a CPU clock that stands still. A long script
@@ -11,5 +11,5 @@ export const untimedPorts = { ...nodeJsRedisListenerRuntime, cpuMs: () => 0 }
 /**
  * A shared runner of Redis commands and scripts, for tests that do not care which scripts are in its cache.
  */
-export const host = new ProgramHost(untimedPorts)
+export const host = new SharedProgramServices(untimedPorts)
 export const runProgram = createProgramRunner(host)

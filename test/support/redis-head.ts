@@ -1,5 +1,5 @@
 import type { ChainLimits } from '../../chain/limits.ts'
-import { TOMBSTONE_KEYS_START, TRIM_RECORD_KEYS_START } from '../../protocol/collections.ts'
+import { TOMBSTONE_KEY_PREFIX, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { decodeProgramAnswer, encodeProgram } from '../../protocol/programs.ts'
 import { extractCommandKeys } from '../../redis/command.ts'
@@ -48,7 +48,7 @@ export class RedisHead extends LoneHead {
     this.commit()
     for (
       let i = 0;
-      i < 100 && this.keysIn(TOMBSTONE_KEYS_START).length + this.keysIn(TRIM_RECORD_KEYS_START).length > 0;
+      i < 100 && this.keysIn(TOMBSTONE_KEY_PREFIX).length + this.keysIn(TRIM_RECORD_KEY_PREFIX).length > 0;
       i++
     )
       this.tick()

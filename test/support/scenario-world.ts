@@ -1,7 +1,7 @@
 import type { CacheDelegationHolder, ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { localDurableSeq } from '../../chain/state.ts'
-import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type {
@@ -268,7 +268,7 @@ export class ScenarioWorld {
     const words = [...given]
     const request = this.#request(words)
     const ofAt = words.indexOf('of')
-    const [, owner = OPERATOR_SESSION_OWNER] = ofAt < 0 ? [] : words.splice(ofAt, 2)
+    const [, owner = NON_USER_SESSION_OWNER] = ofAt < 0 ? [] : words.splice(ofAt, 2)
     const at = words.indexOf('from')
     const [session = 0, number = 0, below = 1, ...after] =
       at < 0 ? [] : (words[at + 1] ?? '').split('/').map(Number)

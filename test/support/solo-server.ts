@@ -24,7 +24,7 @@ import {
 } from '../../redis/listener/node-listener.ts'
 import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
-import { ProgramHost } from '../../redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
 import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import { DataServer } from '../../server/data-server.ts'
@@ -143,7 +143,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   const protocolErrors = { count: 0 }
   const onBug = (error: unknown) => void bugs.push(error)
   const { rng = untimedPorts.rng } = options
-  const programs = new ProgramHost({ ...untimedPorts, ...options.clocks, rng }, onBug)
+  const programs = new SharedProgramServices({ ...untimedPorts, ...options.clocks, rng }, onBug)
   const server = new DataServer(
     {
       id: ID,

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { parseHistoryInAnyFormat } from '../../sim/checker/formats/read-history.ts'
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
 import { eventsToOperations, HistoryRecorder } from '../../sim/client/history.ts'
-import { writeHistory } from '../../sim/write-history.ts'
+import { writeHistoryFile } from '../../sim/write-history.ts'
 import { checkHistory, failedOrUnknownPartitions } from './checker.ts'
 import { computeFaultImpact } from './fault-impact.ts'
 import { eventsForOperations, writeVerdictPage } from './history-file.ts'
@@ -47,7 +47,7 @@ describe('the recorder', () => {
     recorder.ok(recorder.invoke('a', { f: 'multi-get', keys: ['{g}a', '{g}b'] }), { values: [null, null] })
     recorder.info(recorder.invoke('b', { f: 'increment', key: 'x', by: 2 }), 'TIMEOUT')
     const file = join(directory, 'history.ndjson')
-    writeHistory(file, recorder.events, { seed: 7 })
+    writeHistoryFile(file, recorder.events, { seed: 7 })
     const history = parseHistoryInAnyFormat(readFileSync(file, 'utf8'))
     expect(history.model).toBe('transactions')
     expect(history.about).toEqual({ seed: 7 })

@@ -7,12 +7,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
-import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
+import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { NO_SEQ } from '../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey } from '../../protocol/slots.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
-import type { WorkloadKeyGroup, WorkloadKeyGroups } from '../../sim/client/key-groups.ts'
+import type { WorkloadKeyGroup, WorkloadKeyGroupPool } from '../../sim/client/key-groups.ts'
 import { toCheckerValue } from '../../sim/client/kv-operations.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
@@ -23,7 +23,7 @@ const AFTER_FAILURE_MS = 100
 
 export interface PinnedReaderOptions {
   readonly history: HistoryRecorder
-  readonly groups: WorkloadKeyGroups
+  readonly groups: WorkloadKeyGroupPool
   readonly rng: Rng
   /** Longest pause between two reads. */
   readonly pauseMsMax: number
@@ -79,7 +79,7 @@ export class PinnedReader {
   }
 
   onPayload(payload: Uint8Array): void {
-    for (const reply of decodeServerBatch(payload)) {
+    for (const reply of decodeServerToClientBatch(payload)) {
       if (reply.type === 'failed' && reply.map !== null) this.#chains = reply.map.chains
       if (reply.call === this.#waiting?.call) this.#finish(reply)
     }

@@ -3,7 +3,7 @@
 import { clearLine, cursorTo } from 'node:readline'
 import { UsageError } from '../../cli/options/parse-values.ts'
 import {
-  abortOnSignal,
+  createInterruptAbortSignal,
   EXIT_CODE_INTERRUPTED,
   formatShortDuration,
   formatTable,
@@ -18,7 +18,7 @@ const QUIET_PROGRESS_MS = 10_000
 
 /** @returns the exit status. */
 export async function runTorture(options: TortureOptions): Promise<number> {
-  const signal = abortOnSignal()
+  const signal = createInterruptAbortSignal()
   const screen = new Screen()
   try {
     const result = await runTortureTest(options, {

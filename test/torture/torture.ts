@@ -11,7 +11,7 @@ import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
-import { writeHistory } from '../../sim/write-history.ts'
+import { writeHistoryFile } from '../../sim/write-history.ts'
 import { checkHistory, failedOrUnknownPartitions } from './checker.ts'
 import { computeFaultImpact, type FaultImpactStats } from './fault-impact.ts'
 import { TORTURE_FAULT_KINDS, type TortureFaultKind } from './faults.ts'
@@ -268,9 +268,9 @@ async function checked(
     mkdirSync(out, { recursive: true })
     const about = { seed: options.seed, command: options.command }
     const doubtful = failedOrUnknownPartitions(verdict)
-    writeHistory(join(out, 'history.ndjson'), events, about)
+    writeHistoryFile(join(out, 'history.ndjson'), events, about)
     for (const [i, { operations }] of doubtful.entries())
-      writeHistory(join(out, `part-${i + 1}.ndjson`), eventsForOperations(events, operations), about)
+      writeHistoryFile(join(out, `part-${i + 1}.ndjson`), eventsForOperations(events, operations), about)
     if (doubtful.length > 0) writeVerdictPage(join(out, 'page.html'), verdict, options)
     cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
   }

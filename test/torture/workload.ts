@@ -6,7 +6,7 @@ import { nodeTimers } from '../../client/node-timers.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
-import { WorkloadKeyGroups } from '../../sim/client/key-groups.ts'
+import { WorkloadKeyGroupPool } from '../../sim/client/key-groups.ts'
 import { KvClientWorkload, type WorkloadClient } from '../../sim/client/workload.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { PinnedReader } from './pinned-reader.ts'
@@ -45,7 +45,7 @@ interface LoadOptions {
 export class TortureWorkload {
   readonly #cluster: LocalCluster
   readonly #options: LoadOptions
-  readonly #groups: WorkloadKeyGroups
+  readonly #groups: WorkloadKeyGroupPool
   readonly #pauseMsMax: number
   readonly #engines: ClientEngine[] = []
   readonly #workloads: KvClientWorkload[] = []
@@ -78,7 +78,7 @@ export class TortureWorkload {
     const chains = Array.from({ length: cluster.options.chains ?? 1 }, (_, i) => asChainId(`c${i}`))
     this.#cluster = cluster
     this.#options = options
-    this.#groups = new WorkloadKeyGroups(chains)
+    this.#groups = new WorkloadKeyGroupPool(chains)
     this.#pauseMsMax = PAUSE_MS * Math.max(1, options.durationMs / FULL_RATE_MS)
   }
 

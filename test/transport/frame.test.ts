@@ -6,7 +6,7 @@ import {
   encodeHello,
   FrameError,
   FrameSplitter,
-  HELLO_BYTES_MAX,
+  HANDSHAKE_FRAME_BYTES_MAX,
 } from '../../protocol/frame.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
@@ -67,7 +67,7 @@ describe('hello', () => {
   test('survives the wire', () => {
     expect(decodeHello(encodeHello(hello))).toEqual(hello)
     expect(encodeHello({ ...hello, from: 'x'.repeat(64), to: 'y'.repeat(64) }).length).toBeLessThan(
-      HELLO_BYTES_MAX,
+      HANDSHAKE_FRAME_BYTES_MAX,
     )
   })
 

@@ -10,7 +10,7 @@ import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import {
   type ListeningTransport,
   openTcpServerTransport,
-  type TcpListenOptions,
+  type TcpServerTransportOptions,
 } from '../../transport/tcp.ts'
 import { Ear } from './fabrics.ts'
 
@@ -19,7 +19,9 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((closable) => closable.close()))
 })
 
-async function listen(more: Partial<TcpListenOptions>): Promise<{ n1: ListeningTransport; ear: Ear }> {
+async function listen(
+  more: Partial<TcpServerTransportOptions>,
+): Promise<{ n1: ListeningTransport; ear: Ear }> {
   const ear = new Ear()
   const n1 = await openTcpServerTransport({
     self: 'n1',

@@ -5,7 +5,7 @@
 
 import { connect, type Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { CLUSTER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello, type Hello } from '../../protocol/frame.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import type { Transport } from '../../protocol/transport.ts'
@@ -17,11 +17,11 @@ import {
 } from '../../runtime/security/link-authentication.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
-import type { Credentials } from '../../transport/node-scram.ts'
+import type { PasswordCredentials } from '../../transport/node-scram.ts'
 import {
   type ListeningTransport,
   openTcpServerTransport,
-  type TcpListenOptions,
+  type TcpServerTransportOptions,
 } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { Ear, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
@@ -35,7 +35,7 @@ const secretOf = (fill: number) => new ClusterSecret(new Uint8Array(32).fill(fil
 const SECRET = secretOf(1)
 const MEMBERS = clusterMemberCredentials(SECRET)
 const REFUSAL_MS = 150
-const [ANNS, BOBS]: readonly Credentials[] = [
+const [ANNS, BOBS]: readonly PasswordCredentials[] = [
   { user: 'ann', password: 'of ann' },
   { user: 'bob', password: 'of bob' },
 ] as const
@@ -78,7 +78,11 @@ function proofOf(secret = SECRET): LinkAuthentication {
   return { ...proof, gate: { ...proof.gate, refusalMs: REFUSAL_MS } }
 }
 
-async function listen(self: string, to: Ear, more: Partial<TcpListenOptions>): Promise<ListeningTransport> {
+async function listen(
+  self: string,
+  to: Ear,
+  more: Partial<TcpServerTransportOptions>,
+): Promise<ListeningTransport> {
   const options = { self, cluster: 'test', host: '127.0.0.1', port: 0, events: to, ...PATIENT_HANDSHAKE }
   const transport = await openTcpServerTransport({ ...options, ...more })
   open.push(transport)
@@ -97,7 +101,7 @@ interface Client {
 }
 
 /** Opens a client, which immediately sends a payload to n1. */
-function dial(self: string, credentials: Credentials | undefined, to = n1): Client {
+function dial(self: string, credentials: PasswordCredentials | undefined, to = n1): Client {
   const own = new Ear()
   const options = { self, cluster: 'test', events: own, ...PATIENT_HANDSHAKE }
   const transport = openTcpClientTransport({ ...options, ...(credentials !== undefined && { credentials }) })
@@ -137,7 +141,7 @@ describe('who proves who he is comes in', () => {
     n1.send('client-1', numbered(2))
     await ann.ear.until('the answer', () => ann.ear.payloads.length === 1)
     expect(ann.ear.payloads.map(({ payload, principal }) => [numberOf(payload), principal])).toEqual([
-      [2, CLUSTER_PRINCIPAL],
+      [2, CLUSTER_MEMBER_PRINCIPAL],
     ])
     expect(ear.errors).toEqual([])
   })
@@ -152,8 +156,8 @@ describe('who proves who he is comes in', () => {
     await ear.until('n2 is heard', () => heard('n2'))
     await other.until('n1 is heard', () => other.payloads.length === 1)
     expect([ear.payloads[0]?.principal, other.payloads[0]?.principal]).toEqual([
-      CLUSTER_PRINCIPAL,
-      CLUSTER_PRINCIPAL,
+      CLUSTER_MEMBER_PRINCIPAL,
+      CLUSTER_MEMBER_PRINCIPAL,
     ])
   })
 })
@@ -169,7 +173,7 @@ test('users cannot take the connection slots of members, from whatever address',
   expect(own.errors[0]?.reason).toBe('its address has too many connections')
   dial('operator', MEMBERS, small)
   await own.until('a member is heard', () =>
-    own.payloads.some(({ principal }) => principal === CLUSTER_PRINCIPAL),
+    own.payloads.some(({ principal }) => principal === CLUSTER_MEMBER_PRINCIPAL),
   )
 })
 
@@ -184,7 +188,7 @@ test('one user cannot take the connection slots of others', async () => {
 })
 
 describe('who does not is refused', () => {
-  const wrong: Record<string, Credentials> = {
+  const wrong: Record<string, PasswordCredentials> = {
     'a wrong password': { user: 'ann', password: 'guessed-in-vain' },
     'a user that is not there': { user: 'eve', password: 'guessed-in-vain' },
     'a wrong secret': { ...clusterMemberCredentials(secretOf(2)) },
@@ -223,7 +227,11 @@ describe('who does not is refused', () => {
   test.each([4096, 99_999, 2_000_001, 1_000_000_000])(
     'a false server that asks for a proof at %i iterations gets none, and the client goes on elsewhere',
     async (iterations) => {
-      const kept = { ...(await newPasswordRecord('unknown', 4096)), iterations, principal: CLUSTER_PRINCIPAL }
+      const kept = {
+        ...(await newPasswordRecord('unknown', 4096)),
+        iterations,
+        principal: CLUSTER_MEMBER_PRINCIPAL,
+      }
       const gate = { ...proofOf().gate, users: { find: () => kept } }
       const ears = { false: new Ear(), client: new Ear() }
       const impostor = await listen('n1', ears.false, { gate })

@@ -3,11 +3,11 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-import { backoffMs } from '../../transport/backoff.ts'
+import { reconnectBackoffMs } from '../../transport/backoff.ts'
 import {
   type ListeningTransport,
   openTcpServerTransport,
-  type TcpListenOptions,
+  type TcpServerTransportOptions,
 } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { Ear, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
@@ -20,7 +20,7 @@ afterEach(async () => {
 async function listen(
   self: string,
   ear: Ear,
-  more: Partial<TcpListenOptions> = {},
+  more: Partial<TcpServerTransportOptions> = {},
 ): Promise<ListeningTransport> {
   const options = {
     self,
@@ -263,8 +263,10 @@ describe('tcp links', () => {
 })
 
 test('backoff: none, then 50 ms doubling to 1 s, half of it random', () => {
-  expect([0, 1, 2, 5, 6, 100].map((failures) => backoffMs(failures, 0))).toEqual([0, 25, 50, 400, 500, 500])
-  expect(backoffMs(100, 0.999)).toBeLessThanOrEqual(1000)
+  expect([0, 1, 2, 5, 6, 100].map((failures) => reconnectBackoffMs(failures, 0))).toEqual([
+    0, 25, 50, 400, 500, 500,
+  ])
+  expect(reconnectBackoffMs(100, 0.999)).toBeLessThanOrEqual(1000)
 })
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))

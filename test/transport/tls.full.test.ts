@@ -8,11 +8,11 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL } from '../../protocol/access.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { createLinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
-import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
+import { ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
 import { type ListeningTransport, openTcpServerTransport } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
@@ -40,15 +40,18 @@ afterAll(() => {
   theirs.remove()
 })
 
-const files = (more: Partial<TlsFiles> = {}): TlsFiles => ({
+const files = (more: Partial<TlsFilePaths> = {}): TlsFilePaths => ({
   ...MEMBER,
   ca: ours.cert,
   mutual: false,
   ...more,
 })
 
-async function listen(tls: TlsFiles | null, ear: Ear): Promise<ListeningTransport & { tls: NodeTls | null }> {
-  const secure = tls === null ? null : new NodeTls(tls, log)
+async function listen(
+  tls: TlsFilePaths | null,
+  ear: Ear,
+): Promise<ListeningTransport & { tls: ProcessTlsCertificates | null }> {
+  const secure = tls === null ? null : new ProcessTlsCertificates(tls, log)
   if (secure !== null) open.push(secure)
   const transport = await openTcpServerTransport({
     self: 'n1',
@@ -109,7 +112,7 @@ describe('links over TLS', () => {
     const ears = { n1: new Ear(), n2: new Ear() }
     const [n1, n2] = await Promise.all(
       (['n1', 'n2'] as const).map(async (self) => {
-        const secure = new NodeTls(files({ mutual: true }), log)
+        const secure = new ProcessTlsCertificates(files({ mutual: true }), log)
         const at = { self, cluster: 'test', host: '127.0.0.1', port: 0 }
         const transport = await openTcpServerTransport({ ...at, events: ears[self], secure, ...proof })
         open.push(secure, transport)
@@ -123,8 +126,8 @@ describe('links over TLS', () => {
     n2.send('n1', numbered(2))
     await ears.n1.until('a payload', () => ears.n1.payloads.length === 1)
     await ears.n2.until('a payload', () => ears.n2.payloads.length === 1)
-    expect(ears.n1.payloads[0]).toMatchObject({ from: 'n2', principal: CLUSTER_PRINCIPAL })
-    expect(ears.n2.payloads[0]).toMatchObject({ from: 'n1', principal: CLUSTER_PRINCIPAL })
+    expect(ears.n1.payloads[0]).toMatchObject({ from: 'n2', principal: CLUSTER_MEMBER_PRINCIPAL })
+    expect(ears.n2.payloads[0]).toMatchObject({ from: 'n1', principal: CLUSTER_MEMBER_PRINCIPAL })
   })
 
   test.each([
@@ -187,7 +190,7 @@ describe('certificates', () => {
     ['no PEM', { cert: ours.cert, key: ours.cert }, /--tls-key .* is no PEM/],
     ['none', { ...MEMBER, cert: join(ours.directory, 'none') }, /--tls-cert .* cannot be read/],
   ])('%s is refused at the start', (_, certificate, reason) => {
-    expect(() => new NodeTls(files(certificate), log)).toThrow(reason)
+    expect(() => new ProcessTlsCertificates(files(certificate), log)).toThrow(reason)
   })
 
   test('are replaced by reload for new connections; a broken file changes nothing', async () => {

@@ -2,7 +2,7 @@ import type { InferredOptionTypes } from 'yargs'
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { countBackupKeys, resolveBackupPath } from '../../backup/backup-file.ts'
-import { readClusterFromServers } from '../../backup/read-cluster-from-servers.ts'
+import { fetchBackupClusterInfoFromServers } from '../../backup/read-cluster-from-servers.ts'
 import { type BackupClusterInfo, type BackupResult, takeBackup } from '../../backup/take-backup.ts'
 import { readZnodesForBackup, type ZnodeBackup } from '../../backup/znode-backup.ts'
 import { readClusterMetadata } from '../../cluster/cluster-tree.ts'
@@ -55,7 +55,7 @@ export const takeBackupCommand = defineCommand({
     const obstacle = await obstacleToTree(target)
     if (obstacle === null) return throughCoordinators(args, target)
     printToStderr(`catenary: users and znodes are left out: ${obstacle}`)
-    show(args, await take(args, target, () => readClusterFromServers(target), null))
+    show(args, await take(args, target, () => fetchBackupClusterInfoFromServers(target), null))
   },
 })
 
@@ -82,7 +82,7 @@ async function obstacleToTree(target: DiscoveredClusterTarget): Promise<string |
       : await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, tls)
   if (!seen.some(({ serves }) => serves))
     return `none of the coordinators ${coordinators.join(',')} serves the tree of this cluster`
-  const clusterId = target.clusterId ?? (await readClusterFromServers(target)).options.clusterId
+  const clusterId = target.clusterId ?? (await fetchBackupClusterInfoFromServers(target)).options.clusterId
   return withCoordinatorSession({ ...target, clusterId }, {}, readClusterMetadata).then(
     () => null,
     (error: Error) => error.message,

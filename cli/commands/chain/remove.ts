@@ -1,9 +1,9 @@
 import { changeClusterOptions } from '../../../coordinator/manager-process/cluster-znode.ts'
-import { isChainWanted } from '../../../protocol/cluster.ts'
+import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges } from '../../../protocol/slots.ts'
 import { readClusterMetadata, requireChainByName } from '../../cluster/cluster-tree.ts'
-import { checkSlotsMayMove, describePendingChainScaling } from '../../cluster/scale-chains.ts'
+import { checkSlotsMayMove, describePendingChainCountChange } from '../../cluster/scale-chains.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
@@ -32,11 +32,11 @@ export const removeChainCommand = defineCommand({
         )
       checkSlotsMayMove(tree)
       await changeClusterOptions(client, (now) =>
-        isChainWanted(now, chain) ? { unwantedChains: [...(now.unwantedChains ?? []), chain] } : {},
+        isChainMeantToExist(now, chain) ? { unwantedChains: [...(now.unwantedChains ?? []), chain] } : {},
       )
       if (!args.wait)
         return printToStdout(`the manager will remove ${chain}; \`catenary chain list\` shows how far it is`)
-      await waitForClusterState(client, describePendingChainScaling, 'The manager goes on by itself')
+      await waitForClusterState(client, describePendingChainCountChange, 'The manager goes on by itself')
       printToStdout(`${chain} has been removed`)
     }),
 })

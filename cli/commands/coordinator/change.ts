@@ -3,8 +3,8 @@ import type { Reconfiguration } from '../../../client/coordinator/api.ts'
 import { parseEnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { defineCommand } from '../../command.ts'
 import {
+  ensembleCommandOptions,
   ensembleConfigToJson,
-  ensembleMemberOptions,
   formatEnsembleConfig,
   formatMemberForReconfig,
   parseCoordinatorNumber,
@@ -26,7 +26,7 @@ export const addCoordinatorCommand = defineCommand({
   },
   options: {
     observer: flagOption('Add it as an observer, which serves clients but never votes'),
-    ...ensembleMemberOptions,
+    ...ensembleCommandOptions,
   },
   examples: {
     '$0 coordinator add coordinator-4=127.0.0.1:2884:2184': 'after that one was started',
@@ -43,7 +43,7 @@ export const removeCoordinatorCommand = defineCommand({
   positionals: {
     member: requiredStringOption('Id or number of the member, as in coordinator-3'),
   },
-  options: ensembleMemberOptions,
+  options: ensembleCommandOptions,
   examples: {
     '$0 coordinator remove coordinator-3': 'the others go on without it',
   },
@@ -59,7 +59,7 @@ export const replaceCoordinatorCommand = defineCommand({
       'The new member, with another number, which already runs with --join: id=host:peerPort:clientPort',
     ),
   },
-  options: ensembleMemberOptions,
+  options: ensembleCommandOptions,
   examples: {
     '$0 coordinator replace coordinator-3 coordinator-4=127.0.0.1:2884:2184': '',
   },

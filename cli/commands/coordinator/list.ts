@@ -4,13 +4,13 @@ import { formatAddress } from '../../../protocol/address.ts'
 import { defineCommand } from '../../command.ts'
 import {
   ensembleClientAddresses,
+  ensembleCommandOptions,
   ensembleConfigToJson,
-  ensembleMemberOptions,
   formatEnsembleConfig,
   readEnsembleConfig,
 } from '../../coordinators/ensemble-members.ts'
 import { type CoordinatorProbeResult, probeCoordinators } from '../../coordinators/member-states.ts'
-import { formatTable, printJson, printToStdout, reportFailure } from '../../output/print.ts'
+import { formatTable, printErrorAndSetExitCode, printJson, printToStdout } from '../../output/print.ts'
 import { requireCoordinatorAddresses, withCoordinatorSession } from '../../target/connect-coordinators.ts'
 import { type DiscoveredClusterTarget, discoverCluster } from '../../target/discover-cluster.ts'
 import { resolveClusterTarget } from '../../target/target.ts'
@@ -18,7 +18,7 @@ import { resolveClusterTarget } from '../../target/target.ts'
 export const listCoordinatorsCommand = defineCommand({
   command: 'list',
   describe: 'Show the members of the ensemble, and which of them answer',
-  options: ensembleMemberOptions,
+  options: ensembleCommandOptions,
   examples: {
     '$0 coordinator list': '',
     '$0 coordinator list --coordinator 10.0.0.1:2181': 'while no data server answers',
@@ -69,7 +69,7 @@ async function warnOfOthers(
     return other != null && rowsOf(other) !== rowsOf(config)
   })
   if (foreign.length === 0) return
-  reportFailure(
+  printErrorAndSetExitCode(
     `there are several ensembles: ${foreign.map(({ client }) => client).join(', ')} ${foreign.length > 1 ? 'belong' : 'belongs'} to another one than is shown here. \`catenary chain list --coordinator ...\` tells which serves the cluster. Stop the members of the other one, empty their directories, and add them with --join`,
   )
 }
@@ -83,7 +83,7 @@ function showWithoutMajority(members: readonly CoordinatorProbeResult[], json: b
   if (json) printJson({ majority: false, members })
   else printToStdout(formatTable(['clients', 'state'], rows))
   const count = members.filter(({ answers }) => answers).length
-  reportFailure(
+  printErrorAndSetExitCode(
     `no majority: ${count} of the ${members.length} known coordinators answer, and none has a leader. Start the others. If they are lost for good, \`catenary coordinator recover --help\``,
   )
 }

@@ -10,7 +10,7 @@ import { formatAddress } from '../../../protocol/address.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
-import { coordinatorOption } from '../../options/shared-options.ts'
+import { coordinatorOptionWithLocalDefault } from '../../options/shared-options.ts'
 import { refuseOptionsIfGiven } from '../../options/unused-options.ts'
 import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import { actAsDirectoryOwner } from '../../recover/directory-owner.ts'
@@ -47,7 +47,7 @@ const options = {
     'With --from-servers: replace the tree of another cluster that uses these coordinators',
   ),
   ...jsonOption,
-  ...coordinatorOption,
+  ...coordinatorOptionWithLocalDefault,
   ...loginOptions,
 } as const
 

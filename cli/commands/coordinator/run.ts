@@ -1,5 +1,5 @@
 import type { InferredOptionTypes } from 'yargs'
-import { PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
+import { DEFAULT_PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
 import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limits.ts'
 import type { ZookeeperListenerSettings } from '../../../coordinator/process/options.ts'
 import {
@@ -10,7 +10,7 @@ import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/frame
 import { defineCommand } from '../../command.ts'
 import { parseEnsembleMembers } from '../../coordinators/ensemble-members.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
-import { insecureOption, refuseInsecureBind } from '../../options/open-binds.ts'
+import { allowInsecureBindOption, refuseInsecureBind } from '../../options/open-binds.ts'
 import {
   flagOptionDefaultOn,
   numberOption,
@@ -20,10 +20,10 @@ import {
   stringOptionWithDefault,
 } from '../../options/option-kinds.ts'
 import {
-  formerSecretOption,
+  formerSecretFileOption,
   readFormerSecretOption,
   readSecretOption,
-  secretOption,
+  secretFileOption,
 } from '../../options/secret-option.ts'
 import {
   clusterNameOption,
@@ -31,11 +31,11 @@ import {
   newClusterOptions,
   parseNewClusterOptions,
   splitCommaList,
-  transportOption,
+  transportAndNatsOptions,
 } from '../../options/shared-options.ts'
-import { parseTlsFileOptions, serverTlsOptions } from '../../options/tls-options.ts'
+import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { refuseOptionsIfGiven } from '../../options/unused-options.ts'
-import { runUntilSignal } from '../../run-until-signal.ts'
+import { runServerUntilSignal } from '../../run-until-signal.ts'
 
 const options = {
   id: requiredStringOption('Name of this member; ends in its number, for example coordinator-1'),
@@ -84,16 +84,16 @@ const options = {
   ),
   manager: flagOptionDefaultOn('Take part in the election of the manager'),
   'gather-time': numberOptionWithDefault(
-    PLANNER_LIMITS.gatherMs,
+    DEFAULT_PLANNER_LIMITS.gatherMs,
     'For a new cluster: milliseconds for which the manager waits for more servers before it creates the chains',
   ),
   ...newClusterOptions,
   ...clusterNameOption,
-  ...transportOption,
-  ...secretOption,
-  ...formerSecretOption,
+  ...transportAndNatsOptions,
+  ...secretFileOption,
+  ...formerSecretFileOption,
   ...serverTlsOptions,
-  ...insecureOption,
+  ...allowInsecureBindOption,
   ...logLevelOption,
 } as const
 
@@ -120,7 +120,7 @@ export const runCoordinatorCommand = defineCommand({
     const members = parseEnsembleMembers(args.members, '--members')
     const host = members.find((member) => member.id === args.id)?.host ?? '127.0.0.1'
     await refuseInsecureBind(args, host, '--members: the host of this one,')
-    return runUntilSignal(args['log-level'], async (logger) => {
+    return runServerUntilSignal(args['log-level'], async (logger) => {
       const { startCoordinatorProcess } = await import('../../../coordinator/process/coordinator-process.ts')
       return startCoordinatorProcess({
         id: args.id,
@@ -132,7 +132,7 @@ export const runCoordinatorCommand = defineCommand({
         transport: args.transport,
         limits: limitsOf(args),
         secret: readSecretOption(args),
-        tls: parseTlsFileOptions(args),
+        tls: parseServerTlsOptions(args),
         formerSecret: readFormerSecretOption(args),
         join: args.join === undefined ? null : splitCommaList(args.join),
         manager,

@@ -26,11 +26,11 @@ export const gradeCommand = defineCommand({
   handler: ({ file, html, link, timeout, json }) =>
     withStudentFileErrorReporting({ json }, async () => {
       const { loadSubmission } = await import('../../../learn/grade/load-student.ts')
-      const { gradeStudent, formatGrade, formatRecordedStepLines, violatedProperties } = await import(
+      const { gradeSubmission, formatGrade, formatRecordedStepLines, violatedProperties } = await import(
         '../../../learn/grade/grade.ts'
       )
       const student = await loadSubmission(file, parseDurationMs(timeout, '--timeout'))
-      const { grade, verdict } = await gradeStudent(student).finally(student.close)
+      const { grade, verdict } = await gradeSubmission(student).finally(student.close)
       if (json) printJson(grade)
       else printToStdout(formatGrade(grade))
       if (grade.passed) return

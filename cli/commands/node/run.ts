@@ -1,6 +1,10 @@
 import { accessSync, constants } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { DEFAULT_PORTS, type NodePorts, PORT_NAMES } from '../../../launcher/node/node-directory.ts'
+import {
+  DEFAULT_NODE_PORTS,
+  NODE_PORT_OPTION_NAMES,
+  type NodePorts,
+} from '../../../launcher/node/node-directory.ts'
 import { defineCommand } from '../../command.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
 import {
@@ -11,13 +15,17 @@ import {
 } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { logLevelOption } from '../../options/shared-options.ts'
-import { parseTlsFileOptions, serverTlsOptions } from '../../options/tls-options.ts'
+import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { printToStdout } from '../../output/print.ts'
 import { createPrettyLogStream } from '../../output/readable-log.ts'
-import { runUntilSignal } from '../../run-until-signal.ts'
+import { runServerUntilSignal } from '../../run-until-signal.ts'
 
 const port = (name: keyof NodePorts, describe: string) =>
-  ({ ...numberOption(describe), requiresArg: true, defaultDescription: String(DEFAULT_PORTS[name]) }) as const
+  ({
+    ...numberOption(describe),
+    requiresArg: true,
+    defaultDescription: String(DEFAULT_NODE_PORTS[name]),
+  }) as const
 
 export const runNodeCommand = defineCommand({
   command: 'run',
@@ -60,12 +68,12 @@ export const runNodeCommand = defineCommand({
     if (token !== undefined && file !== undefined)
       throw new UsageError('give --join or --join-file, not both')
     if (args.data === '') throw new UsageError('--data: name a directory')
-    for (const name of PORT_NAMES) requireIntegerInRange(args[name] ?? 0, `--${name}`, 0, 65_535)
+    for (const name of NODE_PORT_OPTION_NAMES) requireIntegerInRange(args[name] ?? 0, `--${name}`, 0, 65_535)
     if (tokenFile !== null) checkWritable(tokenFile, args.data)
-    const tls = parseTlsFileOptions(args)
+    const tls = parseServerTlsOptions(args)
     const log = level === undefined ? createPrettyLogStream() : process.stderr
     const fromFile = file === undefined ? null : { file }
-    const start: Parameters<typeof runUntilSignal>[1] = async (logger) => {
+    const start: Parameters<typeof runServerUntilSignal>[1] = async (logger) => {
       const { startNode } = await import('../../../launcher/node/start-node.ts')
       return startNode({
         dataPath: args.data,
@@ -83,7 +91,7 @@ export const runNodeCommand = defineCommand({
         say: printToStdout,
       })
     }
-    return runUntilSignal(level ?? 'warn', start, log)
+    return runServerUntilSignal(level ?? 'warn', start, log)
   },
 })
 

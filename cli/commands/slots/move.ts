@@ -1,5 +1,5 @@
 import { slotMoveOrderCreateOp } from '../../../coordinator/manager-process/chain-orders.ts'
-import { isChainWanted } from '../../../protocol/cluster.ts'
+import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges, SLOT_COUNT, type SlotRange, subtractRanges } from '../../../protocol/slots.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
@@ -39,7 +39,7 @@ export const moveSlotsCommand = defineCommand({
       const known = tree.chains.map(({ chain }) => chain)
       if (!known.includes(asChainId(to)))
         throw new Error(`there is no chain ${to}; known are ${known.join(', ')}`)
-      if (!isChainWanted(tree.options, asChainId(to)))
+      if (!isChainMeantToExist(tree.options, asChainId(to)))
         throw new Error(`${to} is being removed, and takes no slots`)
       await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
       await client.multi([slotMoveOrderCreateOp({ to: asChainId(to), slots })])

@@ -10,10 +10,10 @@ import {
   nullIfNoNode,
   parseDataVersionOption,
   parseZnodePath,
-  pathPositional,
   statToJson,
   syncUnlessLocalRead,
   znodeCommandOptions,
+  znodePathPositional,
 } from '../../coordinators/znodes.ts'
 import { flagOption, requiredStringOption, stringOption } from '../../options/option-kinds.ts'
 import { parseDurationMs, UsageError } from '../../options/parse-values.ts'
@@ -24,7 +24,7 @@ export const createZnodeCommand = defineCommand({
   command: 'create <path> [data]',
   describe: 'Create a znode and print its path',
   positionals: {
-    ...pathPositional,
+    ...znodePathPositional,
     data: { type: 'string', describe: 'Data to store', defaultDescription: 'nothing' },
   },
   options: {
@@ -80,7 +80,7 @@ export const setZnodeCommand = defineCommand({
   command: 'set <path> <data>',
   describe: 'Replace the data of a znode',
   positionals: {
-    ...pathPositional,
+    ...znodePathPositional,
     data: requiredStringOption('Data to store'),
   },
   options: {
@@ -106,7 +106,7 @@ export const setZnodeCommand = defineCommand({
 export const deleteZnodeCommand = defineCommand({
   command: 'delete <path>',
   describe: 'Delete a znode',
-  positionals: pathPositional,
+  positionals: znodePathPositional,
   options: {
     recursive: { ...flagOption('Also delete everything below it'), alias: 'R' },
     version: stringOption('Only if this is its dataVersion'),
@@ -139,7 +139,7 @@ export const aclZnodeCommand = defineCommand({
   command: 'acl <path> [acl]',
   describe: 'Print or change the access list of a znode',
   positionals: {
-    ...pathPositional,
+    ...znodePathPositional,
     acl: { type: 'string', describe: 'The new list: scheme:id:permissions, comma-separated' },
   },
   options: {

@@ -6,15 +6,15 @@ import {
   listDescendants,
   localReadOption,
   parseZnodePath,
-  pathPositional,
   statToJson,
   syncUnlessLocalRead,
   znodeCommandOptions,
+  znodePathPositional,
   znodeToJson,
 } from '../../coordinators/znodes.ts'
 import { flagOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { escapeForTerminal } from '../../output/bytes-as-text.ts'
-import { BufferedLineWriter, printJson, printToStdout, reportFailure } from '../../output/print.ts'
+import { BufferedLineWriter, printErrorAndSetExitCode, printJson, printToStdout } from '../../output/print.ts'
 import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 
 export const lsZnodeCommand = defineCommand({
@@ -49,7 +49,7 @@ export const lsZnodeCommand = defineCommand({
 export const getZnodeCommand = defineCommand({
   command: 'get <path>',
   describe: 'Print the data of a znode',
-  positionals: pathPositional,
+  positionals: znodePathPositional,
   options: { ...localReadOption, ...znodeCommandOptions },
   examples: {
     '$0 znode get /catenary/chains/c0': 'the configuration of a chain',
@@ -69,7 +69,7 @@ export const getZnodeCommand = defineCommand({
 export const statZnodeCommand = defineCommand({
   command: 'stat <path>',
   describe: 'Show versions, times and owner of a znode; status 1 if there is none',
-  positionals: pathPositional,
+  positionals: znodePathPositional,
   options: { ...localReadOption, ...znodeCommandOptions },
   examples: {
     '$0 znode stat /catenary/servers/n1': 'whose session it is, and when it last renewed',
@@ -80,7 +80,7 @@ export const statZnodeCommand = defineCommand({
     return withDiscoveredCoordinatorSession(args, async (client) => {
       await syncUnlessLocalRead(client, args.local, path)
       const stat = await client.exists(path)
-      if (stat === null) return reportFailure(`there is no znode ${path}`)
+      if (stat === null) return printErrorAndSetExitCode(`there is no znode ${path}`)
       if (args.json) printJson({ path, ...statToJson(stat) })
       else printToStdout(formatZnodeStat(stat))
     })

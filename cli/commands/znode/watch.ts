@@ -1,6 +1,6 @@
 import type { CoordinatorClient, WatchEvent, Znode } from '../../../client/coordinator/client.ts'
 import { defineCommand } from '../../command.ts'
-import { parseZnodePath, pathPositional, znodeCommandOptions } from '../../coordinators/znodes.ts'
+import { parseZnodePath, znodeCommandOptions, znodePathPositional } from '../../coordinators/znodes.ts'
 import { flagOption } from '../../options/option-kinds.ts'
 import { escapeToOneLine } from '../../output/bytes-as-text.ts'
 import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
@@ -10,7 +10,7 @@ import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinat
 export const watchZnodeCommand = defineCommand({
   command: 'watch <path>',
   describe: 'Print what happens to a znode and its children, until Ctrl-C',
-  positionals: pathPositional,
+  positionals: znodePathPositional,
   options: {
     recursive: { ...flagOption('Also show changes below it, at any depth'), alias: 'R' },
     ...znodeCommandOptions,

@@ -7,7 +7,7 @@
 import { connect, type Socket } from 'node:net'
 import { parseHostPort } from '../../../protocol/address.ts'
 import { relaySocketPath } from '../../links/relay-dialing.ts'
-import type { LoadOperationCallback, SingleRequestOperation } from '../target.ts'
+import type { LoadOperationCallback, SingleRequestLoadOperation } from '../target.ts'
 import { ByteQueue } from './byte-queue.ts'
 
 const RECONNECT_MS = 100
@@ -23,7 +23,7 @@ export interface StoreProtocolDriver {
   /** Writes the handshake. Operations follow after the driver has called `DriverConnection.ready`. */
   begin(): void
   /** Writes a request. Call numbers are consecutive. */
-  request(call: number, operation: SingleRequestOperation): void
+  request(call: number, operation: SingleRequestLoadOperation): void
   /**
    * Parses the message that begins at offset `at`.
    *
@@ -53,7 +53,7 @@ export interface DriverConnection {
   answer(call: number, error: string | null): void
   /** Completes the oldest call, for protocols that answer in order. */
   answerOldest(error: string | null): void
-  operationOf(call: number): SingleRequestOperation | undefined
+  operationOf(call: number): SingleRequestLoadOperation | undefined
   /** Sends the contents of `out` at the end of this event-loop iteration. */
   flushSoon(): void
 }
@@ -64,7 +64,7 @@ export class StoreProtocolError extends Error {
 }
 
 interface Waiting {
-  readonly operation: SingleRequestOperation
+  readonly operation: SingleRequestLoadOperation
   readonly done: LoadOperationCallback
   readonly beganTick: number
 }
@@ -121,7 +121,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   }
 
   /** Submits an operation. Call it only while the connection is open. */
-  submit(operation: SingleRequestOperation, done: LoadOperationCallback): void {
+  submit(operation: SingleRequestLoadOperation, done: LoadOperationCallback): void {
     const call = this.#calls++
     this.#waiting.set(call, { operation, done, beganTick: this.#tick })
     this.#driver?.request(call, operation)
@@ -150,7 +150,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.answer(this.#oldest++, error)
   }
 
-  operationOf(call: number): SingleRequestOperation | undefined {
+  operationOf(call: number): SingleRequestLoadOperation | undefined {
     return this.#waiting.get(call)?.operation
   }
 

@@ -3,15 +3,15 @@
  * a success. A stream that ends without one is an error; its message is in headers that this client does not
  * decode.
  */
-import type { SingleRequestOperation } from '../target.ts'
+import type { SingleRequestLoadOperation } from '../target.ts'
 import { ByteQueue } from './byte-queue.ts'
 import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
 import {
   encodeGrpcHeaders,
-  encodeUint32,
-  FRAME_FLAGS,
-  FRAME_HEADER_BYTES,
-  FRAME_TYPES,
+  encodeUint32BigEndian,
+  HTTP2_FRAME_FLAGS,
+  HTTP2_FRAME_HEADER_BYTES,
+  HTTP2_FRAME_TYPES,
   HTTP2_MAX_FRAME_BYTES_DEFAULT,
   HTTP2_SETTING_IDS,
   HTTP2_WINDOW_BYTES_DEFAULT,
@@ -68,22 +68,34 @@ export class EtcdDriver implements StoreProtocolDriver {
     writeConnectionPreface(this.#wire.out)
   }
 
-  request(call: number, operation: SingleRequestOperation): void {
+  request(call: number, operation: SingleRequestLoadOperation): void {
     const streamId = streamOf(call)
     const headers = 'value' in operation ? this.#putHeaders : this.#rangeHeaders
-    writeHttp2Frame(this.#wire.out, FRAME_TYPES.headers, FRAME_FLAGS.endHeaders, streamId, headers)
+    writeHttp2Frame(
+      this.#wire.out,
+      HTTP2_FRAME_TYPES.headers,
+      HTTP2_FRAME_FLAGS.endHeaders,
+      streamId,
+      headers,
+    )
     this.#unsent.push({ streamId, bytes: this.#encode(operation), window: this.#streamWindow })
     this.#send()
   }
 
   cancel(call: number): void {
-    writeHttp2Frame(this.#wire.out, FRAME_TYPES.resetStream, 0, streamOf(call), encodeUint32(CANCEL))
+    writeHttp2Frame(
+      this.#wire.out,
+      HTTP2_FRAME_TYPES.resetStream,
+      0,
+      streamOf(call),
+      encodeUint32BigEndian(CANCEL),
+    )
     this.#unsent = this.#unsent.filter(({ streamId }) => streamId !== streamOf(call))
   }
 
   take(bytes: Buffer, at: number): number {
-    if (bytes.length - at < FRAME_HEADER_BYTES) return -1
-    const from = at + FRAME_HEADER_BYTES
+    if (bytes.length - at < HTTP2_FRAME_HEADER_BYTES) return -1
+    const from = at + HTTP2_FRAME_HEADER_BYTES
     const end = from + bytes.readUIntBE(at, 3)
     if (end > bytes.length) return -1
     const streamId = bytes.readUInt32BE(at + 5)
@@ -94,7 +106,7 @@ export class EtcdDriver implements StoreProtocolDriver {
   /**
    * Encodes a request. It starts with the gRPC prefix, which holds the compression flag (off) and the length.
    */
-  #encode(operation: SingleRequestOperation): Uint8Array {
+  #encode(operation: SingleRequestLoadOperation): Uint8Array {
     const out = this.#message
     out.byte(0)
     out.int32(0)
@@ -132,10 +144,10 @@ export class EtcdDriver implements StoreProtocolDriver {
       while (request.bytes.length > 0) {
         const bytes = Math.min(request.bytes.length, this.#window, request.window, this.#frameBytes)
         if (bytes <= 0) return true
-        const flags = bytes === request.bytes.length ? FRAME_FLAGS.endStream : 0
+        const flags = bytes === request.bytes.length ? HTTP2_FRAME_FLAGS.endStream : 0
         writeHttp2Frame(
           this.#wire.out,
-          FRAME_TYPES.data,
+          HTTP2_FRAME_TYPES.data,
           flags,
           request.streamId,
           request.bytes.subarray(0, bytes),
@@ -151,29 +163,29 @@ export class EtcdDriver implements StoreProtocolDriver {
 
   #onFrame(type: number, flags: number, streamId: number, payload: Buffer): void {
     switch (type) {
-      case FRAME_TYPES.data:
+      case HTTP2_FRAME_TYPES.data:
         this.#answered.add(streamId)
         this.#onReceived(payload.length)
-        if ((flags & FRAME_FLAGS.endStream) !== 0) this.#onEnd(streamId)
+        if ((flags & HTTP2_FRAME_FLAGS.endStream) !== 0) this.#onEnd(streamId)
         return
-      case FRAME_TYPES.headers:
-        if ((flags & FRAME_FLAGS.endStream) !== 0) this.#onEnd(streamId)
+      case HTTP2_FRAME_TYPES.headers:
+        if ((flags & HTTP2_FRAME_FLAGS.endStream) !== 0) this.#onEnd(streamId)
         return
-      case FRAME_TYPES.resetStream:
+      case HTTP2_FRAME_TYPES.resetStream:
         return this.#wire.answer(
           callOf(streamId),
           `${this.#authority} reset the stream with code ${payload.readUInt32BE()}`,
         )
-      case FRAME_TYPES.settings:
-        if ((flags & FRAME_FLAGS.ack) === 0) this.#onSettings(payload)
+      case HTTP2_FRAME_TYPES.settings:
+        if ((flags & HTTP2_FRAME_FLAGS.ack) === 0) this.#onSettings(payload)
         return
-      case FRAME_TYPES.ping:
-        if ((flags & FRAME_FLAGS.ack) === 0)
-          writeHttp2Frame(this.#wire.out, FRAME_TYPES.ping, FRAME_FLAGS.ack, 0, payload)
+      case HTTP2_FRAME_TYPES.ping:
+        if ((flags & HTTP2_FRAME_FLAGS.ack) === 0)
+          writeHttp2Frame(this.#wire.out, HTTP2_FRAME_TYPES.ping, HTTP2_FRAME_FLAGS.ack, 0, payload)
         return this.#wire.flushSoon()
-      case FRAME_TYPES.goAway:
+      case HTTP2_FRAME_TYPES.goAway:
         throw new StoreProtocolError('the server is going away')
-      case FRAME_TYPES.windowUpdate:
+      case HTTP2_FRAME_TYPES.windowUpdate:
         return this.#onWindow(streamId, payload.readUInt32BE())
       default:
         return // unknown frame types must be ignored (RFC 9113 §5.5)
@@ -202,7 +214,7 @@ export class EtcdDriver implements StoreProtocolDriver {
       for (const request of this.#unsent) request.window += value - this.#streamWindow
       this.#streamWindow = value
     }
-    writeHttp2Frame(this.#wire.out, FRAME_TYPES.settings, FRAME_FLAGS.ack, 0, new Uint8Array(0))
+    writeHttp2Frame(this.#wire.out, HTTP2_FRAME_TYPES.settings, HTTP2_FRAME_FLAGS.ack, 0, new Uint8Array(0))
     this.#wire.ready()
     this.#send()
   }

@@ -4,7 +4,7 @@
  */
 import type { ByteQueue } from './byte-queue.ts'
 
-export const FRAME_TYPES = {
+export const HTTP2_FRAME_TYPES = {
   data: 0,
   headers: 1,
   resetStream: 3,
@@ -14,10 +14,10 @@ export const FRAME_TYPES = {
   windowUpdate: 8,
 } as const
 
-export const FRAME_FLAGS = { endStream: 1, ack: 1, endHeaders: 4 } as const
+export const HTTP2_FRAME_FLAGS = { endStream: 1, ack: 1, endHeaders: 4 } as const
 export const HTTP2_SETTING_IDS = { enablePush: 2, initialWindow: 4, maxFrame: 5 } as const
 
-export const FRAME_HEADER_BYTES = 9
+export const HTTP2_FRAME_HEADER_BYTES = 9
 /** HTTP/2's default sizes, which apply until the two sides have agreed on other values. */
 export const HTTP2_MAX_FRAME_BYTES_DEFAULT = 16_384
 export const HTTP2_WINDOW_BYTES_DEFAULT = 65_535
@@ -34,7 +34,7 @@ export function writeConnectionPreface(out: ByteQueue): void {
   settings.writeUInt16BE(HTTP2_SETTING_IDS.enablePush, 0)
   settings.writeUInt16BE(HTTP2_SETTING_IDS.initialWindow, 6)
   settings.writeUInt32BE(WINDOW_MAX, 8)
-  writeHttp2Frame(out, FRAME_TYPES.settings, 0, 0, settings)
+  writeHttp2Frame(out, HTTP2_FRAME_TYPES.settings, 0, 0, settings)
   writeWindowUpdate(out, WINDOW_MAX - HTTP2_WINDOW_BYTES_DEFAULT)
 }
 
@@ -53,9 +53,9 @@ export function writeHttp2Frame(
 
 /** Enlarges the flow-control window of the whole connection by `bytes`. */
 export const writeWindowUpdate = (out: ByteQueue, bytes: number): void =>
-  writeHttp2Frame(out, FRAME_TYPES.windowUpdate, 0, 0, encodeUint32(bytes))
+  writeHttp2Frame(out, HTTP2_FRAME_TYPES.windowUpdate, 0, 0, encodeUint32BigEndian(bytes))
 
-export const encodeUint32 = (value: number): Uint8Array =>
+export const encodeUint32BigEndian = (value: number): Uint8Array =>
   Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value)
 
 /**

@@ -2,7 +2,7 @@
  * The text protocol of NATS, as far as a JetStream key-value bucket needs it: direct gets, and publishes with
  * their acknowledgement.
  */
-import type { SingleRequestOperation } from '../target.ts'
+import type { SingleRequestLoadOperation } from '../target.ts'
 import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
 
 const CR = 13
@@ -38,7 +38,7 @@ export class JetStreamDriver implements StoreProtocolDriver {
     this.#wire.out.text(`CONNECT ${JSON.stringify(options)}\r\nSUB ${this.#inbox}* 1\r\nPING\r\n`)
   }
 
-  request(call: number, operation: SingleRequestOperation): void {
+  request(call: number, operation: SingleRequestLoadOperation): void {
     const { out } = this.#wire
     const token = keyToNatsSubjectToken(operation.key)
     if (!('value' in operation))

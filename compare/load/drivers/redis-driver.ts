@@ -1,7 +1,7 @@
 /**
  * A minimal Redis (RESP2) client. Commands are buffered for one event-loop iteration; replies come in order.
  */
-import type { SingleRequestOperation } from '../target.ts'
+import type { SingleRequestLoadOperation } from '../target.ts'
 import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
 
 const CR = 13
@@ -34,7 +34,7 @@ export class RedisDriver implements StoreProtocolDriver {
     this.#wire.out.text(command(this.#greeting))
   }
 
-  request(_: number, operation: SingleRequestOperation): void {
+  request(_: number, operation: SingleRequestLoadOperation): void {
     const { out } = this.#wire
     const { key } = operation
     if (!('value' in operation)) return out.text(`*2\r\n$3\r\nGET\r\n$${key.length}\r\n${key}\r\n`)

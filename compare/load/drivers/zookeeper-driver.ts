@@ -3,7 +3,7 @@ import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import type { ZkRequest } from '../../../protocol/zookeeper/ops.ts'
 import { RESERVED_XIDS } from '../../../protocol/zookeeper/ops.ts'
 import { encodeConnectRequest, encodeRequest } from '../../../protocol/zookeeper/packets.ts'
-import type { SingleRequestOperation } from '../target.ts'
+import type { SingleRequestLoadOperation } from '../target.ts'
 import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
 
 /** The znode below which the keys are stored. */
@@ -34,8 +34,8 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
     this.#send(XID_ASIDE, { type: 'create', path: PARENT, data: new Uint8Array(0), acl: OPEN_ACL, flags: 0 })
   }
 
-  request(call: number, operation: SingleRequestOperation): void {
-    const path = keyToZnodeName(operation.key)
+  request(call: number, operation: SingleRequestLoadOperation): void {
+    const path = keyToZnodePath(operation.key)
     const xid = call + 1
     if (!('value' in operation)) {
       if (this.#syncs) this.#send(XID_ASIDE, { type: 'sync', path })
@@ -81,7 +81,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
     if (operation === undefined || (err === ERR.noNode && operation.type === 'read'))
       return this.#wire.answer(call, null)
     if (err !== ERR.nodeExists || operation.type !== 'insert')
-      return this.#wire.answer(call, `${operation.type} ${keyToZnodeName(operation.key)}: error ${err}`)
+      return this.#wire.answer(call, `${operation.type} ${keyToZnodePath(operation.key)}: error ${err}`)
     // The key exists already, because the store is being filled again. Overwrite it, as the other stores do.
     this.request(call, { ...operation, type: 'update' })
     this.#wire.flushSoon()
@@ -109,7 +109,7 @@ const PLAIN = /^[\w:=@+-]+$/
  * Encodes a key as the last component of a path. Forbidden characters and `%` are escaped as `%` and two
  * hexadecimal digits.
  */
-export function keyToZnodeName(key: string): string {
+export function keyToZnodePath(key: string): string {
   if (PLAIN.test(key)) return `${PARENT}/${key}`
   const escaped = key.replace(/[^\w:=@+-]/g, (char) => `%${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
   return `${PARENT}/${escaped}`

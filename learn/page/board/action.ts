@@ -12,7 +12,7 @@ import {
 } from './field-schemas.ts'
 
 /** The highest event number or message number that an action may name. */
-export const ACTION_EVENT_NUMBER_MAX = 1e9
+export const EVENT_OR_MESSAGE_NUMBER_MAX = 1e9
 
 const node = stringMatchingSchema(
   /^(n|coordinator-|client-)[1-9][0-9]?$/,
@@ -82,7 +82,7 @@ const ACTION = v.variant('type', [
   kind('heal-all', {}),
   kind('slow-link', { ...LINK, factor: numberInRangeSchema(1, 1_000) }),
   kind('message', {
-    id: integerInRangeSchema(1, ACTION_EVENT_NUMBER_MAX),
+    id: integerInRangeSchema(1, EVENT_OR_MESSAGE_NUMBER_MAX),
     /**
      * Links are FIFO. So `deliver` also delivers the earlier messages of the link, and `hold` and `delay`
      * also block the later ones.

@@ -1,6 +1,6 @@
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
 import type { MessageDescription } from './message-descriptions.ts'
-import type { MessageArrowView } from './view.ts'
+import type { SpaceTimeArrowView } from './view.ts'
 
 const ARROWS_MAX = 40_000
 /** The longest time that a message is in flight, unless the page's visitor holds it back. */
@@ -11,7 +11,7 @@ const LONGEST_MS = 30_000
  * long run the oldest arrows are dropped.
  */
 export class SpaceTimeArrowLog {
-  #arrows: MessageArrowView[] = []
+  #arrows: SpaceTimeArrowView[] = []
   #forgotten = 0
   /**
    * Maps the id of each message in flight to the index of its arrow. The index counts from the first arrow of
@@ -35,7 +35,7 @@ export class SpaceTimeArrowLog {
     this.#change(id, { receivedMs, lost: true })
   }
 
-  #change(id: number, what: Partial<MessageArrowView>): void {
+  #change(id: number, what: Partial<SpaceTimeArrowView>): void {
     const index = this.#indexById.get(id)
     if (index === undefined) return
     this.#indexById.delete(id)
@@ -50,8 +50,8 @@ export class SpaceTimeArrowLog {
   }
 
   /** Returns the arrows that overlap this time span, oldest first. */
-  between(fromMs: number, toMs: number): readonly MessageArrowView[] {
-    const found: MessageArrowView[] = []
+  between(fromMs: number, toMs: number): readonly SpaceTimeArrowView[] {
+    const found: SpaceTimeArrowView[] = []
     for (let i = this.#firstFrom(fromMs - LONGEST_MS); i < this.#arrows.length; i++) {
       const arrow = this.#arrows[i]
       if (arrow === undefined || arrow.sentMs > toMs) break

@@ -1,22 +1,22 @@
 import { type TimedVisitorAction, type VisitorAction, validateVisitorAction } from './action.ts'
 import { type TimeSliderFrame, TimeSliderFrameStore } from './frames.ts'
-import type { BoardOptions } from './options.ts'
+import type { InteractiveSimulationOptions } from './options.ts'
 import { ForwardOnlySimulationRun, type YieldToBrowser } from './run.ts'
 import { serializeScenario } from './scenario-text.ts'
-import { decodeShareLink, encodeShareLink, type RunRecording } from './share-link.ts'
+import { decodeRunRecordingFromUrl, encodeRunRecordingForUrl, type RunRecording } from './share-link.ts'
 import {
   isValidationFailure,
-  parseBoardOptions,
+  parseInteractiveSimulationOptions,
   parseTimedVisitorActions,
   RUN_DURATION_MS_MAX,
   type ValidationFailure,
   VISITOR_ACTIONS_PER_RUN_MAX,
 } from './validate.ts'
 import type {
-  MessageArrowView,
   SimulatedClusterView,
   SimulationCheckerVerdict,
   SimulationTimeline,
+  SpaceTimeArrowView,
   TimelineMarkKind,
 } from './view.ts'
 import { SimulatedClusterViewBuilder } from './view-builder.ts'
@@ -25,7 +25,7 @@ import { SimulatedClusterViewBuilder } from './view-builder.ts'
  * Events that `runUntil` can wait for. `violation` includes a history that is not linearizable. `answer`
  * means that a client receives the result of an operation.
  */
-export type NotableEventKind =
+export type JumpTargetEventKind =
   | 'reconfiguration'
   | 'dirty-read'
   | 'election'
@@ -46,7 +46,7 @@ const STEP_AT_MOST_MS = 60_000
  * board.view.clients[0]?.operations // put x=5: ok
  */
 export class InteractiveSimulation {
-  readonly options: BoardOptions
+  readonly options: InteractiveSimulationOptions
   #run: ForwardOnlySimulationRun
   #looker: SimulatedClusterViewBuilder
   #frames = new TimeSliderFrameStore()
@@ -63,7 +63,7 @@ export class InteractiveSimulation {
   #recordDue = false
   #told = false
 
-  private constructor(options: BoardOptions, breathe: YieldToBrowser | null) {
+  private constructor(options: InteractiveSimulationOptions, breathe: YieldToBrowser | null) {
     this.options = options
     this.#breathe = breathe
     this.#run = new ForwardOnlySimulationRun(options, breathe)
@@ -78,11 +78,11 @@ export class InteractiveSimulation {
    * the next animation frame.
    * @param told - true for a scenario of the tutorial. The run then starts with `quiet` set, and the
    * linearizability result is stored for each recorded moment.
-   * @throws {RangeError} the options or actions are invalid. `parseBoardOptions` and `fromLink` report this
+   * @throws {RangeError} the options or actions are invalid. `parseInteractiveSimulationOptions` and `fromLink` report this
    * without throwing.
    */
   static async open(
-    said: Partial<BoardOptions>,
+    said: Partial<InteractiveSimulationOptions>,
     actions: readonly TimedVisitorAction[] = [],
     {
       untilMs = 0,
@@ -90,7 +90,7 @@ export class InteractiveSimulation {
       told = false,
     }: { readonly untilMs?: number; readonly told?: boolean; readonly breathe?: YieldToBrowser | null } = {},
   ): Promise<InteractiveSimulation> {
-    const options = parseBoardOptions(said)
+    const options = parseInteractiveSimulationOptions(said)
     if (isValidationFailure(options)) throw new RangeError(options.error)
     const checked = parseTimedVisitorActions(actions)
     if (isValidationFailure(checked)) throw new RangeError(checked.error)
@@ -102,7 +102,7 @@ export class InteractiveSimulation {
   }
 
   static fromLink(text: string): RunRecording | ValidationFailure {
-    return decodeShareLink(text)
+    return decodeRunRecordingFromUrl(text)
   }
 
   // The state that the page displays.
@@ -145,7 +145,7 @@ export class InteractiveSimulation {
   }
 
   /** Returns the arrows of the space-time diagram that overlap this time span, oldest first. */
-  arrows(fromMs: number, toMs: number): readonly MessageArrowView[] {
+  arrows(fromMs: number, toMs: number): readonly SpaceTimeArrowView[] {
     return this.#run.arrows.between(fromMs, toMs)
   }
 
@@ -208,7 +208,7 @@ export class InteractiveSimulation {
   /**
    * Runs until just after the next event of the given kind. @returns false if none came within `atMostMs`.
    */
-  async runUntil(what: NotableEventKind, atMostMs: number): Promise<boolean> {
+  async runUntil(what: JumpTargetEventKind, atMostMs: number): Promise<boolean> {
     let found = false
     await this.#alone(async () => {
       const run = this.#run
@@ -289,7 +289,7 @@ export class InteractiveSimulation {
   }
 
   toLink(): string {
-    return encodeShareLink(this.recording)
+    return encodeRunRecordingForUrl(this.recording)
   }
 
   /**

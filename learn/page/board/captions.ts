@@ -2,7 +2,7 @@
  * Names the function that handles each message, its file, and what the papers say about it. A test checks
  * that the functions exist.
  */
-import type { ProtocolLayer } from './view.ts'
+import type { DisplayedMessagePlane } from './view.ts'
 
 interface Handler {
   readonly handler: string
@@ -18,7 +18,9 @@ const READS = 'chain/read-path.ts'
 const BARRIER = 'chain/barrier.ts'
 const ELECTION = 'coordinator/raft/election.ts'
 
-export const MESSAGE_HANDLER_CAPTIONS: Readonly<Record<ProtocolLayer, Readonly<Record<string, Handler>>>> = {
+export const MESSAGE_HANDLER_CAPTIONS: Readonly<
+  Record<DisplayedMessagePlane, Readonly<Record<string, Handler>>>
+> = {
   chain: {
     'link-request': of('onLinkRequest', DOWN, 'CRAQ §2.2, Chain Replication §3.3'),
     'link-accept': of('onLinkAccept', UP, 'Chain Replication §3.3'),
@@ -71,13 +73,13 @@ const REPLIES = ['connected', 'reply', 'pong', 'watch-event']
 /**
  * The functions that the caption names when an event comes from a timer or a disk, and not from a message.
  */
-export const TIMER_HANDLER_CAPTIONS = {
+export const TIMER_AND_DISK_HANDLER_CAPTIONS = {
   disk: of('recordDurablePosition', 'chain/commit.ts', 'CRAQ §2.3, docs/architecture/chain.md'),
   server: of('onTick', 'chain/step.ts', 'docs/architecture/chain.md'),
   coordinator: of('onElectionTick', ELECTION, 'Raft §5.2'),
 } as const
 
-export function findHandlerCaption(plane: ProtocolLayer, kind: string): Handler | null {
+export function findHandlerCaption(plane: DisplayedMessagePlane, kind: string): Handler | null {
   if (plane === 'zookeeper')
     return MESSAGE_HANDLER_CAPTIONS.zookeeper[REPLIES.includes(kind) ? 'reply' : 'request'] ?? null
   return MESSAGE_HANDLER_CAPTIONS[plane][kind] ?? null

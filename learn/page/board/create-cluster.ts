@@ -7,12 +7,12 @@ import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
 import type { BreakableRule, BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
 import { ALL_BREAKABLE_RULES } from '../../../sim/broken/rules.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
-import type { SimClusterSpec } from '../../../sim/cluster-shape.ts'
-import type { SimEnvironment } from '../../../sim/faults/plan.ts'
+import type { SimClusterAndWorkloadSpec } from '../../../sim/cluster-shape.ts'
+import type { SimNetworkDiskClockSettings } from '../../../sim/faults/plan.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimReplicaHostFactory } from '../../../sim/replica-group-observer.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
-import { type BoardOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
+import { type InteractiveSimulationOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
 
 /**
  * The link latency, in ms, for which the heartbeat and election timeouts are tuned. With slower links, the
@@ -25,8 +25,8 @@ const SPARES_MAX = 3
 /** A cut link stays open for one or two seconds, as with TCP. Then both ends close it. */
 const BREAK_AFTER_US = [1_000_000, 2_000_000] as const
 
-export function createBoardCluster(
-  options: BoardOptions,
+export function createVisitorSimCluster(
+  options: InteractiveSimulationOptions,
   onFailure: (failure: SimulationFailure) => void,
 ): SimCluster {
   const broken: BreakableRule | null = options.mutant === null ? null : ALL_BREAKABLE_RULES[options.mutant]
@@ -63,9 +63,10 @@ class BrokenHost extends ChainHost {
   }
 }
 
-const paceOf = ({ latencyMs }: BoardOptions): number => Math.max(PACE, latencyMs / (USUAL_LATENCY_MS / PACE))
+const paceOf = ({ latencyMs }: InteractiveSimulationOptions): number =>
+  Math.max(PACE, latencyMs / (USUAL_LATENCY_MS / PACE))
 
-function shapeOf(options: BoardOptions): Partial<SimClusterSpec> {
+function shapeOf(options: InteractiveSimulationOptions): Partial<SimClusterAndWorkloadSpec> {
   const { coordinators, servers, chains, replicationFactor, clients, durability, replication } = options
   const { sessionTimeoutMs, snapshotEntries } = options
   return {
@@ -86,7 +87,7 @@ function shapeOf(options: BoardOptions): Partial<SimClusterSpec> {
   }
 }
 
-function environmentOf({ latencyMs, fsyncMs }: BoardOptions): SimEnvironment {
+function environmentOf({ latencyMs, fsyncMs }: InteractiveSimulationOptions): SimNetworkDiskClockSettings {
   return {
     latencyUs: [latencyMs * 500, latencyMs * 1500],
     slowMessageShare: 0,

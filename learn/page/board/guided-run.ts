@@ -5,13 +5,13 @@
  */
 import type { TimedVisitorAction } from './action.ts'
 import { InteractiveSimulation } from './board.ts'
-import type { BoardOptions } from './options.ts'
+import type { InteractiveSimulationOptions } from './options.ts'
 import type { YieldToBrowser } from './run.ts'
 import { highlightsCoordinators, type TutorialPausePoint } from './stop.ts'
 
 export interface TutorialRunScript {
   /** Overrides of `DEFAULT_BOARD_OPTIONS`, as passed to `InteractiveSimulation.open`. */
-  readonly options: Partial<BoardOptions>
+  readonly options: Partial<InteractiveSimulationOptions>
   /** The actions in the order of their times. */
   readonly actions: readonly TimedVisitorAction[]
   /** The simulated time from which the run is displayed. */

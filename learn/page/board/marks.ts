@@ -8,7 +8,7 @@ export type TimelineMarkListener = (kind: TimelineMarkKind, text: string) => voi
  * The process whose state has changed. `by` is `disk` if the cause was its disk, rather than a timer or a
  * message.
  */
-export interface ProcessStateChange {
+export interface ChangedProcessAndCause {
   readonly who: string
   readonly by: 'server' | 'disk' | 'coordinator'
 }
@@ -17,7 +17,7 @@ export interface ProcessStateChange {
  * Detects the events that a visitor may want to jump to. It runs after each event and compares only a few
  * numbers, so that a long run stays fast.
  */
-export class NotableEventDetector {
+export class TimelineMarkDetector {
   readonly #cluster: SimCluster
   readonly #tell: TimelineMarkListener
   readonly #wasAlive = new Map<string, boolean>()
@@ -36,8 +36,8 @@ export class NotableEventDetector {
   }
 
   /** @returns the process that has changed since the last call, or null if none has. */
-  look(): ProcessStateChange | null {
-    let changed: ProcessStateChange | null = null
+  look(): ChangedProcessAndCause | null {
+    let changed: ChangedProcessAndCause | null = null
     for (const coordinator of this.#cluster.coordinators) {
       const { name, raft } = coordinator
       this.#alive(name)

@@ -12,12 +12,12 @@ import type { MessageBatch } from '../../../protocol/codec/batch.ts'
 import { isChainMessage, isHealthProbeOrReply } from '../../../protocol/peer-messages.ts'
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
 import { describeChainLogEntry, formatOnOneLine } from './value-text.ts'
-import type { MessageFieldView, ProtocolLayer } from './view.ts'
+import type { DisplayedMessagePlane, MessageFieldView } from './view.ts'
 import { describeZooKeeperMessage, zookeeperMessageFields } from './zookeeper-descriptions.ts'
 
 /** A short description of a message. */
 export interface MessageDescription {
-  readonly plane: ProtocolLayer
+  readonly plane: DisplayedMessagePlane
   readonly kind: string
   readonly label: string
   readonly routine: boolean
@@ -130,7 +130,7 @@ function clientWords(message: ClientToServerMessage | ServerToClientMessage): Wo
   return { kind: type, label: type, routine: type === 'map-request' || type === 'map-reply' }
 }
 
-function joined(plane: ProtocolLayer, all: readonly Words[]): MessageDescription {
+function joined(plane: DisplayedMessagePlane, all: readonly Words[]): MessageDescription {
   const telling = all.filter(({ routine }) => !routine)
   const shown = telling.length > 0 ? telling : all.slice(0, 1)
   const more = shown.length - NAMES_MAX

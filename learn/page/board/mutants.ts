@@ -73,14 +73,16 @@ const DEMONSTRATIONS = {
   },
 } as const satisfies Partial<Readonly<Record<BreakableRuleName, Demonstration>>>
 
-export type MutantName = keyof typeof DEMONSTRATIONS
+export type DemonstratedMutantName = keyof typeof DEMONSTRATIONS
 
-export const MUTANT_NAMES = Object.keys(DEMONSTRATIONS) as readonly MutantName[]
+export const DEMONSTRATED_MUTANT_NAMES = Object.keys(DEMONSTRATIONS) as readonly DemonstratedMutantName[]
 
-export const isMutantName = (name: unknown): name is MutantName =>
+export const isDemonstratedMutantName = (name: unknown): name is DemonstratedMutantName =>
   typeof name === 'string' && Object.hasOwn(DEMONSTRATIONS, name)
 
-export const getMutantDemoScenario = (name: MutantName): Demonstration & { readonly rule: string } => ({
+export const getMutantDemoScenario = (
+  name: DemonstratedMutantName,
+): Demonstration & { readonly rule: string } => ({
   ...DEMONSTRATIONS[name],
   rule: ALL_BREAKABLE_RULES[name].rule,
 })

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import type { SchemaOutput } from '../../../protocol/json.ts'
 import { integerInRangeSchema, numberInRangeSchema } from './field-schemas.ts'
-import { isMutantName, type MutantName } from './mutants.ts'
+import { type DemonstratedMutantName, isDemonstratedMutantName } from './mutants.ts'
 
 export const SIMULATION_OPTIONS_SCHEMA = v.strictObject({
   /** The seed of all random numbers. */
@@ -33,12 +33,14 @@ export const SIMULATION_OPTIONS_SCHEMA = v.strictObject({
   /** A coordinator takes a snapshot after this many entries. */
   snapshotEntries: integerInRangeSchema(20, 100_000),
   /** The protocol rule that is switched off. */
-  mutant: v.nullable(v.custom<MutantName>(isMutantName, 'is no rule that can be left out')),
+  mutant: v.nullable(
+    v.custom<DemonstratedMutantName>(isDemonstratedMutantName, 'is no rule that can be left out'),
+  ),
 })
 
-export type BoardOptions = SchemaOutput<typeof SIMULATION_OPTIONS_SCHEMA>
+export type InteractiveSimulationOptions = SchemaOutput<typeof SIMULATION_OPTIONS_SCHEMA>
 
-export const DEFAULT_BOARD_OPTIONS: BoardOptions = {
+export const DEFAULT_BOARD_OPTIONS: InteractiveSimulationOptions = {
   seed: 1,
   servers: 3,
   coordinators: 3,

@@ -13,12 +13,12 @@ import type { SimulationFailure } from '../../../sim/result.ts'
 import type { VisitorAction } from './action.ts'
 import { describeVisitorAction } from './action-text.ts'
 import { SpaceTimeArrowLog } from './arrows.ts'
-import { findHandlerCaption, TIMER_HANDLER_CAPTIONS } from './captions.ts'
+import { findHandlerCaption, TIMER_AND_DISK_HANDLER_CAPTIONS } from './captions.ts'
 import { IncrementalHistoryChecker } from './checker.ts'
-import { createBoardCluster } from './create-cluster.ts'
-import { NotableEventDetector, type ProcessStateChange } from './marks.ts'
+import { createVisitorSimCluster } from './create-cluster.ts'
+import { type ChangedProcessAndCause, TimelineMarkDetector } from './marks.ts'
 import { MessageDescriber, type MessageDescription } from './message-descriptions.ts'
-import type { BoardOptions } from './options.ts'
+import type { InteractiveSimulationOptions } from './options.ts'
 import { performVisitorAction } from './perform.ts'
 import {
   type HandlerCaptionView,
@@ -60,7 +60,7 @@ const ANSWERS = 50
  * actions between the same events, give the same run on every machine.
  */
 export class ForwardOnlySimulationRun {
-  readonly options: BoardOptions
+  readonly options: InteractiveSimulationOptions
   readonly cluster: SimCluster
   readonly arrows = new SpaceTimeArrowLog()
   /** Each change creates a new array, so that `===` detects the change. */
@@ -81,19 +81,19 @@ export class ForwardOnlySimulationRun {
   quiet = false
   readonly #breathe: YieldToBrowser | null
   readonly #teller = new MessageDescriber()
-  readonly #watch: NotableEventDetector
+  readonly #watch: TimelineMarkDetector
   #weakReads = 0
   #begun = false
   #mattered = false
   #handled: Handled | null = null
   #wrong = false
 
-  constructor(options: BoardOptions, breathe: YieldToBrowser | null) {
+  constructor(options: InteractiveSimulationOptions, breathe: YieldToBrowser | null) {
     this.options = options
     this.#breathe = breathe
-    this.cluster = createBoardCluster(options, (failure) => this.#onFailure(failure))
+    this.cluster = createVisitorSimCluster(options, (failure) => this.#onFailure(failure))
     this.checker = new IncrementalHistoryChecker(this.cluster.history.events)
-    this.#watch = new NotableEventDetector(this.cluster, (kind, text) => this.mark(kind, text))
+    this.#watch = new TimelineMarkDetector(this.cluster, (kind, text) => this.mark(kind, text))
     this.cluster.network.watcher = {
       sent: (parcel) => this.#sent(parcel),
       handles: (parcel) => this.#handles(parcel),
@@ -250,7 +250,7 @@ export class ForwardOnlySimulationRun {
     }
   }
 
-  #notice(changed: ProcessStateChange | null, handled: Handled | null): void {
+  #notice(changed: ChangedProcessAndCause | null, handled: Handled | null): void {
     if (handled !== null && (changed !== null || !handled.words.routine)) this.caption = captionOf(handled)
     else if (changed !== null) this.caption = captionOfChange(changed)
     else return
@@ -331,11 +331,11 @@ export class ForwardOnlySimulationRun {
 function captionOf({ parcel: { from, to }, words: { plane, kind, label } }: Handled): HandlerCaptionView {
   return {
     text: `${to} handles ${label} from ${from}`,
-    ...(findHandlerCaption(plane, kind) ?? TIMER_HANDLER_CAPTIONS.server),
+    ...(findHandlerCaption(plane, kind) ?? TIMER_AND_DISK_HANDLER_CAPTIONS.server),
   }
 }
 
-function captionOfChange({ who, by }: ProcessStateChange): HandlerCaptionView {
+function captionOfChange({ who, by }: ChangedProcessAndCause): HandlerCaptionView {
   const text = by === 'disk' ? `the disk of ${who} is done` : `${who} is woken by a timer`
-  return { text, ...TIMER_HANDLER_CAPTIONS[by] }
+  return { text, ...TIMER_AND_DISK_HANDLER_CAPTIONS[by] }
 }

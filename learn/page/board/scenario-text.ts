@@ -3,7 +3,7 @@
  * results.
  */
 
-import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
+import { DEFAULT_BOARD_OPTIONS, type InteractiveSimulationOptions } from './options.ts'
 import type { RunRecording } from './share-link.ts'
 import type { SimulationCheckerVerdict } from './view.ts'
 
@@ -18,7 +18,8 @@ export function serializeScenario(
   seen: { readonly verdict: SimulationCheckerVerdict; readonly hash: string },
 ): string {
   const said = Object.entries(options).filter(
-    ([name, value]) => name === 'seed' || DEFAULT_BOARD_OPTIONS[name as keyof BoardOptions] !== value,
+    ([name, value]) =>
+      name === 'seed' || DEFAULT_BOARD_OPTIONS[name as keyof InteractiveSimulationOptions] !== value,
   )
   const violations = violatedInvariantNames(seen.verdict)
   return [

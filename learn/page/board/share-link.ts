@@ -1,10 +1,10 @@
 /** Encodes a run for a URL: its options, its actions, and the time that it had reached. */
 import type { TimedVisitorAction } from './action.ts'
 import { decodeBase64UrlJson, encodeBase64UrlJson } from './base64url.ts'
-import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
+import { DEFAULT_BOARD_OPTIONS, type InteractiveSimulationOptions } from './options.ts'
 import {
   isValidationFailure,
-  parseBoardOptions,
+  parseInteractiveSimulationOptions,
   parseTimedVisitorActions,
   type ValidationFailure,
   validateRunEndTime,
@@ -12,7 +12,7 @@ import {
 
 /** Everything that is needed to replay a run. A shared link or a scenario text contains it. */
 export interface RunRecording {
-  readonly options: BoardOptions
+  readonly options: InteractiveSimulationOptions
   readonly actions: readonly TimedVisitorAction[]
   /** Virtual time that the run had reached. */
   readonly untilMs: number
@@ -26,10 +26,10 @@ const LENGTH_MAX = 200_000
  * the defaults, and one row for each action. A row holds the microseconds since the previous action, the
  * number of simulator events since then, and the action itself.
  */
-export function encodeShareLink({ options, actions, untilMs }: RunRecording): string {
+export function encodeRunRecordingForUrl({ options, actions, untilMs }: RunRecording): string {
   const said = Object.fromEntries(
     Object.entries(options).filter(
-      ([name, value]) => DEFAULT_BOARD_OPTIONS[name as keyof BoardOptions] !== value,
+      ([name, value]) => DEFAULT_BOARD_OPTIONS[name as keyof InteractiveSimulationOptions] !== value,
     ),
   )
   let [lastUs, lastAfter] = [0, 0]
@@ -44,7 +44,7 @@ export function encodeShareLink({ options, actions, untilMs }: RunRecording): st
 }
 
 /** Decodes a link. It accepts any text and never throws. */
-export function decodeShareLink(text: string): RunRecording | ValidationFailure {
+export function decodeRunRecordingFromUrl(text: string): RunRecording | ValidationFailure {
   if (text.length > LENGTH_MAX)
     return { error: `This link is ${text.length} characters long; at most ${LENGTH_MAX} are possible.` }
   const [version, payload = ''] = text.split('.', 2)
@@ -53,16 +53,16 @@ export function decodeShareLink(text: string): RunRecording | ValidationFailure 
   const data = decodeBase64UrlJson(payload)
   if (!Array.isArray(data) || data.length !== 3)
     return { error: 'This link is damaged: a part of it may be missing. Copy it again, whole.' }
-  return validateRunRecording(data[0], timed(data[1]), typeof data[2] === 'number' ? data[2] / 1000 : data[2])
+  return parseRunRecording(data[0], timed(data[1]), typeof data[2] === 'number' ? data[2] / 1000 : data[2])
 }
 
 /** Checks the content of a link or a scenario after it was parsed. */
-export function validateRunRecording(
+export function parseRunRecording(
   said: unknown,
   rows: unknown,
   untilMs: unknown,
 ): RunRecording | ValidationFailure {
-  const options = parseBoardOptions(said)
+  const options = parseInteractiveSimulationOptions(said)
   if (isValidationFailure(options)) return { error: `This run cannot be shown: ${options.error}.` }
   const actions = parseTimedVisitorActions(rows)
   if (isValidationFailure(actions)) return { error: `This run cannot be shown: ${actions.error}.` }

@@ -1,7 +1,10 @@
 import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
 
 /** A predicate on one moment of a run. */
-export type ClusterViewPredicate = (view: SimulatedClusterView, verdict: SimulationCheckerVerdict) => boolean
+export type ViewAndVerdictPredicate = (
+  view: SimulatedClusterView,
+  verdict: SimulationCheckerVerdict,
+) => boolean
 
 /**
  * A stop is a point at which a scenario of the tutorial pauses and shows a sentence. It is defined by a
@@ -18,12 +21,12 @@ export interface TutorialPausePoint {
    */
   readonly look: readonly string[]
   /** The run pauses at the first moment after the previous stop at which this predicate is true. */
-  readonly when: ClusterViewPredicate
+  readonly when: ViewAndVerdictPredicate
   /**
    * Further conditions that must hold for the sentence `say` to be true.
    * test/learn/page/chapters/stops.full.test.ts checks them when the scenario pauses here.
    */
-  readonly claims: readonly ClusterViewPredicate[]
+  readonly claims: readonly ViewAndVerdictPredicate[]
 }
 
 export const highlightsCoordinators = (stop: TutorialPausePoint | undefined): boolean =>

@@ -1,9 +1,13 @@
 /** Validates links, scenarios and forms. Errors are returned, never thrown. */
 import * as v from 'valibot'
 import { nonArrayObjectSchema } from '../../../protocol/json.ts'
-import { ACTION_EVENT_NUMBER_MAX, type TimedVisitorAction, validateVisitorAction } from './action.ts'
+import { EVENT_OR_MESSAGE_NUMBER_MAX, type TimedVisitorAction, validateVisitorAction } from './action.ts'
 import { describeFirstSchemaError, integerInRangeSchema, numberInRangeSchema } from './field-schemas.ts'
-import { type BoardOptions, DEFAULT_BOARD_OPTIONS, SIMULATION_OPTIONS_SCHEMA } from './options.ts'
+import {
+  DEFAULT_BOARD_OPTIONS,
+  type InteractiveSimulationOptions,
+  SIMULATION_OPTIONS_SCHEMA,
+} from './options.ts'
 
 export interface ValidationFailure {
   readonly error: string
@@ -17,12 +21,14 @@ export const VISITOR_ACTIONS_PER_RUN_MAX = 2_000
 export const RUN_DURATION_MS_MAX = 3_600_000
 
 /** Completes options with the defaults, and checks them. */
-export function parseBoardOptions(said: unknown): BoardOptions | ValidationFailure {
+export function parseInteractiveSimulationOptions(
+  said: unknown,
+): InteractiveSimulationOptions | ValidationFailure {
   if (!v.is(nonArrayObjectSchema, said)) return { error: 'the options must be a record' }
   for (const name of Object.keys(said))
     if (!Object.hasOwn(SIMULATION_OPTIONS_SCHEMA.entries, name))
       return { error: `there is no option ${name.slice(0, 40)}` }
-  const options: BoardOptions = { ...DEFAULT_BOARD_OPTIONS, ...said }
+  const options: InteractiveSimulationOptions = { ...DEFAULT_BOARD_OPTIONS, ...said }
   const wrong = describeFirstSchemaError(SIMULATION_OPTIONS_SCHEMA, options)
   if (wrong !== null) return { error: wrong }
   const { replicationFactor, servers, sessionTimeoutMs, latencyMs } = options
@@ -55,7 +61,7 @@ function wrongTimed(timed: unknown, lastMs: number, lastAfter: number): string |
   const wrong = describeFirstSchemaError(numberInRangeSchema(lastMs, RUN_DURATION_MS_MAX), atMs)
   if (wrong !== null) return `its time ${wrong}`
   const miscounted = describeFirstSchemaError(
-    v.optional(integerInRangeSchema(lastAfter, ACTION_EVENT_NUMBER_MAX)),
+    v.optional(integerInRangeSchema(lastAfter, EVENT_OR_MESSAGE_NUMBER_MAX)),
     after,
   )
   return miscounted === null ? validateVisitorAction(action) : `its count of events ${miscounted}`

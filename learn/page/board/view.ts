@@ -195,7 +195,7 @@ export interface MessageView {
   readonly from: string
   readonly to: string
   /** The protocol: between replicas, between client and server, between coordinators, or ZooKeeper's. */
-  readonly plane: ProtocolLayer
+  readonly plane: DisplayedMessagePlane
   /**
    * A name such as `append 7..9`, `ack 7`, `version-query` or `vote-request term 3`. For a batch, the names
    * of its kinds of messages are joined by commas.
@@ -217,10 +217,10 @@ export interface MessageView {
   readonly routine: boolean
 }
 
-export type ProtocolLayer = 'chain' | 'client' | 'raft' | 'zookeeper'
+export type DisplayedMessagePlane = 'chain' | 'client' | 'raft' | 'zookeeper'
 
 /** Tells whether a message goes to or comes from a coordinator. */
-export const isCoordinatorMessage = ({ plane }: { readonly plane: ProtocolLayer }): boolean =>
+export const isCoordinatorMessage = ({ plane }: { readonly plane: DisplayedMessagePlane }): boolean =>
   plane === 'raft' || plane === 'zookeeper'
 
 export interface MessageFieldView {
@@ -281,11 +281,11 @@ export interface HandlerCaptionView {
 }
 
 /** One message of the space-time diagram. Arrows are only added, oldest first. */
-export interface MessageArrowView {
+export interface SpaceTimeArrowView {
   readonly id: number
   readonly from: string
   readonly to: string
-  readonly plane: ProtocolLayer
+  readonly plane: DisplayedMessagePlane
   readonly kind: string
   readonly label: string
   readonly sentMs: number

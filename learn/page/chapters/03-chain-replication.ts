@@ -1,5 +1,5 @@
 import { divergentWriteOrderScene } from '../stage/two-orders.ts'
-import { SCENARIO_START_MS, scheduleGet, schedulePut } from './actions.ts'
+import { SCENARIO_START_MS, timedGetAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
 import {
@@ -49,10 +49,10 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
       outcome: 'Both writes are answered, and both readers get the same value.',
       options: { replication: 'chain' },
       actions: [
-        schedulePut(0, 'client-1', 'x', 'A'),
-        schedulePut(0, 'client-2', 'x', 'B'),
-        scheduleGet(1000, 'client-1', 'x'),
-        scheduleGet(1000, 'client-2', 'x'),
+        timedPutAction(0, 'client-1', 'x', 'A'),
+        timedPutAction(0, 'client-2', 'x', 'B'),
+        timedGetAction(1000, 'client-1', 'x'),
+        timedGetAction(1000, 'client-2', 'x'),
       ],
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 2000,

@@ -3,10 +3,10 @@ import type { TutorialPausePoint } from '../board/stop.ts'
 import {
   COORDINATOR_NAMES,
   SCENARIO_START_MS,
-  scheduleCrash,
-  scheduleGet,
-  scheduleLinkSlowdown,
-  schedulePut,
+  timedCrashAction,
+  timedGetAction,
+  timedLinkSlowdownAction,
+  timedPutAction,
 } from './actions.ts'
 import type { Chapter, SimulatedClusterScenario } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
@@ -16,7 +16,7 @@ import {
   linkHasFault,
   operationHasState,
   operationLatencyInRange,
-  operationReturned,
+  operationReturnedValue,
   pauseTutorialWhen,
   processesAreDown,
   replicasHaveFields,
@@ -47,11 +47,11 @@ const dies = (
     outcome,
     options: { exactlyOnce: true },
     actions: [
-      schedulePut(0, 'client-1', 'x', 'A'),
+      timedPutAction(0, 'client-1', 'x', 'A'),
       ...fault.filter(({ atMs }) => atMs < SCENARIO_START_MS + 1000),
-      schedulePut(1000, 'client-1', 'x', 'B'),
+      timedPutAction(1000, 'client-1', 'x', 'B'),
       ...fault.filter(({ atMs }) => atMs >= SCENARIO_START_MS + 1000),
-      scheduleGet(6000, 'client-2', 'x'),
+      timedGetAction(6000, 'client-2', 'x'),
     ],
     untilMs: SCENARIO_START_MS + 7000,
     stops: [
@@ -65,7 +65,7 @@ const dies = (
       pauseTutorialWhen(
         'Client 2 reads x and gets B. The failure has cost a few seconds, but no data.',
         'client-2',
-        operationReturned('get x', 'B'),
+        operationReturnedValue('get x', 'B'),
         operationLatencyInRange('put x=B', [2000, 6000]),
         isLinearizable,
       ),
@@ -76,17 +76,17 @@ const dies = (
  * The head n1 crashes while it is the only replica with the write. Its message to n2 could still arrive after
  * the crash, so that link is slow enough for the epoch to change first.
  */
-const HEAD = [scheduleLinkSlowdown(900, 'n1', 'n2', 500), scheduleCrash(1150, 'n1')]
+const HEAD = [timedLinkSlowdownAction(900, 'n1', 'n2', 500), timedCrashAction(1150, 'n1')]
 /** n1 and n2 have the write when n2 crashes. */
-const MIDDLE = [scheduleLinkSlowdown(900, 'n2', 'n3', 500), scheduleCrash(1150, 'n2')]
+const MIDDLE = [timedLinkSlowdownAction(900, 'n2', 'n3', 500), timedCrashAction(1150, 'n2')]
 /**
  * The tail n3 commits the write, returns it to a reader, and crashes. Its ack to n2 is on a slow link, and is
  * lost in the crash.
  */
 const TAIL = [
-  scheduleLinkSlowdown(900, 'n3', 'n2', 300),
-  scheduleGet(1100, 'client-2', 'x', 'n3'),
-  scheduleCrash(1250, 'n3'),
+  timedLinkSlowdownAction(900, 'n3', 'n2', 300),
+  timedGetAction(1100, 'client-2', 'x', 'n3'),
+  timedCrashAction(1250, 'n3'),
 ]
 
 export const REPLICA_FAILURES_CHAPTER: Chapter = {
@@ -114,10 +114,10 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
       outcome: 'The write is never answered, and n2 stays a member.',
       options: { exactlyOnce: true },
       actions: [
-        schedulePut(0, 'client-1', 'x', 'A'),
-        ...COORDINATOR_NAMES.map((coordinator) => scheduleCrash(900, coordinator)),
-        scheduleCrash(950, 'n2'),
-        schedulePut(1000, 'client-1', 'x', 'B'),
+        timedPutAction(0, 'client-1', 'x', 'A'),
+        ...COORDINATOR_NAMES.map((coordinator) => timedCrashAction(900, coordinator)),
+        timedCrashAction(950, 'n2'),
+        timedPutAction(1000, 'client-1', 'x', 'B'),
       ],
       untilMs: SCENARIO_START_MS + 9000,
       stops: [
@@ -232,7 +232,7 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'Client 2 has read B at the tail. From now on, this value must not be lost.',
           'client-2 n3',
-          operationReturned('get x at n3', 'B'),
+          operationReturnedValue('get x at n3', 'B'),
         ),
         pauseTutorialWhen(
           'The tail dies. n1 and n2 have the write, but neither knows that it was committed.',

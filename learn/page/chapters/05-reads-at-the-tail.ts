@@ -1,4 +1,4 @@
-import { SCENARIO_START_MS, scheduleGet, scheduleLinkSlowdown, schedulePut } from './actions.ts'
+import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
 import {
@@ -6,17 +6,17 @@ import {
   isLinearizable,
   linkHasFault,
   operationHasState,
-  operationReturned,
+  operationReturnedValue,
   pauseTutorialWhen,
   replicasHaveKeyVersions,
 } from './stop-conditions.ts'
 
 const story = [
-  schedulePut(0, 'client-1', 'x', 'A'),
-  scheduleLinkSlowdown(900, 'n1', 'n2', 50),
-  schedulePut(1000, 'client-1', 'x', 'B'),
-  scheduleGet(1200, 'client-2', 'x', 'n1'),
-  scheduleGet(1400, 'client-2', 'x', 'n3'),
+  timedPutAction(0, 'client-1', 'x', 'A'),
+  timedLinkSlowdownAction(900, 'n1', 'n2', 50),
+  timedPutAction(1000, 'client-1', 'x', 'B'),
+  timedGetAction(1200, 'client-2', 'x', 'n1'),
+  timedGetAction(1400, 'client-2', 'x', 'n3'),
 ]
 
 const SLOW_WRITE = pauseTutorialWhen(
@@ -59,7 +59,7 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'Client 2 has read x at the head, and got the uncommitted B.',
           'client-2 n1',
-          operationReturned('get x at n1', 'B'),
+          operationReturnedValue('get x at n1', 'B'),
           replicasHaveKeyVersions('n3', 'A clean'),
         ),
         pauseTutorialWhen(
@@ -71,7 +71,7 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'The tail answers A. Client 2 has read B and then A, which a single server would never allow.',
           'client-2',
-          operationReturned('get x at n3', 'A'),
+          operationReturnedValue('get x at n3', 'A'),
           checkerBlamesOperations('get x at n1', 'get x at n3'),
         ),
       ],
@@ -99,7 +99,7 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'The tail answers A. This is correct, because the write is still open.',
           'client-2 n3',
-          operationReturned('get x at n3', 'A'),
+          operationReturnedValue('get x at n3', 'A'),
           operationHasState('put x=B', 'open'),
           isLinearizable,
         ),

@@ -1,4 +1,4 @@
-import { SCENARIO_START_MS, scheduleGet, scheduleLinkSlowdown, schedulePut } from './actions.ts'
+import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
 import {
@@ -7,7 +7,7 @@ import {
   messageIsInFlight,
   operationHasState,
   operationLatencyInRange,
-  operationReturned,
+  operationReturnedValue,
   pauseTutorialWhen,
   replicasHaveFields,
   replicasHaveKeyVersions,
@@ -34,7 +34,7 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       watch: ['What does the middle server have, and what does it answer?'],
       outcome: 'The middle server has the committed value, and refuses to answer.',
       options: { replication: 'chain' },
-      actions: [schedulePut(0, 'client-1', 'y', 'A'), scheduleGet(1000, 'client-2', 'y', 'n2')],
+      actions: [timedPutAction(0, 'client-1', 'y', 'A'), timedGetAction(1000, 'client-2', 'y', 'n2')],
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 2000,
       stops: [
@@ -76,12 +76,12 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       ],
       outcome: 'The read of y is answered at once. The read of x waits for one version query to the tail.',
       actions: [
-        schedulePut(0, 'client-1', 'x', 'A'),
-        schedulePut(0, 'client-2', 'y', 'A'),
-        scheduleLinkSlowdown(900, 'n3', 'n2', 14),
-        schedulePut(1000, 'client-1', 'x', 'B'),
-        scheduleGet(1070, 'client-2', 'y', 'n2'),
-        scheduleGet(1140, 'client-2', 'x', 'n2'),
+        timedPutAction(0, 'client-1', 'x', 'A'),
+        timedPutAction(0, 'client-2', 'y', 'A'),
+        timedLinkSlowdownAction(900, 'n3', 'n2', 14),
+        timedPutAction(1000, 'client-1', 'x', 'B'),
+        timedGetAction(1070, 'client-2', 'y', 'n2'),
+        timedGetAction(1140, 'client-2', 'x', 'n2'),
       ],
       untilMs: SCENARIO_START_MS + 3000,
       stops: [
@@ -106,7 +106,7 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'Client 2 has read y at n2. Because y is clean, n2 answered at once and asked no other server.',
           'client-2 n2',
-          operationReturned('get y at n2', 'A'),
+          operationReturnedValue('get y at n2', 'A'),
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
           operationLatencyInRange('get y at n2', [0, 150]),
         ),
@@ -126,7 +126,7 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'n2 has answered B, the committed value. Only the read of the dirty key needed the tail.',
           'client-2 n2',
-          operationReturned('get x at n2', 'B'),
+          operationReturnedValue('get x at n2', 'B'),
           isLinearizable,
         ),
       ],

@@ -1,4 +1,4 @@
-import { SCENARIO_START_MS, scheduleGet, scheduleLinkSlowdown, schedulePut } from './actions.ts'
+import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
 import {
@@ -7,18 +7,18 @@ import {
   linkHasFault,
   messageIsInFlight,
   operationHasState,
-  operationReturned,
+  operationReturnedValue,
   pauseTutorialWhen,
   replicasHaveFields,
   replicasHaveKeyVersions,
 } from './stop-conditions.ts'
 
 const story = [
-  schedulePut(0, 'client-1', 'x', 'A'),
-  scheduleLinkSlowdown(900, 'n2', 'n1', 50),
-  schedulePut(1000, 'client-1', 'x', 'B'),
-  scheduleGet(1300, 'client-2', 'x', 'n3'),
-  scheduleGet(1500, 'client-2', 'x', 'n1'),
+  timedPutAction(0, 'client-1', 'x', 'A'),
+  timedLinkSlowdownAction(900, 'n2', 'n1', 50),
+  timedPutAction(1000, 'client-1', 'x', 'B'),
+  timedGetAction(1300, 'client-2', 'x', 'n3'),
+  timedGetAction(1500, 'client-2', 'x', 'n1'),
 ]
 
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
@@ -40,7 +40,7 @@ const BEGINNING = [
   pauseTutorialWhen(
     'Client 2 has read x at the tail, and got B.',
     'client-2 n3',
-    operationReturned('get x at n3', 'B'),
+    operationReturnedValue('get x at n3', 'B'),
     isLinearizable,
   ),
 ]
@@ -84,7 +84,7 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'The head answers A. Both values were committed, but client 2 has read the old one after the new one.',
           'client-2 n1',
-          operationReturned('get x at n1', 'A'),
+          operationReturnedValue('get x at n1', 'A'),
           checkerBlamesOperations('get x at n3', 'get x at n1'),
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
@@ -119,7 +119,7 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'The head answers B. The two reads agree, at the price of one version query to the tail.',
           'client-2 n1',
-          operationReturned('get x at n1', 'B'),
+          operationReturnedValue('get x at n1', 'B'),
           isLinearizable,
         ),
       ],

@@ -1,10 +1,10 @@
-import type { ClusterViewPredicate } from '../board/stop.ts'
+import type { ViewAndVerdictPredicate } from '../board/stop.ts'
 import {
   COORDINATOR_NAMES,
   SCENARIO_START_MS,
-  scheduleLinkCut,
-  scheduleLinkSlowdown,
-  schedulePut,
+  timedLinkCutAction,
+  timedLinkSlowdownAction,
+  timedPutAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
@@ -29,29 +29,29 @@ import {
  * still believe that n1 is the head. The replies from n2, which would tell n1 otherwise, are slow.
  */
 const oldHead = [
-  schedulePut(0, 'client-2', 'x', 'A'),
-  scheduleLinkSlowdown(800, 'n2', 'n1', 300),
+  timedPutAction(0, 'client-2', 'x', 'A'),
+  timedLinkSlowdownAction(800, 'n2', 'n1', 300),
   ...COORDINATOR_NAMES.flatMap((each) => [
-    scheduleLinkCut(900, 'n1', each),
-    scheduleLinkCut(900, 'client-2', each),
+    timedLinkCutAction(900, 'n1', each),
+    timedLinkCutAction(900, 'client-2', each),
   ]),
-  schedulePut(6000, 'client-2', 'x', 'B'),
+  timedPutAction(6000, 'client-2', 'x', 'B'),
 ]
 
 /** Both links of n2 become slow in both directions. No message is lost. */
 const slowMember = [
-  schedulePut(0, 'client-1', 'x', 'A'),
+  timedPutAction(0, 'client-1', 'x', 'A'),
   ...['n1', 'n3'].flatMap((other) => [
-    scheduleLinkSlowdown(900, other, 'n2', 10),
-    scheduleLinkSlowdown(900, 'n2', other, 10),
+    timedLinkSlowdownAction(900, other, 'n2', 10),
+    timedLinkSlowdownAction(900, 'n2', other, 10),
   ]),
-  schedulePut(1500, 'client-1', 'x', 'B'),
-  schedulePut(8000, 'client-1', 'x', 'C'),
+  timedPutAction(1500, 'client-1', 'x', 'B'),
+  timedPutAction(8000, 'client-1', 'x', 'C'),
 ]
 
 /** True if the coordinators store a matching text at this path below `/catenary`. */
 const stored =
-  (wanted: string, pattern: RegExp): ClusterViewPredicate =>
+  (wanted: string, pattern: RegExp): ViewAndVerdictPredicate =>
   ({ znodes }) =>
     znodes.some(({ path, data }) => path === `/catenary/${wanted}` && pattern.test(data))
 
@@ -83,9 +83,9 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
       outcome: 'The new epoch has one member less, and the write is answered.',
       options: { exactlyOnce: true },
       actions: [
-        schedulePut(0, 'client-1', 'x', 'A'),
-        scheduleLinkCut(900, 'n1', 'n2'),
-        schedulePut(4000, 'client-1', 'x', 'B'),
+        timedPutAction(0, 'client-1', 'x', 'A'),
+        timedLinkCutAction(900, 'n1', 'n2'),
+        timedPutAction(4000, 'client-1', 'x', 'B'),
       ],
       untilMs: SCENARIO_START_MS + 12_000,
       stops: [

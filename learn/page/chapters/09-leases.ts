@@ -1,4 +1,10 @@
-import { COORDINATOR_NAMES, SCENARIO_START_MS, scheduleGet, scheduleLinkCut, schedulePut } from './actions.ts'
+import {
+  COORDINATOR_NAMES,
+  SCENARIO_START_MS,
+  timedGetAction,
+  timedLinkCutAction,
+  timedPutAction,
+} from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
 import {
@@ -9,7 +15,7 @@ import {
   messageIsInFlight,
   negateCondition,
   operationHasState,
-  operationReturned,
+  operationReturnedValue,
   pauseTutorialWhen,
   replicasHaveFields,
   replicasHaveKeyVersions,
@@ -19,10 +25,10 @@ import {
 
 /** n2 is cut off from all processes except client-2. */
 const story = [
-  schedulePut(0, 'client-1', 'x', 'A'),
-  ...['n1', 'n3', 'client-1', ...COORDINATOR_NAMES].map((other) => scheduleLinkCut(1000, 'n2', other)),
-  schedulePut(6000, 'client-1', 'x', 'B'),
-  scheduleGet(7000, 'client-2', 'x', 'n2'),
+  timedPutAction(0, 'client-1', 'x', 'A'),
+  ...['n1', 'n3', 'client-1', ...COORDINATOR_NAMES].map((other) => timedLinkCutAction(1000, 'n2', other)),
+  timedPutAction(6000, 'client-1', 'x', 'B'),
+  timedGetAction(7000, 'client-2', 'x', 'n2'),
 ]
 
 const CUT_OFF = pauseTutorialWhen(
@@ -88,7 +94,7 @@ export const LEASES_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'Client 2 gets A, although the write of B had ended before its read began.',
           'client-1 client-2',
-          operationReturned('get x at n2', 'A'),
+          operationReturnedValue('get x at n2', 'A'),
           checkerBlamesOperations('put x=B', 'get x at n2'),
         ),
       ],

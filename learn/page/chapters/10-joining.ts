@@ -1,11 +1,11 @@
 import {
   COORDINATOR_NAMES,
   SCENARIO_START_MS,
-  scheduleCrash,
-  scheduleGet,
-  scheduleLinkSlowdown,
-  schedulePut,
-  scheduleRestart,
+  timedCrashAction,
+  timedGetAction,
+  timedLinkSlowdownAction,
+  timedPutAction,
+  timedRestartAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
@@ -14,7 +14,7 @@ import {
   checkerBlamesOperations,
   isLinearizable,
   operationHasState,
-  operationReturned,
+  operationReturnedValue,
   pauseTutorialWhen,
   processesAreDown,
   replicasHaveFields,
@@ -27,19 +27,19 @@ import {
  * later. The links between n2 and n3 are slow too.
  */
 const story = [
-  schedulePut(0, 'client-1', 'x', 'A'),
-  scheduleCrash(1000, 'n3'),
-  schedulePut(8000, 'client-1', 'x', 'B'),
-  scheduleRestart(10_000, 'n3'),
-  scheduleLinkSlowdown(10_000, 'n2', 'n3', 20),
+  timedPutAction(0, 'client-1', 'x', 'A'),
+  timedCrashAction(1000, 'n3'),
+  timedPutAction(8000, 'client-1', 'x', 'B'),
+  timedRestartAction(10_000, 'n3'),
+  timedLinkSlowdownAction(10_000, 'n2', 'n3', 20),
   ...COORDINATOR_NAMES.flatMap((each) => [
-    scheduleLinkSlowdown(11_320, each, 'n1', 75),
-    scheduleLinkSlowdown(11_320, each, 'n2', 75),
+    timedLinkSlowdownAction(11_320, each, 'n1', 75),
+    timedLinkSlowdownAction(11_320, each, 'n2', 75),
   ]),
-  scheduleLinkSlowdown(11_720, 'n3', 'n2', 75),
-  schedulePut(12_370, 'client-1', 'x', 'C'),
-  scheduleGet(12_620, 'client-2', 'x', 'n3'),
-  scheduleGet(18_000, 'client-2', 'x', 'n3'),
+  timedLinkSlowdownAction(11_720, 'n3', 'n2', 75),
+  timedPutAction(12_370, 'client-1', 'x', 'C'),
+  timedGetAction(12_620, 'client-2', 'x', 'n3'),
+  timedGetAction(18_000, 'client-2', 'x', 'n3'),
 ]
 
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
@@ -117,7 +117,7 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'n3 answers B, although the write of C had ended before the read began.',
           'client-1 client-2',
-          operationReturned('get x at n3', 'B'),
+          operationReturnedValue('get x at n3', 'B'),
           checkerBlamesOperations('put x=C', 'get x at n3'),
         ),
       ],
@@ -164,7 +164,7 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'Client 2 asks n3 again, and gets C.',
           'client-2 n3',
-          operationReturned('get x at n3', 'C'),
+          operationReturnedValue('get x at n3', 'C'),
           isLinearizable,
         ),
       ],

@@ -1,10 +1,10 @@
 import {
   COORDINATOR_NAMES,
   SCENARIO_START_MS,
-  scheduleAction,
-  scheduleGet,
-  schedulePut,
-  scheduleRestart,
+  timedAction,
+  timedGetAction,
+  timedPutAction,
+  timedRestartAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
@@ -12,7 +12,7 @@ import {
   checkerBlamesOperations,
   isLinearizable,
   operationHasState,
-  operationReturned,
+  operationReturnedValue,
   pauseTutorialWhen,
   processesAreDown,
   replicasHaveFields,
@@ -27,12 +27,12 @@ const SLOW_DISKS = { fsyncMs: 200, sessionTimeoutMs: 2000 }
  * The second write comes more than five seconds after the first, which a store has then written to its disk.
  */
 const story = [
-  schedulePut(0, 'client-1', 'x', 'A'),
-  schedulePut(6000, 'client-1', 'x', 'B'),
-  scheduleAction(6150, { type: 'blackout' }),
-  ...COORDINATOR_NAMES.map((coordinator) => scheduleRestart(7000, coordinator)),
-  ...['n1', 'n2', 'n3'].map((server) => scheduleRestart(7000, server)),
-  scheduleGet(13_000, 'client-2', 'x'),
+  timedPutAction(0, 'client-1', 'x', 'A'),
+  timedPutAction(6000, 'client-1', 'x', 'B'),
+  timedAction(6150, { type: 'blackout' }),
+  ...COORDINATOR_NAMES.map((coordinator) => timedRestartAction(7000, coordinator)),
+  ...['n1', 'n2', 'n3'].map((server) => timedRestartAction(7000, server)),
+  timedGetAction(13_000, 'client-2', 'x'),
 ]
 
 export const POWER_CUTS_CHAPTER: Chapter = {
@@ -90,7 +90,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'The chain starts again with one server, and client 2 reads A. An acknowledged write is lost.',
           'client-1 client-2',
-          operationReturned('get x', 'A'),
+          operationReturnedValue('get x', 'A'),
           checkerBlamesOperations('put x=B', 'get x'),
           ({ configs }) => configs[0]?.members.length === 1,
         ),
@@ -105,7 +105,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       ],
       outcome: 'The observer reports a broken rule, AckAfterDurable, although no server has failed.',
       options: { fsyncMs: 400, mutant: 'ack-before-durable' },
-      actions: [schedulePut(0, 'client-1', 'x', 'A')],
+      actions: [timedPutAction(0, 'client-1', 'x', 'A')],
       fromMs: SCENARIO_START_MS - 100,
       untilMs: SCENARIO_START_MS + 2000,
       expect: { verdict: 'linearizable', violations: ['AckAfterDurable'] },
@@ -179,7 +179,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'The chain starts again with one server, and client 2 reads A. This is correct: B was never acknowledged.',
           'client-2',
-          operationReturned('get x', 'A'),
+          operationReturnedValue('get x', 'A'),
           isLinearizable,
           ({ configs }) => configs[0]?.members.length === 1,
         ),

@@ -1,4 +1,4 @@
-import { quorumReadsScene } from '../stage/write-back.ts'
+import { quorumReadWriteBackScene } from '../stage/write-back.ts'
 import type { OperationTimeBar } from './bars.ts'
 import type { Chapter, DraggableHistoryScenario } from './chapter.ts'
 import { createSlideshowScenario } from './scene.ts'
@@ -69,7 +69,7 @@ export const LINEARIZABILITY_CHAPTER: Chapter = {
         'no-write-back',
         'A quorum without write-back, and its stale read',
         'Not linearizable: Bob reads the new value, and then the old one.',
-        () => quorumReadsScene({ writesBack: false }),
+        () => quorumReadWriteBackScene({ writesBack: false }),
         ['Which replicas have the new value when Bob first gets it?'],
       ),
       expect: 'not-linearizable',
@@ -79,7 +79,7 @@ export const LINEARIZABILITY_CHAPTER: Chapter = {
         'write-back',
         'A quorum with write-back',
         'Linearizable: the first read stores the new value at a quorum, so the second one finds it.',
-        () => quorumReadsScene({ writesBack: true }),
+        () => quorumReadWriteBackScene({ writesBack: true }),
         ['What does A do before it answers Bob?'],
       ),
       expect: 'linearizable',

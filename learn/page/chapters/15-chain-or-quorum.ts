@@ -1,5 +1,5 @@
 import { PROTOCOL_RACE_SCENARIOS } from '../race/races.ts'
-import { SCENARIO_START_MS, scheduleAction, schedulePut } from './actions.ts'
+import { SCENARIO_START_MS, timedAction, timedPutAction } from './actions.ts'
 import type { Chapter, SimulatedClusterScenario } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
 import {
@@ -18,7 +18,7 @@ const chainOf = (servers: number, id: string, title: string, outcome: string): S
     watch: ['The write travels down the chain and back, one step after another.'],
     outcome,
     options: { servers, replicationFactor: servers },
-    actions: [schedulePut(-1500, 'client-1', 'x', 'A'), schedulePut(0, 'client-1', 'x', 'B')],
+    actions: [timedPutAction(-1500, 'client-1', 'x', 'A'), timedPutAction(0, 'client-1', 'x', 'B')],
     fromMs: SCENARIO_START_MS - 100,
     untilMs: SCENARIO_START_MS + 1000,
     stops: [
@@ -81,9 +81,9 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
       watch: ['Where does the write wait?'],
       outcome: 'The write takes longer than half a second.',
       actions: [
-        schedulePut(-1500, 'client-1', 'x', 'A'),
-        scheduleAction(-500, { type: 'slow', node: 'n2', costMs: 40 }),
-        schedulePut(0, 'client-1', 'x', 'B'),
+        timedPutAction(-1500, 'client-1', 'x', 'A'),
+        timedAction(-500, { type: 'slow', node: 'n2', costMs: 40 }),
+        timedPutAction(0, 'client-1', 'x', 'B'),
       ],
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 6000,

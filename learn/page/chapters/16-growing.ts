@@ -1,11 +1,11 @@
-import type { ClusterViewPredicate } from '../board/stop.ts'
+import type { ViewAndVerdictPredicate } from '../board/stop.ts'
 import type { KeyView } from '../board/view.ts'
 import {
   SCENARIO_START_MS,
-  scheduleAction,
-  scheduleGet,
-  scheduleLinkSlowdown,
-  schedulePut,
+  timedAction,
+  timedGetAction,
+  timedLinkSlowdownAction,
+  timedPutAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createSimulatedClusterScenario } from './scene.ts'
@@ -17,7 +17,7 @@ import {
   linkHasFault,
   messageIsInFlight,
   operationHasState,
-  operationReturned,
+  operationReturnedValue,
   pauseTutorialWhen,
   replicasHaveKeyVersions,
   replicasSatisfy,
@@ -32,15 +32,15 @@ const TWO_CHAINS = { servers: 4, chains: 2, replicationFactor: 2 }
  * uncommitted at n3 when x=B arrives. The last page is slow too, so x=B commits before the move ends.
  */
 const story = [
-  schedulePut(0, 'client-1', 'x', 'A'),
-  scheduleAction(1000, { type: 'move-slot', key: 'x' }),
-  scheduleLinkSlowdown(1000, 'n3', 'n4', 30),
-  schedulePut(2200, 'client-1', 'x', 'B'),
-  scheduleLinkSlowdown(2200, 'n3', 'n1', 35),
-  scheduleGet(6000, 'client-2', 'x'),
+  timedPutAction(0, 'client-1', 'x', 'A'),
+  timedAction(1000, { type: 'move-slot', key: 'x' }),
+  timedLinkSlowdownAction(1000, 'n3', 'n4', 30),
+  timedPutAction(2200, 'client-1', 'x', 'B'),
+  timedLinkSlowdownAction(2200, 'n3', 'n1', 35),
+  timedGetAction(6000, 'client-2', 'x'),
 ]
 
-const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): ClusterViewPredicate =>
+const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): ViewAndVerdictPredicate =>
   replicasSatisfy(names, ({ keys }) => keys.some(({ slot = 'owned' }) => slot === wanted))
 
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
@@ -126,7 +126,7 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'Client 2 reads x, and gets A. An acknowledged write is lost, although no server has failed.',
           'client-1 client-2',
-          operationReturned('get x', 'A'),
+          operationReturnedValue('get x', 'A'),
           checkerBlamesOperations('put x=B', 'get x'),
         ),
       ],
@@ -162,7 +162,7 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
         pauseTutorialWhen(
           'Client 2 reads B from c0, and c1 has deleted x. The move has delayed one write, and has lost nothing.',
           'client-2',
-          operationReturned('get x', 'B'),
+          operationReturnedValue('get x', 'B'),
           replicasHaveKeyVersions('n3 n4', ''),
           operationHasState('put x=B', 'ok'),
           isLinearizable,

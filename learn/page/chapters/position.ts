@@ -4,11 +4,11 @@
 import type { Chapter, ChapterScenario } from './chapter.ts'
 import { CHAPTERS } from './chapters.ts'
 
-export type Slide = 'question' | ChapterScenario | 'answer'
+export type ChapterSlide = 'question' | ChapterScenario | 'answer'
 
 export interface GuidePosition {
   readonly chapter: Chapter
-  readonly slide: Slide
+  readonly slide: ChapterSlide
   /**
    * The step within the slide: the index of a pause in a simulated run, or of a precomputed picture. An index
    * that is too large selects the last one.
@@ -25,17 +25,18 @@ export interface GuidePosition {
  * Returns the slides of a chapter. The quiz question comes first, and its answer follows the scenario that
  * demonstrates it.
  */
-export function chapterSlides({ question, scenarios }: Chapter): readonly Slide[] {
+export function chapterSlides({ question, scenarios }: Chapter): readonly ChapterSlide[] {
   const shownBy = question.shownBy ?? scenarios[0]?.id
   return [
     'question',
-    ...scenarios.flatMap((each): Slide[] => (each.id === shownBy ? [each, 'answer'] : [each])),
+    ...scenarios.flatMap((each): ChapterSlide[] => (each.id === shownBy ? [each, 'answer'] : [each])),
   ]
 }
 
-export const slideTitle = (slide: Slide): string => (typeof slide === 'string' ? `The ${slide}` : slide.title)
+export const slideTitle = (slide: ChapterSlide): string =>
+  typeof slide === 'string' ? `The ${slide}` : slide.title
 
-const idOf = (slide: Slide): string => (typeof slide === 'string' ? slide : slide.id)
+const idOf = (slide: ChapterSlide): string => (typeof slide === 'string' ? slide : slide.id)
 
 /**
  * Returns the beginning of the next slide or the end of the previous one, or null at either end of the guide.

@@ -2,7 +2,7 @@
  * Helpers for writing the conditions at which a scenario pauses (its stops). A `names` argument is a list of
  * names separated by spaces.
  */
-import type { ClusterViewPredicate, TutorialPausePoint } from '../board/stop.ts'
+import type { TutorialPausePoint, ViewAndVerdictPredicate } from '../board/stop.ts'
 import {
   type ClientOperationView,
   type ReplicaView,
@@ -13,8 +13,8 @@ import {
 export const pauseTutorialWhen = (
   say: string,
   look: string,
-  when: ClusterViewPredicate,
-  ...claims: readonly ClusterViewPredicate[]
+  when: ViewAndVerdictPredicate,
+  ...claims: readonly ViewAndVerdictPredicate[]
 ): TutorialPausePoint => ({
   say,
   look: look.split(' '),
@@ -23,12 +23,12 @@ export const pauseTutorialWhen = (
 })
 
 export const negateCondition =
-  (fact: ClusterViewPredicate): ClusterViewPredicate =>
+  (fact: ViewAndVerdictPredicate): ViewAndVerdictPredicate =>
   (view, verdict) =>
     !fact(view, verdict)
 
 export const allConditionsHold =
-  (...facts: readonly ClusterViewPredicate[]): ClusterViewPredicate =>
+  (...facts: readonly ViewAndVerdictPredicate[]): ViewAndVerdictPredicate =>
   (view, verdict) =>
     facts.every((fact) => fact(view, verdict))
 
@@ -36,25 +36,25 @@ const serverOf = ({ servers }: SimulatedClusterView, wanted: string) =>
   servers.find(({ name }) => name === wanted)
 
 export const replicasSatisfy =
-  (names: string, isSo: (replica: ReplicaView) => boolean): ClusterViewPredicate =>
+  (names: string, isSo: (replica: ReplicaView) => boolean): ViewAndVerdictPredicate =>
   (view) =>
     names.split(' ').every((name) => serverOf(view, name)?.replicas.some(isSo))
 
 /** True if the named replicas have these field values. */
-export const replicasHaveFields = (names: string, fields: Partial<ReplicaView>): ClusterViewPredicate =>
+export const replicasHaveFields = (names: string, fields: Partial<ReplicaView>): ViewAndVerdictPredicate =>
   replicasSatisfy(names, (replica) =>
     (Object.keys(fields) as (keyof ReplicaView)[]).every((field) => replica[field] === fields[field]),
   )
 
 /** True if the named replicas have exactly these versions of a key, newest first: `2 dirty, 1 clean`. */
-export const replicasHaveKeyVersions = (names: string, wanted: string, key = 'x'): ClusterViewPredicate =>
+export const replicasHaveKeyVersions = (names: string, wanted: string, key = 'x'): ViewAndVerdictPredicate =>
   replicasSatisfy(names, ({ keys }) => {
     const versions = keys.find((each) => each.key === key)?.versions ?? []
     return versions.map(({ value, state }) => `${value} ${state}`).join(', ') === wanted
   })
 
 export const processesAreDown =
-  (names: string): ClusterViewPredicate =>
+  (names: string): ViewAndVerdictPredicate =>
   ({ servers, coordinators }) =>
     names
       .split(' ')
@@ -63,7 +63,7 @@ export const processesAreDown =
       )
 
 export const serversHaveLease =
-  (names: string): ClusterViewPredicate =>
+  (names: string): ViewAndVerdictPredicate =>
   (view) =>
     names
       .split(' ')
@@ -71,55 +71,57 @@ export const serversHaveLease =
 
 /** True if the newest configuration of a chain has exactly these members, head first. */
 export const chainHasMembers =
-  (names: string): ClusterViewPredicate =>
+  (names: string): ViewAndVerdictPredicate =>
   ({ configs }) =>
     configs.some(({ members }) => members.map(({ server }) => server).join(' ') === names)
 
 /** True if a message with these words in its label is in flight in the given direction, such as `n2>n1`. */
 export const messageIsInFlight =
-  (way: string, words: string): ClusterViewPredicate =>
+  (way: string, words: string): ViewAndVerdictPredicate =>
   ({ messages }) =>
     messages.some(
       ({ from, to, label, routine }) => !routine && `${from}>${to}` === way && label.includes(words),
     )
 
 export const linkHasFault =
-  (way: string, fault: 'cut' | 'slow'): ClusterViewPredicate =>
+  (way: string, fault: 'cut' | 'slow'): ViewAndVerdictPredicate =>
   ({ links }) =>
     links.some(({ from, to, cut }) => `${from}>${to}` === way && cut === (fault === 'cut'))
 
 const operation =
-  (text: string, isSo: (operation: ClientOperationView) => boolean): ClusterViewPredicate =>
+  (text: string, isSo: (operation: ClientOperationView) => boolean): ViewAndVerdictPredicate =>
   ({ clients }) =>
     clients.some(({ operations }) => operations.some((each) => each.text === text && isSo(each)))
 
 /** True if an operation such as `put x=2` is in the given state. */
-export const operationHasState = (text: string, wanted: ClientOperationView['state']): ClusterViewPredicate =>
-  operation(text, ({ state }) => state === wanted)
+export const operationHasState = (
+  text: string,
+  wanted: ClientOperationView['state'],
+): ViewAndVerdictPredicate => operation(text, ({ state }) => state === wanted)
 
-export const operationReturned = (text: string, value: string): ClusterViewPredicate =>
+export const operationReturnedValue = (text: string, value: string): ViewAndVerdictPredicate =>
   operation(text, ({ state, answer }) => state === 'ok' && answer?.split(' ')[0] === value)
 
 export const operationLatencyInRange = (
   text: string,
   [leastMs, mostMs]: readonly [number, number],
-): ClusterViewPredicate =>
+): ViewAndVerdictPredicate =>
   operation(
     text,
     ({ calledMs, returnedMs }) =>
       returnedMs !== null && returnedMs - calledMs >= leastMs && returnedMs - calledMs <= mostMs,
   )
 
-export const isLinearizable: ClusterViewPredicate = (_, { conclusion }) => conclusion === 'linearizable'
+export const isLinearizable: ViewAndVerdictPredicate = (_, { conclusion }) => conclusion === 'linearizable'
 
 /** True if the checker marks exactly these operations as contradictory. */
 export const checkerBlamesOperations =
-  (...texts: readonly string[]): ClusterViewPredicate =>
+  (...texts: readonly string[]): ViewAndVerdictPredicate =>
   (view, verdict) =>
     verdict.culprits.length === texts.length &&
     texts.every((text) => operation(text, ({ id }) => verdict.culprits.includes(id))(view, verdict))
 
 export const violatesInvariant =
-  (name: string): ClusterViewPredicate =>
+  (name: string): ViewAndVerdictPredicate =>
   (_, { violations }) =>
     violations.some(({ invariant }) => invariant === name)

@@ -3,7 +3,7 @@ import { LOAD_START_MS, type ProtocolRaceSettings, type RaceProtocolName } from 
 import { PROTOCOL_RACE_SCENARIOS } from '../race/races.ts'
 
 /** One of the loads that a reader can try in a figure. */
-export interface WorkloadChoice {
+export interface EssayRaceChoice {
   /** The label of its button. */
   readonly title: string
   readonly conditions: ProtocolRaceSettings
@@ -13,7 +13,7 @@ export interface WorkloadChoice {
 }
 
 /** The essay shows this part of a race. */
-export const SHOWN_TIME_RANGE_MS = { from: LOAD_START_MS, until: LOAD_START_MS + 700 } as const
+export const ESSAY_RACE_TIME_RANGE_MS = { from: LOAD_START_MS, until: LOAD_START_MS + 700 } as const
 
 function conditionsOf(race: string, changes: Partial<ProtocolRaceSettings>): ProtocolRaceSettings {
   const found = PROTOCOL_RACE_SCENARIOS.find(({ id }) => id === race)
@@ -24,7 +24,7 @@ function conditionsOf(race: string, changes: Partial<ProtocolRaceSettings>): Pro
 const reads = (rate: number, protocols: readonly RaceProtocolName[]) =>
   conditionsOf('reads', { rate, protocols, readPercent: 100 })
 
-export const BOTTLENECK_WORKLOAD_CHOICES: readonly WorkloadChoice[] = [
+export const TAIL_BOTTLENECK_RACE_CHOICES: readonly EssayRaceChoice[] = [
   {
     title: '100 reads a second',
     conditions: reads(100, ['chain']),
@@ -41,7 +41,7 @@ export const BOTTLENECK_WORKLOAD_CHOICES: readonly WorkloadChoice[] = [
 
 const RIVALS = ['craq', 'raft-lease'] as const
 
-export const CRAQ_VERSUS_RAFT_WORKLOADS: readonly WorkloadChoice[] = [
+export const CRAQ_VERSUS_RAFT_RACE_CHOICES: readonly EssayRaceChoice[] = [
   {
     title: '500 reads a second',
     conditions: reads(500, RIVALS),

@@ -4,15 +4,15 @@
  */
 import type { TimedVisitorAction } from '../board/action.ts'
 import type { TutorialRunScript } from '../board/guided-run.ts'
-import type { BoardOptions } from '../board/options.ts'
+import type { InteractiveSimulationOptions } from '../board/options.ts'
 import type { TutorialPausePoint } from '../board/stop.ts'
 import {
   SCENARIO_START_MS,
-  scheduleCrash,
-  scheduleGet,
-  scheduleLinkCut,
-  scheduleLinkSlowdown,
-  schedulePut,
+  timedCrashAction,
+  timedGetAction,
+  timedLinkCutAction,
+  timedLinkSlowdownAction,
+  timedPutAction,
 } from '../chapters/actions.ts'
 import {
   chainHasMembers,
@@ -21,7 +21,7 @@ import {
   messageIsInFlight,
   negateCondition,
   operationHasState,
-  operationReturned,
+  operationReturnedValue,
   pauseTutorialWhen,
   processesAreDown,
   replicasHaveFields,
@@ -44,20 +44,20 @@ const SERVERS = ['n1', 'n2', 'n3']
  */
 const STORY_MS = 500 - SCENARIO_START_MS
 const PREPARATION = [
-  schedulePut(STORY_MS - 500, WRITING_CLIENT_NAME, 'x', 'A'),
-  ...SERVERS.map((server) => scheduleGet(STORY_MS - 500, READING_CLIENT_NAME, 'y', server)),
+  timedPutAction(STORY_MS - 500, WRITING_CLIENT_NAME, 'x', 'A'),
+  ...SERVERS.map((server) => timedGetAction(STORY_MS - 500, READING_CLIENT_NAME, 'y', server)),
 ]
-const WRITE = schedulePut(STORY_MS, WRITING_CLIENT_NAME, 'x', 'B')
+const WRITE = timedPutAction(STORY_MS, WRITING_CLIENT_NAME, 'x', 'B')
 const read = (afterMs: number, server: string) =>
-  scheduleGet(STORY_MS + afterMs, READING_CLIENT_NAME, 'x', server)
+  timedGetAction(STORY_MS + afterMs, READING_CLIENT_NAME, 'x', server)
 const slow = (from: string, to: string, factor: number) =>
-  scheduleLinkSlowdown(STORY_MS - 100, from, to, factor)
+  timedLinkSlowdownAction(STORY_MS - 100, from, to, factor)
 
 function trial(
   title: string,
   story: readonly TimedVisitorAction[],
   stops: readonly TutorialPausePoint[],
-  options: Partial<BoardOptions> = {},
+  options: Partial<InteractiveSimulationOptions> = {},
 ): EssayScenario {
   return {
     title,
@@ -83,11 +83,11 @@ export const OPENING_FIGURE_SCENARIO = trial(
       'n1',
       messageIsInFlight('n1>n3', 'version-query'),
     ),
-    pauseTutorialWhen('The reader has B.', '', WRITTEN, operationReturned('get x at n1', 'B')),
+    pauseTutorialWhen('The reader has B.', '', WRITTEN, operationReturnedValue('get x at n1', 'B')),
   ],
 )
 
-export const CHAIN_SCENARIOS = [
+export const PLAIN_CHAIN_REPLICATION_SCENARIOS = [
   trial(
     'Write B, then read',
     [WRITE, read(220, 'n3')],
@@ -112,7 +112,7 @@ export const CHAIN_SCENARIOS = [
       pauseTutorialWhen(
         'The reader asks the tail, and gets B.',
         READING_CLIENT_NAME,
-        operationReturned('get x at n3', 'B'),
+        operationReturnedValue('get x at n3', 'B'),
       ),
     ],
     { replication: 'chain' },
@@ -139,7 +139,7 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
       pauseTutorialWhen(
         'The head answers A by itself. The tail has had no work.',
         READING_CLIENT_NAME,
-        operationReturned('get x at n1', 'A'),
+        operationReturnedValue('get x at n1', 'A'),
       ),
     ],
   ),
@@ -156,7 +156,7 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
       pauseTutorialWhen(
         'The reader gets A, because the tail has not committed B. The write is not done, so that is correct.',
         READING_CLIENT_NAME,
-        operationReturned('get x at n1', 'A'),
+        operationReturnedValue('get x at n1', 'A'),
         replicasHaveKeyVersions('n3', 'A clean'),
         operationHasState('put x=B', 'open'),
       ),
@@ -175,7 +175,7 @@ const SEEN_AT_TAIL = [
   pauseTutorialWhen(
     'The tail has committed B, and the reader has seen it there. The head does not know yet.',
     `n3 ${READING_CLIENT_NAME}`,
-    operationReturned('get x at n3', 'B'),
+    operationReturnedValue('get x at n3', 'B'),
     replicasHaveKeyVersions('n1', 'B dirty, A clean'),
   ),
 ]
@@ -189,12 +189,12 @@ export const INCORRECT_READ_SCENARIOS = [
       pauseTutorialWhen(
         'The head answers with its dirty value, B.',
         `n1 ${READING_CLIENT_NAME}`,
-        operationReturned('get x at n1', 'B'),
+        operationReturnedValue('get x at n1', 'B'),
       ),
       pauseTutorialWhen(
         'Wrong: the next read, at the tail, gets A. The reader has gone back in time.',
         READING_CLIENT_NAME,
-        operationReturned('get x at n3', 'A'),
+        operationReturnedValue('get x at n3', 'A'),
         checkerBlamesOperations('get x at n1', 'get x at n3'),
       ),
     ],
@@ -208,7 +208,7 @@ export const INCORRECT_READ_SCENARIOS = [
       pauseTutorialWhen(
         'Wrong: the head answers with its clean value, A. The reader has gone back in time.',
         READING_CLIENT_NAME,
-        operationReturned('get x at n1', 'A'),
+        operationReturnedValue('get x at n1', 'A'),
         checkerBlamesOperations('get x at n3', 'get x at n1'),
       ),
     ],
@@ -224,7 +224,7 @@ export const INCORRECT_READ_SCENARIOS = [
     pauseTutorialWhen(
       'Right: the reader gets B again.',
       READING_CLIENT_NAME,
-      operationReturned('get x at n1', 'B'),
+      operationReturnedValue('get x at n1', 'B'),
       isLinearizable,
     ),
   ]),
@@ -234,7 +234,7 @@ function death(role: string, server: string, repair: string): EssayScenario {
   const others = SERVERS.filter((other) => other !== server).join(' ')
   return trial(
     `Kill the ${role}`,
-    [scheduleCrash(STORY_MS, server), schedulePut(STORY_MS + 150, WRITING_CLIENT_NAME, 'x', 'B')],
+    [timedCrashAction(STORY_MS, server), timedPutAction(STORY_MS + 150, WRITING_CLIENT_NAME, 'x', 'B')],
     [
       begin('The chain is whole.'),
       pauseTutorialWhen(
@@ -268,9 +268,9 @@ export const DEAD_MEMBER_SCENARIOS = [
 
 const CUT_OFF = [
   ...['n1', 'n3', WRITING_CLIENT_NAME, 'coordinator-1'].map((other) =>
-    scheduleLinkCut(STORY_MS, 'n2', other),
+    timedLinkCutAction(STORY_MS, 'n2', other),
   ),
-  schedulePut(STORY_MS + 5000, WRITING_CLIENT_NAME, 'x', 'B'),
+  timedPutAction(STORY_MS + 5000, WRITING_CLIENT_NAME, 'x', 'B'),
   read(6000, 'n2'),
 ]
 const LEFT_BEHIND = pauseTutorialWhen(
@@ -280,7 +280,7 @@ const LEFT_BEHIND = pauseTutorialWhen(
   replicasHaveKeyVersions('n2', 'A clean'),
 )
 
-export const REMOVED_MEMBER_SCENARIOS = [
+export const REMOVED_MEMBER_LEASE_SCENARIOS = [
   trial(
     'Without a lease',
     CUT_OFF,
@@ -296,7 +296,7 @@ export const REMOVED_MEMBER_SCENARIOS = [
       pauseTutorialWhen(
         'Wrong: the removed server answers A, although the write of B was done.',
         READING_CLIENT_NAME,
-        operationReturned('get x at n2', 'A'),
+        operationReturnedValue('get x at n2', 'A'),
         checkerBlamesOperations('put x=B', 'get x at n2'),
       ),
     ],

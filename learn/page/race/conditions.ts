@@ -47,7 +47,7 @@ export interface ProtocolRaceSettings {
 }
 
 /** The machines, which are the same in all races. */
-export const SIMULATED_MACHINE_TIMINGS = {
+export const RACE_MACHINE_AND_NETWORK_TIMINGS = {
   delayMs: healthy.delay,
   syncMs: healthy.costs.syncUs / 1000,
   messageMs: healthy.costs.messageUs / 1000,

@@ -16,13 +16,13 @@ import healthy from '../../../compare/experiments/race/healthy.json' with { type
 import type { TestbedOptions } from '../../../compare/simulate/testbed.ts'
 import {
   type ProtocolRaceSettings,
+  RACE_MACHINE_AND_NETWORK_TIMINGS,
   RACE_PROTOCOL_NAMES,
   type RaceProtocolName,
   type ReplicaPosition,
   raceDurationMs,
   replicaCountInMajoritySite,
   replicaIndexAtPosition,
-  SIMULATED_MACHINE_TIMINGS,
 } from './conditions.ts'
 
 /**
@@ -48,7 +48,7 @@ export function experimentToRaceSettings(description: ExperimentDescription): Pr
     valueBytes: workload.valueBytes,
     slowness: slow?.times ?? 1,
     slow: positionAt(slow?.replica ?? 1),
-    distanceMs: far.delayMs - SIMULATED_MACHINE_TIMINGS.delayMs,
+    distanceMs: far.delayMs - RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs,
     crash: kill === undefined ? null : { position: positionAt(kill.replica), atMs: kill.atMs },
   }
 }

@@ -10,7 +10,7 @@ import type { ProtocolRaceScenario } from '../chapters/chapter.ts'
 import { generateRaceRequests, type RaceProtocolName } from './conditions.ts'
 import type { ProtocolPanelDataSource, ProtocolPanelView } from './record.ts'
 
-export interface PrecomputedProtocolPanels {
+export interface PrecomputedProtocolPanelViews {
   readonly protocol: RaceProtocolName
   /** The picture for each moment at which playback pauses. */
   readonly views: readonly ProtocolPanelView[]
@@ -28,7 +28,7 @@ export function decodePrecomputedProtocolPanels(
 ): ProtocolPanelDataSource[] {
   const requests = generateRaceRequests(conditions)
   return (text.match(/.+/g) ?? []).flatMap((line) => {
-    const { protocol, views, timesMs } = JSON.parse(line) as PrecomputedProtocolPanels
+    const { protocol, views, timesMs } = JSON.parse(line) as PrecomputedProtocolPanelViews
     const answers = requests
       .flatMap((request, i) => {
         const tookMs = timesMs[i] ?? null

@@ -39,7 +39,7 @@ export function raftMessageLabel(message: RaftMessage): string {
 }
 
 /** Returns the tooltip of a message: every field with its value. */
-export function raftMessageFields(message: RaftMessage): readonly string[] {
+export function raftMessageTooltipLines(message: RaftMessage): readonly string[] {
   const fields: string[] = []
   for (const [name, value] of Object.entries(message)) {
     if (name === 'type') continue

@@ -6,7 +6,7 @@
 
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
-import { asLogIndex, asMemberId, asProposalId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, asProposalId, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
@@ -14,13 +14,13 @@ import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { BREAKABLE_RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
 import { EMPTY_RAFT_DISK_CONTENT, type RaftEffectRecorder, RaftNode } from '../../../sim/raft-node.ts'
 import type {
-  OptionalFrameParts,
   SlideshowFrame,
+  SlideshowFrameOptions,
   SlideshowLogEntry,
   SlideshowMessageArrow,
   SlideshowNode,
 } from '../stage/frame.ts'
-import { type RaftMessageInFlight, raftMessageFields, raftMessageLabel } from './labels.ts'
+import { type RaftMessageInFlight, raftMessageLabel, raftMessageTooltipLines } from './labels.ts'
 
 interface RaftBoardSetup {
   /** The terms of each log's entries, from index 1. */
@@ -61,8 +61,8 @@ export class ScriptedRaftCluster {
     const known = Math.max(0, ...Object.values(logs).flat())
     for (const [id, terms] of Object.entries(logs)) {
       const server = new RaftNode({
-        id: asMemberId(id),
-        voters: Object.keys(logs).map(asMemberId),
+        id: asRaftMemberId(id),
+        voters: Object.keys(logs).map(asRaftMemberId),
         limits: LIMITS,
         rng: drawing(timeouts?.[id]),
         disk: {
@@ -189,7 +189,7 @@ export class ScriptedRaftCluster {
       for (const each of this.#inFlight.splice(0)) this.#deliver(each)
   }
 
-  draw(caption: string, { tone = 'plain', cites = null }: Omit<OptionalFrameParts, 'arrows'> = {}): void {
+  draw(caption: string, { tone = 'plain', cites = null }: Omit<SlideshowFrameOptions, 'arrows'> = {}): void {
     const arrows = this.#arrows.splice(0)
     const nodes = [...this.#servers.keys()].map((id) => this.#node(id))
     this.frames.push({ caption, cites, nodes, arrows, tone, operations: [] })
@@ -197,9 +197,9 @@ export class ScriptedRaftCluster {
   }
 
   #deliver({ from, to, message }: RaftMessageInFlight): SlideshowMessageArrow {
-    const drawn = { from, to, label: raftMessageLabel(message), fields: raftMessageFields(message) }
+    const drawn = { from, to, label: raftMessageLabel(message), fields: raftMessageTooltipLines(message) }
     if (!this.#server(to).up || this.#cut.has(`${from} ${to}`)) return { ...drawn, outcome: 'lost' }
-    this.#step(to, { type: 'message', from: asMemberId(from), message })
+    this.#step(to, { type: 'message', from: asRaftMemberId(from), message })
     return { ...drawn, outcome: isRefusal(message) ? 'refused' : 'delivered' }
   }
 

@@ -9,7 +9,7 @@ import {
   ClusterStatusPoller,
   type ClusterStatusPollerOptions,
 } from '../../live/watch-cluster.ts'
-import { builtPageDirectory, type PageFileResponse, servePageFile } from './page-files.ts'
+import { builtPageDirectory, type PageFileResponse, readPageFileResponse } from './page-files.ts'
 
 /** Controls for the cluster processes that the page's web server has started itself. */
 interface Controls {
@@ -151,7 +151,7 @@ class LabServer implements RunningLabServer {
       return void response.writeHead(405, TEXT).end('only GET\n')
     if (path === '/live/events') return this.#addViewer(request, response)
     if (path === '/live/health') return this.#tellHealth(response)
-    const file = await servePageFile(this.#options.pageDirectory ?? builtPageDirectory(), path)
+    const file = await readPageFileResponse(this.#options.pageDirectory ?? builtPageDirectory(), path)
     const { status, headers } = file
     const body = this.#watch === null ? file.body : markAsLive(file, path)
     response.writeHead(status, {

@@ -20,7 +20,7 @@ const TYPES: Readonly<Record<string, string>> = {
 }
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
-export async function servePageFile(directory: string, path: string): Promise<PageFileResponse> {
+export async function readPageFileResponse(directory: string, path: string): Promise<PageFileResponse> {
   const wanted = path === '/' ? 'index.html' : path.slice(1)
   // Serve only the names in this listing, so that a path with `..` can never match.
   const files = await readdir(directory, { recursive: true, withFileTypes: true }).catch(() => [])

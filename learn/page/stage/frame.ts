@@ -21,7 +21,7 @@ export interface SlideshowFrame {
 }
 
 /** The optional parts of a frame. Default: no arrows, a plain tone, and no citation. */
-export type OptionalFrameParts = Partial<Pick<SlideshowFrame, 'arrows' | 'tone' | 'cites'>>
+export type SlideshowFrameOptions = Partial<Pick<SlideshowFrame, 'arrows' | 'tone' | 'cites'>>
 
 export type GoodBadOrPlainTone = 'plain' | 'good' | 'bad'
 

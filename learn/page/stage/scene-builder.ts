@@ -1,8 +1,8 @@
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import type {
-  OptionalFrameParts,
   SlideshowClientOperation,
   SlideshowFrame,
+  SlideshowFrameOptions,
   SlideshowMessageArrow,
   SlideshowNode,
 } from './frame.ts'
@@ -70,7 +70,7 @@ export class SlideshowBuilder {
     }
   }
 
-  draw(caption: string, { arrows = [], tone = 'plain', cites = null }: OptionalFrameParts = {}): void {
+  draw(caption: string, { arrows = [], tone = 'plain', cites = null }: SlideshowFrameOptions = {}): void {
     const nodes = [...this.#nodes.values()]
     this.frames.push({ caption, cites, nodes, arrows, tone, operations: [...this.#operations] })
   }

@@ -5,11 +5,16 @@
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { asKey, asRequestId } from '../../../protocol/ids.ts'
 import type { AbdMessage } from '../../../replication/abd/core/messages.ts'
-import { type AbdEvent, type AbdState, createAbd, type Outbox } from '../../../replication/abd/core/state.ts'
+import {
+  type AbdEvent,
+  type AbdOutbox,
+  type AbdState,
+  createAbdState,
+} from '../../../replication/abd/core/state.ts'
 import { step } from '../../../replication/abd/core/step.ts'
 import type { TaggedRegister } from '../../../replication/leaderless/register.ts'
 import { RegisterStore } from '../../../replication/leaderless/registers.ts'
-import type { OptionalFrameParts, SlideshowFrame, SlideshowMessageArrow } from './frame.ts'
+import type { SlideshowFrame, SlideshowFrameOptions, SlideshowMessageArrow } from './frame.ts'
 import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from './scene-builder.ts'
 import { checkSceneLinearizable } from './verdict.ts'
 
@@ -40,7 +45,7 @@ class Quorum {
   constructor(writesBack: boolean) {
     const options = { memberCount: NAMES.length, incarnation: 1, isFounder: true, writesBack }
     this.#members = [...NAMES].map((_, self) =>
-      createAbd({ ...options, self, registers: new RegisterStore(new MemoryStore()) }),
+      createAbdState({ ...options, self, registers: new RegisterStore(new MemoryStore()) }),
     )
   }
 
@@ -77,7 +82,7 @@ class Quorum {
       }
   }
 
-  draw(caption: string, drawn: OptionalFrameParts = {}): void {
+  draw(caption: string, drawn: SlideshowFrameOptions = {}): void {
     for (const { self, registers } of this.#members)
       this.story.change(NAMES.charAt(self), { notes: [`x = ${tagged(registers.synced(KEY))}`] })
     this.story.draw(caption, { ...drawn, arrows: this.#arrows.splice(0) })
@@ -86,7 +91,7 @@ class Quorum {
   #step(from: number, event: AbdEvent): void {
     const abd = this.#members[from]
     if (abd === undefined) throw new RangeError(`no member ${from} on this stage`)
-    const out: Outbox = {
+    const out: AbdOutbox = {
       send: (to, message) => this.#inFlight.push({ from, to, message }),
       reply: (request, result) => {
         const value = result.type === 'values' ? textOf(result.values[0]?.value) : null
@@ -105,7 +110,7 @@ class Quorum {
 }
 
 /** A write reaches only A. Bob reads from A and B, and then from B and C. */
-export function quorumReadsScene({
+export function quorumReadWriteBackScene({
   writesBack,
 }: {
   readonly writesBack: boolean

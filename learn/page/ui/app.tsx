@@ -18,7 +18,7 @@ import { SlideshowView } from './guide/stage-view.tsx'
 import { LiveClusterDashboard } from './live/live-view.tsx'
 import { LastHandlerCaptionBar } from './panels/caption-bar.tsx'
 import { ClientOperationForm } from './panels/client-operation-form.tsx'
-import { NotableEventList } from './panels/notable-event-list.tsx'
+import { TimelineMarkList } from './panels/notable-event-list.tsx'
 import { NewSimulationDialog } from './panels/setup-dialog.tsx'
 import { ShareDialog } from './panels/share-dialog.tsx'
 import { KeyboardShortcutsDialog } from './panels/shortcuts-dialog.tsx'
@@ -27,7 +27,7 @@ import { SpaceTimeDiagram } from './panels/space-time.tsx'
 import { PlaybackControlBar } from './panels/time-bar.tsx'
 import { TopBar } from './panels/top-bar.tsx'
 import { CheckerVerdictBar } from './panels/verdict-bar.tsx'
-import { ZnodesPanel } from './panels/znodes.tsx'
+import { ZnodesAndSessionsPanel } from './panels/znodes.tsx'
 import { Tabs } from './parts/tabs.tsx'
 import { ProtocolRaceView } from './race/race-view.tsx'
 import {
@@ -162,8 +162,8 @@ function Run() {
           <Tabs label="more" tabs={TABS} chosen={state.tab} onChoose={(tab) => page.set({ tab })} />
           <div class="tab" role="tabpanel">
             {state.tab === 'space-time' && <SpaceTimeDiagram view={view} verdict={verdict} />}
-            {state.tab === 'znodes' && <ZnodesPanel view={view} />}
-            {state.tab === 'story' && <NotableEventList marks={history.marks} />}
+            {state.tab === 'znodes' && <ZnodesAndSessionsPanel view={view} />}
+            {state.tab === 'story' && <TimelineMarkList marks={history.marks} />}
           </div>
         </>
       )}

@@ -3,7 +3,11 @@
  * it has read (ZooKeeper §2.2).
  */
 import type { SlideshowFrame } from '../stage/frame.ts'
-import { type CoordinatorReply, ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
+import {
+  ScriptedEnsemble,
+  type ScriptedEnsembleReply,
+  ZOOKEEPER_REQUEST_BUILDERS,
+} from './scripted-ensemble.ts'
 
 export function znodeCounterScene(): readonly SlideshowFrame[] {
   const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'versions' })
@@ -11,11 +15,11 @@ export function znodeCounterScene(): readonly SlideshowFrame[] {
     stage.apply('Z1')
     stage.apply('Z2')
   }
-  const read = (client: string): CoordinatorReply | undefined => {
+  const read = (client: string): ScriptedEnsembleReply | undefined => {
     stage.ask(client, ZOOKEEPER_REQUEST_BUILDERS.get('/n'))
     return stage.takeReplies(client).at(-1)
   }
-  const addOne = (client: string, reply: CoordinatorReply | undefined) => {
+  const addOne = (client: string, reply: ScriptedEnsembleReply | undefined) => {
     if (reply?.response?.type !== 'getData') throw new Error(`${client} has not read /n`)
     const { data, stat } = reply.response
     const value = Number(new TextDecoder().decode(data ?? undefined))

@@ -3,7 +3,11 @@
  * (ZooKeeper §2.4).
  */
 import type { SlideshowFrame } from '../stage/frame.ts'
-import { type CoordinatorReply, ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
+import {
+  ScriptedEnsemble,
+  type ScriptedEnsembleReply,
+  ZOOKEEPER_REQUEST_BUILDERS,
+} from './scripted-ensemble.ts'
 
 const CLIENTS = ['Ann', 'Bob', 'Cy', 'Dan'] as const
 const CITES = 'ZooKeeper §2.4'
@@ -17,7 +21,7 @@ function told(
   stage: ScriptedEnsemble,
   client: string,
   request: Parameters<ScriptedEnsemble['ask']>[1],
-): CoordinatorReply | undefined {
+): ScriptedEnsembleReply | undefined {
   stage.ask(client, request)
   stage.apply('Z1')
   return stage.takeReplies(client).at(-1)

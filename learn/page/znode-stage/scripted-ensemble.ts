@@ -9,7 +9,7 @@ import { identitiesOfIpAddress } from '../../../coordinator/znodes/identities.ts
 import type { RequestQueueOutbox } from '../../../coordinator/znodes/queue-events.ts'
 import { RequestQueue } from '../../../coordinator/znodes/request-queue.ts'
 import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
-import { WatchTable } from '../../../coordinator/znodes/watches.ts'
+import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
 import { zkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import { WATCHER_TYPES, type ZkRequest, type ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 import type {
@@ -24,7 +24,7 @@ import { watchEventLabel, znodeRequestLabel, znodeResponseLabel } from './texts.
 interface StageMember {
   readonly name: string
   readonly tree: ZnodeTree
-  readonly watches: WatchTable
+  readonly watches: ConnectionWatchRegistry
   readonly queue: RequestQueue
 }
 
@@ -45,7 +45,7 @@ interface Client {
   zxid: number
 }
 
-export interface CoordinatorReply {
+export interface ScriptedEnsembleReply {
   readonly text: string
   readonly zxid: number
   readonly isError: boolean
@@ -64,7 +64,7 @@ export class ScriptedEnsemble {
   readonly #shows: StageOptions['shows']
   /** Arrows since the last frame. */
   #arrows: SlideshowMessageArrow[] = []
-  readonly #replies = new Map<string, CoordinatorReply[]>()
+  readonly #replies = new Map<string, ScriptedEnsembleReply[]>()
   readonly #events = new Map<string, string[]>()
   /** The number of watch events delivered to all clients so far. */
   wakeUps = 0
@@ -143,7 +143,7 @@ export class ScriptedEnsemble {
   }
 
   /** Returns the replies that the client has received since the last call. */
-  takeReplies(client: string): readonly CoordinatorReply[] {
+  takeReplies(client: string): readonly ScriptedEnsembleReply[] {
     const replies = this.#replies.get(client) ?? []
     this.#replies.set(client, [])
     return replies
@@ -195,7 +195,7 @@ export class ScriptedEnsemble {
 
   #addMember(name: string, number: number): void {
     const tree = newTreeWithBuiltInZnodes()
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     const queue = new RequestQueue({ member: number, tree, watches, out: this.#outbox(name) })
     this.#members.set(name, { name, tree, watches, queue })
   }

@@ -32,7 +32,7 @@ export interface TreeNodeSizeLimits {
 }
 
 /** What `removeRanks` has taken out of the tree. */
-export interface RemovedRankRange {
+export interface RankRangeRemovalResult {
   /** The members that were taken from leaves that stay. */
   readonly members: ScoredMember[]
   /** The ids of the subtrees with all other members. They stay in the store until they are dismantled. */
@@ -116,8 +116,8 @@ export class CountedBTree {
   }
 
   /** Removes the members from rank `from` up to `to`. They must exist. */
-  removeRanks(from: number, to: number): RemovedRankRange {
-    const removed: RemovedRankRange = { members: [], subtrees: [] }
+  removeRanks(from: number, to: number): RankRangeRemovalResult {
+    const removed: RankRangeRemovalResult = { members: [], subtrees: [] }
     if (from < to) this.#cut(this.top, from, to, removed)
     if (this.top.count === 0) this.top = TreeNode.empty(0)
     this.#mendTop()
@@ -125,7 +125,7 @@ export class CountedBTree {
   }
 
   /** Removes a range of ranks, which count from the node's first member, and may reach beyond the node. */
-  #cut(node: TreeNode, from: number, to: number, removed: RemovedRankRange): void {
+  #cut(node: TreeNode, from: number, to: number, removed: RankRangeRemovalResult): void {
     if (node.height === 0) {
       const [first, end] = [Math.max(0, from), Math.min(node.count, to)]
       removed.members.push(...node.slice(first, end))

@@ -90,7 +90,7 @@ export function selectSortedSetRange(
 }
 
 /** Returns the selected members, the greatest first if `isReverse`. */
-export function selectedMembers(
+export function readSelectedMembers(
   zset: SortedSet,
   selection: SortedSetSelection,
   isReverse = false,

@@ -399,7 +399,7 @@ export class SortedSet {
 }
 
 /** Opens the sorted set at a key, or returns null if the key is absent. @throws {ReplyError} another type. */
-export function findSortedSet(space: ProgramKeyspace, key: Key): SortedSet | null {
+export function openSortedSet(space: ProgramKeyspace, key: Key): SortedSet | null {
   const root = findCollectionRoot(space, key, 'zset')
   return root === null ? null : new SortedSet(space, key, root)
 }

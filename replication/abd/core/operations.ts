@@ -29,18 +29,18 @@ import {
 } from './rounds.ts'
 import {
   type AbdOperation,
+  type AbdOutbox,
   type AbdQuorumRound,
   type AbdResult,
   type AbdState,
-  hasMember,
+  bitmaskHasMember,
   isMajority,
-  type Outbox,
   singleMemberBitmask,
 } from './state.ts'
 
 // Arrival.
 
-export function onRead(abd: AbdState, request: RequestId, key: Key, out: Outbox): void {
+export function onRead(abd: AbdState, request: RequestId, key: Key, out: AbdOutbox): void {
   if (!admit(abd, request, out)) return
   abd.waitingReads++
   const shared = abd.arrivals.reads.get(key)
@@ -62,7 +62,7 @@ export function onWrite(
   request: RequestId,
   key: Key,
   value: Uint8Array | null,
-  out: Outbox,
+  out: AbdOutbox,
 ): void {
   if (!admit(abd, request, out)) return
   // This member gives its own answer last, in `nextTag`.
@@ -74,7 +74,7 @@ export function onWrite(
   )
 }
 
-function admit(abd: AbdState, request: RequestId, out: Outbox): boolean {
+function admit(abd: AbdState, request: RequestId, out: AbdOutbox): boolean {
   const { limits } = abd
   const hasRoom =
     abd.waiting < limits.waitingMax &&
@@ -85,19 +85,19 @@ function admit(abd: AbdState, request: RequestId, out: Outbox): boolean {
   return hasRoom
 }
 
-function arrive(abd: AbdState, operation: AbdOperation, out: Outbox): void {
+function arrive(abd: AbdState, operation: AbdOperation, out: AbdOutbox): void {
   const { arrivals, limits } = abd
   arrivals.operations.push(operation)
   arrivals.bytes += operation.bytes
   abd.waitingBytes += operation.bytes
   if (arrivals.operations.length >= limits.roundOperationsMax || arrivals.bytes >= limits.roundBytesMax)
-    beginQueryRound(abd, out)
+    beginQueryRoundForNewOperations(abd, out)
 }
 
 // The query phase.
 
 /** Begins one round for all operations that have arrived since the last one. */
-export function beginQueryRound(abd: AbdState, out: Outbox): void {
+export function beginQueryRoundForNewOperations(abd: AbdState, out: AbdOutbox): void {
   if (abd.arrivals.operations.length === 0) return
   beginQuery(abd, takeNewOperations(abd), abd.nowMs + abd.limits.giveUpMs, out)
   probeIdlePeers(abd, out)
@@ -111,7 +111,7 @@ export function takeNewOperations({ arrivals }: AbdState): AbdOperation[] {
   return operations
 }
 
-function beginQuery(abd: AbdState, operations: AbdOperation[], givesUpAtMs: number, out: Outbox): void {
+function beginQuery(abd: AbdState, operations: AbdOperation[], givesUpAtMs: number, out: AbdOutbox): void {
   const round = openRound(abd, 'query', operations, givesUpAtMs)
   round.replied = singleMemberBitmask(abd.self)
   if (isMajority(abd, round.replied)) endQuery(abd, round, out)
@@ -123,7 +123,7 @@ export function onQueryAnswer(
   round: AbdQuorumRound,
   from: number,
   found: readonly TaggedRegister[],
-  out: Outbox,
+  out: AbdOutbox,
 ): void {
   // The operations for which the answer had no room get a round of their own.
   if (found.length < round.operations.length)
@@ -144,7 +144,7 @@ export function onQueryAnswer(
 }
 
 /** Ends the reads on which a majority agrees, and begins the store phase of all other operations. */
-function endQuery(abd: AbdState, query: AbdQuorumRound, out: Outbox): void {
+function endQuery(abd: AbdState, query: AbdQuorumRound, out: AbdOutbox): void {
   closeRound(abd, query)
   const unfinished: AbdOperation[] = []
   let syncPoint = 0
@@ -169,7 +169,7 @@ function endQuery(abd: AbdState, query: AbdQuorumRound, out: Outbox): void {
   if (unfinished.length === 0) return
   const round = openRound(abd, 'store', unfinished, query.givesUpAtMs)
   sendRoundToPendingPeers(abd, round, out)
-  if (syncPoint === 0) onAck(abd, round, abd.self, out)
+  if (syncPoint === 0) onStoreAck(abd, round, abd.self, out)
   else abd.ownAcks.set(round, syncPoint)
 }
 
@@ -201,8 +201,8 @@ function nextTag(abd: AbdState, key: Key, highest: LogicalTimestampTag): Logical
 
 // The store phase.
 
-export function onAck(abd: AbdState, round: AbdQuorumRound, from: number, out: Outbox): void {
-  if (hasMember(round.replied, from)) return
+export function onStoreAck(abd: AbdState, round: AbdQuorumRound, from: number, out: AbdOutbox): void {
+  if (bitmaskHasMember(round.replied, from)) return
   round.replied |= singleMemberBitmask(from)
   round.operations = round.operations.filter((operation) => {
     operation.holders |= singleMemberBitmask(from)
@@ -216,7 +216,7 @@ export function onAck(abd: AbdState, round: AbdQuorumRound, from: number, out: O
 
 // The end.
 
-function succeed(abd: AbdState, operation: AbdOperation, out: Outbox): void {
+function succeed(abd: AbdState, operation: AbdOperation, out: AbdOutbox): void {
   const { isWrite, register } = operation
   out.onSuccess?.(operation)
   end(abd, operation, isWrite ? tagToWriteResult(register.tag) : registerToReadResult(register), out)
@@ -227,7 +227,7 @@ export function failRoundWithoutMajority(
   abd: AbdState,
   round: AbdQuorumRound,
   reason: string,
-  out: Outbox,
+  out: AbdOutbox,
 ): void {
   closeRound(abd, round)
   for (const operation of round.operations) {
@@ -246,7 +246,7 @@ function end(
   abd: AbdState,
   { requests, isWrite, bytes }: AbdOperation,
   result: AbdResult,
-  out: Outbox,
+  out: AbdOutbox,
 ): void {
   abd.waiting -= requests.length
   if (!isWrite) abd.waitingReads -= requests.length

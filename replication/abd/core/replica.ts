@@ -7,14 +7,14 @@ import type { TaggedRegister } from '../../leaderless/register.ts'
 import type { KeyedRegister, RegisterStore } from '../../leaderless/registers.ts'
 import { isHigherTag } from '../../leaderless/tag.ts'
 import type { EchoedRequestHeader, RegisterQuery } from './messages.ts'
-import type { AbdState, Outbox } from './state.ts'
+import type { AbdOutbox, AbdState } from './state.ts'
 
 export function onQuery(
   abd: AbdState,
   from: number,
   stamp: EchoedRequestHeader,
   items: readonly RegisterQuery[],
-  out: Outbox,
+  out: AbdOutbox,
 ): void {
   const registers: TaggedRegister[] = []
   let bytes = 0
@@ -36,7 +36,7 @@ export function onStoreRequest(
   from: number,
   stamp: EchoedRequestHeader,
   items: readonly KeyedRegister[],
-  out: Outbox,
+  out: AbdOutbox,
 ): void {
   const held = abd.heldAcks[from]
   // To the asker, a store that is ignored looks like a lost one. It sends it again if it still needs it.
@@ -49,7 +49,7 @@ export function onStoreRequest(
 }
 
 /** Sends the acks whose registers are synced now. */
-export function sendAcksForDurableWrites(abd: AbdState, out: Outbox): void {
+export function sendAcksForDurableWrites(abd: AbdState, out: AbdOutbox): void {
   for (const [asker, held] of abd.heldAcks.entries()) {
     const waiting = held.findIndex(({ syncPoint }) => syncPoint > abd.registers.durable)
     for (const { stamp } of held.splice(0, waiting === -1 ? held.length : waiting))

@@ -10,11 +10,11 @@ import type { AbdRequest, EchoedRequestHeader } from './messages.ts'
 import type { PeerLinkState } from './peer.ts'
 import {
   type AbdOperation,
+  type AbdOutbox,
   type AbdQuorumRound,
   type AbdState,
-  hasMember,
+  bitmaskHasMember,
   type MemberBitmask,
-  type Outbox,
   singleMemberBitmask,
 } from './state.ts'
 
@@ -53,7 +53,7 @@ export function closeRound(abd: AbdState, round: AbdQuorumRound): void {
 }
 
 /** Sends a query to as many peers as a majority needs. If too few of them are available, it asks all. */
-export function queryFastestPeers(abd: AbdState, round: AbdQuorumRound, out: Outbox): void {
+export function queryFastestPeers(abd: AbdState, round: AbdQuorumRound, out: AbdOutbox): void {
   const { peers, nowMs } = abd
   const needed = abd.majority - 1
   const expectedMs = peers.map((peer) => peer.delayMs(nowMs)).sort((a, b) => a - b)[needed - 1] ?? 0
@@ -67,16 +67,18 @@ export function queryFastestPeers(abd: AbdState, round: AbdQuorumRound, out: Out
  * Sends a round's request to each peer that has room for it, unless that peer has replied or may still reply.
  * So a request is repeated only if it is known to be lost, and a slow link gets no duplicates.
  */
-export function sendRoundToPendingPeers(abd: AbdState, round: AbdQuorumRound, out: Outbox): void {
+export function sendRoundToPendingPeers(abd: AbdState, round: AbdQuorumRound, out: AbdOutbox): void {
   const isDue = (peer: PeerLinkState) =>
-    !hasMember(round.replied, peer.member) && !peer.isFull && peer.hasSettled(round.serials[peer.member] ?? 0)
+    !bitmaskHasMember(round.replied, peer.member) &&
+    !peer.isFull &&
+    peer.hasSettled(round.serials[peer.member] ?? 0)
   ask(abd, round, abd.peers.filter(isDue), out)
 }
 
 /**
  * Sends an empty query to the peers that had none for a while. Its answer shows their speed, and any loss.
  */
-export function probeIdlePeers(abd: AbdState, out: Outbox): void {
+export function probeIdlePeers(abd: AbdState, out: AbdOutbox): void {
   for (const peer of abd.peers) {
     if (!peer.needsProbe(abd.nowMs)) continue
     const request: AbdRequest = { type: 'query', stamp: nextStamp(abd, 0), items: [] }
@@ -85,14 +87,14 @@ export function probeIdlePeers(abd: AbdState, out: Outbox): void {
   }
 }
 
-function ask(abd: AbdState, round: AbdQuorumRound, peers: readonly PeerLinkState[], out: Outbox): void {
+function ask(abd: AbdState, round: AbdQuorumRound, peers: readonly PeerLinkState[], out: AbdOutbox): void {
   if (peers.length === 0) return
   const stamp = nextStamp(abd, round.number)
   // A member that has shown the register of a write-back does not get it again. All others share one request.
   const holders = round.phase === 'store' ? holdersOfAny(round) : 0
   let shared: Sized | null = null
   for (const peer of peers) {
-    const isSpecial = hasMember(holders, peer.member)
+    const isSpecial = bitmaskHasMember(holders, peer.member)
     if (!isSpecial) shared ??= round.phase === 'query' ? queryOf(round, stamp) : storeOf(round, stamp, 0)
     const { request, bytes } =
       isSpecial || shared === null ? storeOf(round, stamp, singleMemberBitmask(peer.member)) : shared

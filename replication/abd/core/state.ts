@@ -34,7 +34,7 @@ export type AbdEvent =
 
 export type AbdResult = ReadResult | WriteResult | Failure
 
-export interface Outbox {
+export interface AbdOutbox {
   /** Members that get the same message get the same object in a row, so that it is encoded only once. */
   send(to: number, message: AbdMessage): void
   reply(request: RequestId, result: AbdResult): void
@@ -136,7 +136,7 @@ const MEMBERS_MAX = 32
 const TOO_MANY_MEMBERS = `an ABD group has at most ${MEMBERS_MAX} members`
 const LOST_DISK = 'it has lost its disk, and ABD cannot replace a member'
 
-export function createAbd(options: AbdOptions): AbdState {
+export function createAbdState(options: AbdOptions): AbdState {
   const { self, memberCount, incarnation, writesBack, registers } = options
   const limits = { ...ABD_LIMITS, ...options.limits }
   // A member without its disk would deny writes that it has acknowledged. A write at A and B would then be
@@ -174,7 +174,7 @@ export function createAbd(options: AbdOptions): AbdState {
 }
 
 export const singleMemberBitmask = (member: number): MemberBitmask => 1 << member
-export const hasMember = (members: MemberBitmask, member: number): boolean =>
+export const bitmaskHasMember = (members: MemberBitmask, member: number): boolean =>
   (members & singleMemberBitmask(member)) !== 0
 
 export function isMajority(abd: AbdState, members: MemberBitmask): boolean {

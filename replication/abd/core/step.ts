@@ -6,20 +6,20 @@ import { newFailure } from '../../../chain/commands/validation.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { AbdMessage, AbdReply } from './messages.ts'
 import {
-  beginQueryRound,
+  beginQueryRoundForNewOperations,
   failRoundWithoutMajority,
-  onAck,
   onQueryAnswer,
   onRead,
+  onStoreAck,
   onWrite,
   takeNewOperations,
 } from './operations.ts'
 import { onQuery, onStoreRequest, sendAcksForDurableWrites } from './replica.ts'
 import { openRound, probeIdlePeers, sendRoundToPendingPeers } from './rounds.ts'
-import { type AbdEvent, type AbdState, hasMember, type Outbox, peerLinkAt } from './state.ts'
+import { type AbdEvent, type AbdOutbox, type AbdState, bitmaskHasMember, peerLinkAt } from './state.ts'
 
 /** Applies one event. It changes `abd` with its registers, calls `out`, and does nothing else. */
-export function step(abd: AbdState, event: AbdEvent, out: Outbox): void {
+export function step(abd: AbdState, event: AbdEvent, out: AbdOutbox): void {
   if (abd.refusal !== null) {
     if ('request' in event) out.reply(event.request, newFailure('NOT_SERVING', refusalText(abd)))
     return
@@ -37,7 +37,7 @@ export function step(abd: AbdState, event: AbdEvent, out: Outbox): void {
     case 'durable':
       return onDurable(abd, out)
     case 'flush':
-      return beginQueryRound(abd, out)
+      return beginQueryRoundForNewOperations(abd, out)
     case 'tick':
       return onTick(abd, out)
     case 'peer-down':
@@ -49,7 +49,7 @@ export function step(abd: AbdState, event: AbdEvent, out: Outbox): void {
   }
 }
 
-function onMessage(abd: AbdState, from: number, message: AbdMessage, out: Outbox): void {
+function onMessage(abd: AbdState, from: number, message: AbdMessage, out: AbdOutbox): void {
   switch (message.type) {
     case 'query':
       return onQuery(abd, from, message.stamp, message.items, out)
@@ -63,7 +63,7 @@ function onMessage(abd: AbdState, from: number, message: AbdMessage, out: Outbox
   }
 }
 
-function onReply(abd: AbdState, from: number, reply: AbdReply, out: Outbox): void {
+function onReply(abd: AbdState, from: number, reply: AbdReply, out: AbdOutbox): void {
   // Rounds are numbered from 1 after each restart, so an old reply could pass for one to a new round.
   // Mutant: abd-counts-old-reply
   if (reply.stamp.incarnation !== abd.incarnation) return
@@ -74,11 +74,11 @@ function onReply(abd: AbdState, from: number, reply: AbdReply, out: Outbox): voi
   const round = abd.rounds.get(reply.stamp.round)
   if (round?.phase === 'query' && reply.type === 'answer')
     onQueryAnswer(abd, round, from, reply.registers, out)
-  if (round?.phase === 'store' && reply.type === 'ack') onAck(abd, round, from, out)
+  if (round?.phase === 'store' && reply.type === 'ack') onStoreAck(abd, round, from, out)
   if (wasFull && !peer.isFull) askWhereDue(abd, out)
 }
 
-function onDurable(abd: AbdState, out: Outbox): void {
+function onDurable(abd: AbdState, out: AbdOutbox): void {
   // A read that arrives from now on must see what was just synced, so it cannot share an older own answer.
   // Mutant: abd-shares-old-answer
   abd.arrivals.reads.clear()
@@ -86,11 +86,11 @@ function onDurable(abd: AbdState, out: Outbox): void {
   for (const [round, syncPoint] of abd.ownAcks) {
     if (syncPoint > abd.registers.durable) break
     abd.ownAcks.delete(round)
-    onAck(abd, round, abd.self, out)
+    onStoreAck(abd, round, abd.self, out)
   }
 }
 
-function onTick(abd: AbdState, out: Outbox): void {
+function onTick(abd: AbdState, out: AbdOutbox): void {
   if (abd.rounds.size === 0) return
   for (const round of abd.rounds.values())
     if (abd.nowMs >= round.givesUpAtMs)
@@ -105,20 +105,20 @@ function onTick(abd: AbdState, out: Outbox): void {
 }
 
 /** Widens the queries that have waited too long, and sends the requests that were lost or had no room. */
-function askWhereDue(abd: AbdState, out: Outbox): void {
+function askWhereDue(abd: AbdState, out: AbdOutbox): void {
   for (const round of abd.rounds.values())
     if (abd.nowMs >= round.widensAtMs) sendRoundToPendingPeers(abd, round, out)
 }
 
 /** Widens the queries that wait for this member at once. */
-function onPeerDown(abd: AbdState, member: number, out: Outbox): void {
+function onPeerDown(abd: AbdState, member: number, out: AbdOutbox): void {
   peerLinkAt(abd, member)?.onDown()
   for (const round of abd.rounds.values())
-    if (round.serials[member] !== 0 && !hasMember(round.replied, member)) round.widensAtMs = 0
+    if (round.serials[member] !== 0 && !bitmaskHasMember(round.replied, member)) round.widensAtMs = 0
   askWhereDue(abd, out)
 }
 
-function onStorageFailed(abd: AbdState, reason: string, out: Outbox): void {
+function onStorageFailed(abd: AbdState, reason: string, out: AbdOutbox): void {
   abd.refusal = `its disk has failed: ${reason}`
   openRound(abd, 'query', takeNewOperations(abd), abd.nowMs)
   for (const round of abd.rounds.values()) failRoundWithoutMajority(abd, round, refusalText(abd), out)

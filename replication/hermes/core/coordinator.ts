@@ -27,18 +27,23 @@ import {
   releaseWriteMemoryBudget,
 } from './reads.ts'
 import {
+  beginTrackingKey,
   dequeueWhile,
+  type HermesOutbox,
   type HermesState,
   type InvalidationRound,
-  type KeyWithPendingWrites,
-  type Outbox,
+  type InvalidOrPendingKey,
   type PendingClientWrite,
-  trackKeyWithPendingWrites,
 } from './state.ts'
 
 type Answer = InvalidationRound['answers'][number]
 
-export function onWrite(state: HermesState, request: RequestId, command: WriteCommand, out: Outbox): void {
+export function onWrite(
+  state: HermesState,
+  request: RequestId,
+  command: WriteCommand,
+  out: HermesOutbox,
+): void {
   const refusal =
     refuseUnlessServing(state) ?? validateWriteFields(command, state.limits) ?? refuseOverload(state)
   if (refusal !== null) return out.reply(request, refusal)
@@ -49,7 +54,7 @@ export function onWrite(state: HermesState, request: RequestId, command: WriteCo
   const register = known?.register ?? state.registers.newest(key)
   if (register.tag.counter >= TAG_COUNTER_MAX)
     return out.reply(request, newFailure('TOO_LARGE', 'the key has used up its versions; use another key'))
-  const busy = known ?? trackKeyWithPendingWrites(state, key, register)
+  const busy = known ?? beginTrackingKey(state, key, register)
   if (known === undefined) state.due.push(busy)
   const bytes = REQUEST_OVERHEAD_BYTES + key.length + ('value' in command ? (command.value?.length ?? 0) : 0)
   state.updateCount++
@@ -66,20 +71,20 @@ function refuseOverload({ updateCount, updateBytes, limits, self, chain }: Herme
 }
 
 /** Begins the rounds of the writes that have just arrived for valid keys. */
-export function beginRoundsForNewWrites(state: HermesState, out: Outbox): void {
+export function beginRoundsForNewWrites(state: HermesState, out: HermesOutbox): void {
   if (state.due.length === 0) return
   for (const busy of state.due.splice(0)) if (busy.isValid) beginNext(state, busy, out)
 }
 
 /** Makes a key valid, and serves what has waited for that. */
-export function markKeyValid(state: HermesState, busy: KeyWithPendingWrites, out: Outbox): void {
+export function markKeyValid(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
   busy.isValid = true
   answerWaitingReads(state, busy, out)
   beginNext(state, busy, out)
 }
 
 /** Begins the next round of a valid key, or stops tracking the key if no update waits. */
-function beginNext(state: HermesState, busy: KeyWithPendingWrites, out: Outbox): void {
+function beginNext(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
   while (busy.isValid && busy.writes.length + busy.rmws.length > 0) {
     busy.hadRmws = busy.writes.length === 0 || (busy.rmws.length > 0 && !busy.hadRmws)
     if (busy.hadRmws) beginRmws(state, busy, out)
@@ -88,7 +93,7 @@ function beginNext(state: HermesState, busy: KeyWithPendingWrites, out: Outbox):
   if (busy.isValid) state.keys.delete(busy.key)
 }
 
-function beginWrites(state: HermesState, busy: KeyWithPendingWrites): void {
+function beginWrites(state: HermesState, busy: InvalidOrPendingKey): void {
   // Mutant: hermes-write-ties-with-rmw
   const step = TAG_COUNTER_STEP_PER_WRITE
   let { tag, value } = busy.register
@@ -108,7 +113,7 @@ function beginWrites(state: HermesState, busy: KeyWithPendingWrites): void {
  * with the highest tag wins. So a round gets higher counters the more often it was aborted. Otherwise the
  * same busy member could win every time.
  */
-function beginRmws(state: HermesState, busy: KeyWithPendingWrites, out: Outbox): void {
+function beginRmws(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
   const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
   const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
   let { register } = busy
@@ -157,7 +162,7 @@ function ownTag({ config, position }: HermesState, counter: number): LogicalTime
 
 function beginRound(
   state: HermesState,
-  busy: KeyWithPendingWrites,
+  busy: InvalidOrPendingKey,
   register: TaggedRegister,
   answers: readonly Answer[],
 ): void {
@@ -170,7 +175,7 @@ function beginRound(
 /** Opens a round for the newest register of an invalid key. Without answers, it is a replay (Hermes §3.4). */
 export function openInvalidationRound(
   state: HermesState,
-  busy: KeyWithPendingWrites,
+  busy: InvalidOrPendingKey,
   answers: readonly Answer[],
 ): void {
   const { key, register } = busy
@@ -199,18 +204,23 @@ export function queueInvalidationRound(state: HermesState, round: InvalidationRo
 }
 
 /** Counts this member's own ACK for each round that its log has synced. */
-export function countOwnAcks(state: HermesState, out: Outbox): void {
+export function countOwnAcks(state: HermesState, out: HermesOutbox): void {
   if (state.unsynced.length === 0) return
   const { durable } = state.registers
   for (const { round } of dequeueWhile(state.unsynced, ({ syncPoint }) => syncPoint <= durable))
-    if (state.rounds.has(round.number)) onAck(state, round, 1 << state.position, out)
+    if (state.rounds.has(round.number)) onInvalidationAck(state, round, 1 << state.position, out)
 }
 
 /**
  * Counts the ACK of the member with this bit, and ends the round once all have acknowledged. A write that was
  * overtaken succeeds, too: it took effect just before the higher one, and nobody ever reads it.
  */
-export function onAck(state: HermesState, round: InvalidationRound, bit: number, out: Outbox): void {
+export function onInvalidationAck(
+  state: HermesState,
+  round: InvalidationRound,
+  bit: number,
+  out: HermesOutbox,
+): void {
   round.acks |= bit
   if (round.acks >>> 0 !== 2 ** (state.peers.length + 1) - 1) return
   completeInvalidationRound(state, round, out)
@@ -241,15 +251,19 @@ export function onAckWithHigherTag(
   state: HermesState,
   round: InvalidationRound,
   bit: number,
-  out: Outbox,
+  out: HermesOutbox,
 ): void {
   // Mutant: hermes-ack-hides-higher-tag
   round.isOvertaken = true
-  onAck(state, round, bit, out)
+  onInvalidationAck(state, round, bit, out)
 }
 
 /** Ends a round, and answers its clients. */
-export function completeInvalidationRound(state: HermesState, round: InvalidationRound, out: Outbox): void {
+export function completeInvalidationRound(
+  state: HermesState,
+  round: InvalidationRound,
+  out: HermesOutbox,
+): void {
   closeInvalidationRound(state, round)
   for (const { update, result } of round.answers) answerClientWrite(state, update, result, out)
   state.counters.writes += round.answers.length
@@ -259,7 +273,7 @@ export function answerClientWrite(
   state: HermesState,
   update: PendingClientWrite,
   result: WriteResult | Failure,
-  out: Outbox,
+  out: HermesOutbox,
 ): void {
   releaseWriteMemoryBudget(state, update)
   out.reply(update.request, result)
@@ -273,9 +287,9 @@ export function answerClientWrite(
 // Mutant: hermes-abort-is-told
 export function abortInvalidationRound(
   state: HermesState,
-  busy: KeyWithPendingWrites,
+  busy: InvalidOrPendingKey,
   round: InvalidationRound,
-  _out: Outbox,
+  _out: HermesOutbox,
 ): void {
   closeInvalidationRound(state, round)
   const updates = round.answers.map(({ update }) => update)

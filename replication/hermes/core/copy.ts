@@ -3,9 +3,15 @@
  * member, but serves no client. Meanwhile it copies the store of a serving member, one page at a time. A key
  * that is written during the copy arrives twice, and the higher tag wins.
  */
-import { invalidate } from './follower.ts'
+import { markKeyInvalid } from './follower.ts'
 import type { StoreCopyPage, StoreCopyRequest } from './messages.ts'
-import { type HermesPeer, type HermesState, isPhaseDurable, isServing, type Outbox } from './state.ts'
+import {
+  type HermesOutbox,
+  type HermesPeer,
+  type HermesState,
+  isCurrentPhaseSyncedToDisk,
+  isServing,
+} from './state.ts'
 
 /** Begins to copy into an empty store. */
 export function beginStoreCopy(state: HermesState): void {
@@ -18,9 +24,9 @@ export function beginStoreCopy(state: HermesState): void {
 }
 
 /** Asks for the next page once the last one is synced, or again if the request or its answer was lost. */
-export function requestStoreCopyPage(state: HermesState, out: Outbox): void {
+export function requestStoreCopyPage(state: HermesState, out: HermesOutbox): void {
   const { config, copy } = state
-  if (state.phase !== 'copying' || config === null || !isPhaseDurable(state)) return
+  if (state.phase !== 'copying' || config === null || !isCurrentPhaseSyncedToDisk(state)) return
   if (copy.asked !== null) {
     const { source, afterProbe, atMs } = copy.asked
     if (source.echoed <= afterProbe || state.nowMs - atMs < state.limits.retryMs) return
@@ -37,7 +43,7 @@ export function onCopyRequest(
   state: HermesState,
   peer: HermesPeer,
   { epoch, after }: StoreCopyRequest,
-  out: Outbox,
+  out: HermesOutbox,
 ): void {
   if (!isServing(state)) return // the new member asks again
   const page = state.registers.page(after, state.limits.snapshotPageBytes)
@@ -52,14 +58,14 @@ export function onCopyRequest(
 export function onCopyPage(
   state: HermesState,
   { epoch, after, items, next }: StoreCopyPage,
-  out: Outbox,
+  out: HermesOutbox,
 ): void {
   const { copy, registers } = state
   if (state.phase !== 'copying' || after !== copy.after) return
   for (const { key, register, isValid } of items) {
     if (!registers.put(key, register)) continue
     // A key that an INV has made invalid here stays so. A replay validates it.
-    if (!isValid || state.keys.has(key)) invalidate(state, key, register, out)
+    if (!isValid || state.keys.has(key)) markKeyInvalid(state, key, register, out)
   }
   state.copy = { after: next, asked: null }
   if (next === null) {

@@ -9,25 +9,30 @@ import {
   markKeyValid,
 } from './coordinator.ts'
 import { replyWhenLogSynced, sendInvalidation } from './links.ts'
-import { type Invalidation, NO_ROUND, type Validation } from './messages.ts'
+import { type Invalidation, NO_INVALIDATION_ROUND, type Validation } from './messages.ts'
 import {
+  beginTrackingKey,
+  type HermesOutbox,
   type HermesPeer,
   type HermesState,
-  type KeyWithPendingWrites,
-  type Outbox,
-  trackKeyWithPendingWrites,
+  type InvalidOrPendingKey,
 } from './state.ts'
 
-export function onInvalidation(state: HermesState, peer: HermesPeer, inv: Invalidation, out: Outbox): void {
+export function onInvalidation(
+  state: HermesState,
+  peer: HermesPeer,
+  inv: Invalidation,
+  out: HermesOutbox,
+): void {
   const { number, key, register } = inv
   if (state.registers.put(key, register)) {
-    const busy = invalidate(state, key, register, out)
+    const busy = markKeyInvalid(state, key, register, out)
     busy.coordinator = peer
     busy.coordinatorRound = number
-    if (number !== NO_ROUND) acknowledge(state, peer, number)
+    if (number !== NO_INVALIDATION_ROUND) acknowledge(state, peer, number)
     return
   }
-  if (number === NO_ROUND) return
+  if (number === NO_INVALIDATION_ROUND) return
   const own = state.registers.newest(key)
   if (compareTags(register.tag, own.tag) < 0) return onOlderInv(state, peer, inv, own, out)
   // This member may still abort its own read-modify-write, and evaluate it again. If a replay had committed
@@ -48,13 +53,13 @@ function onOlderInv(
   peer: HermesPeer,
   inv: Invalidation,
   own: TaggedRegister,
-  out: Outbox,
+  out: HermesOutbox,
 ): void {
   // A read-modify-write must not commit, because the higher one may come from the same value. The INV of the
   // higher one aborts it.
   // Mutant: hermes-old-rmw-acked
   if (inv.register.isRmw)
-    return sendInvalidation(state, peer, { number: NO_ROUND, key: inv.key, register: own }, out)
+    return sendInvalidation(state, peer, { number: NO_INVALIDATION_ROUND, key: inv.key, register: own }, out)
   // This member does not store the older write. So its ACK vouches for the newer one, and waits for its sync.
   // Mutant: hermes-old-ack-before-sync
   const syncPoint = state.registers.syncPoint
@@ -62,13 +67,13 @@ function onOlderInv(
 }
 
 /** Makes a key invalid, because a register with a higher tag was just stored. */
-export function invalidate(
+export function markKeyInvalid(
   state: HermesState,
   key: Key,
   register: TaggedRegister,
-  out: Outbox,
-): KeyWithPendingWrites {
-  const busy = state.keys.get(key) ?? trackKeyWithPendingWrites(state, key, register)
+  out: HermesOutbox,
+): InvalidOrPendingKey {
+  const busy = state.keys.get(key) ?? beginTrackingKey(state, key, register)
   const { round } = busy
   busy.register = register
   busy.isValid = false
@@ -81,7 +86,7 @@ export function invalidate(
   return busy
 }
 
-export function onValidation(state: HermesState, { key, tag }: Validation, out: Outbox): void {
+export function onValidation(state: HermesState, { key, tag }: Validation, out: HermesOutbox): void {
   const busy = state.keys.get(key)
   if (busy === undefined || busy.isValid || !sameTag(tag, busy.register.tag)) return
   // An own round for this tag has been finished by another member.

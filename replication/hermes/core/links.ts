@@ -10,10 +10,10 @@ import { REQUEST_OVERHEAD_BYTES } from './limits.ts'
 import type { Invalidation } from './messages.ts'
 import {
   dequeueWhile,
+  type HermesOutbox,
   type HermesPeer,
   type HermesState,
   type InvalidationRound,
-  type Outbox,
   type OutgoingPeerBatch,
   type ReplyAwaitingSync,
 } from './state.ts'
@@ -50,7 +50,12 @@ export function outgoingBatchForPeer(peer: HermesPeer): OutgoingPeerBatch {
 export const invalidationBytes = ({ key, register }: Invalidation): number =>
   REQUEST_OVERHEAD_BYTES + key.length + (register.value?.length ?? 0)
 
-export function sendInvalidation(state: HermesState, peer: HermesPeer, inv: Invalidation, out: Outbox): void {
+export function sendInvalidation(
+  state: HermesState,
+  peer: HermesPeer,
+  inv: Invalidation,
+  out: HermesOutbox,
+): void {
   const batch = outgoingBatchForPeer(peer)
   batch.invs.push(inv)
   batch.bytes += invalidationBytes(inv)
@@ -60,7 +65,11 @@ export function sendInvalidation(state: HermesState, peer: HermesPeer, inv: Inva
 }
 
 /** Sends a round's INV to the peers that have not acknowledged it. */
-export function sendRoundInvalidations(state: HermesState, round: InvalidationRound, out: Outbox): void {
+export function sendRoundInvalidations(
+  state: HermesState,
+  round: InvalidationRound,
+  out: HermesOutbox,
+): void {
   round.sentAtMs = state.nowMs
   round.sentAfterProbe = state.lastProbe
   for (const peer of state.peers) if ((round.acks & peer.bit) === 0) sendInvalidation(state, peer, round, out)
@@ -70,7 +79,7 @@ export function sendRoundInvalidations(state: HermesState, round: InvalidationRo
  * Sends the INVs that wait, as far as the limit on bytes in flight allows. In a new epoch they wait until all
  * peers have reached it, because a peer would drop them, and no round can end without it.
  */
-export function sendWaitingInvalidations(state: HermesState, out: Outbox): void {
+export function sendWaitingInvalidations(state: HermesState, out: HermesOutbox): void {
   if (state.unsent.length === 0 || !state.peers.every(({ isHeard }) => isHeard)) return
   let count = 0
   for (const round of state.unsent) {
@@ -121,14 +130,19 @@ function addReply(state: HermesState, { type, peer, number }: ReplyAwaitingSync)
   }
 }
 
-export function sendBatches(state: HermesState, out: Outbox): void {
+export function sendBatches(state: HermesState, out: HermesOutbox): void {
   for (const peer of state.peers) {
     if (peer.next !== null) sendBatch(state, peer.server, peer.next, out)
     peer.next = null
   }
 }
 
-export function sendBatch(state: HermesState, to: ServerId, batch: OutgoingPeerBatch, out: Outbox): void {
+export function sendBatch(
+  state: HermesState,
+  to: ServerId,
+  batch: OutgoingPeerBatch,
+  out: HermesOutbox,
+): void {
   const { vals, invs, acks, overtaken, probe, echo } = batch
   const epoch = state.config?.epoch ?? NO_EPOCH
   const oldestOpen = oldestInvalidationRound(state)?.number ?? state.lastRound + 1

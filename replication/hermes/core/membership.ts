@@ -13,15 +13,15 @@ import { MEMBERS_MAX } from './limits.ts'
 import { newPeer, sendEchoProbeToPeers } from './links.ts'
 import { restartRoundsInNewEpoch, stalledPeer } from './repair.ts'
 import {
+  type HermesOutbox,
   type HermesState,
-  isJoiningMember,
-  isPhaseDurable,
-  type Outbox,
+  isCurrentPhaseSyncedToDisk,
+  isSelfJoining,
   type PendingClientWrite,
   selfMember,
 } from './state.ts'
 
-export function onConfig(state: HermesState, config: ChainConfig, out: Outbox): void {
+export function onConfig(state: HermesState, config: ChainConfig, out: HermesOutbox): void {
   const before = state.config
   if (config.chain !== state.chain || config.epoch <= (before?.epoch ?? -1)) return
   state.config = config
@@ -38,7 +38,12 @@ export function onConfig(state: HermesState, config: ChainConfig, out: Outbox): 
   sendEchoProbeToPeers(state)
 }
 
-function takePart(state: HermesState, before: ChainConfig | null, config: ChainConfig, out: Outbox): void {
+function takePart(
+  state: HermesState,
+  before: ChainConfig | null,
+  config: ChainConfig,
+  out: HermesOutbox,
+): void {
   const member = selfMember(state)
   if (member === null) return stopServing(state, 'is no longer a member', out)
   if (config.members.indexOf(member) >= MEMBERS_MAX) {
@@ -80,7 +85,7 @@ const mayServeOwnStore = ({ registers }: HermesState, config: ChainConfig): bool
   servingMembers(config).length === 1 || registers.syncPoint === 0
 
 /** Stops taking part, and fails all requests. Only a write that never had a round certainly has no effect. */
-export function stopServing(state: HermesState, reason: string, out: Outbox): void {
+export function stopServing(state: HermesState, reason: string, out: HermesOutbox): void {
   const message = `${state.self} ${reason} (${state.chain})`
   const refusal = newFailure('NOT_SERVING', message)
   const doubt = newFailure('CONNECTION_LOST', `${message}; the write may have happened`)
@@ -106,12 +111,12 @@ export function stopServing(state: HermesState, reason: string, out: Outbox): vo
 }
 
 export function describeHermesRole(state: HermesState): string {
-  if (state.phase === 'out') return isJoiningMember(state) ? 'joining' : 'none'
+  if (state.phase === 'out') return isSelfJoining(state) ? 'joining' : 'none'
   return state.phase === 'serving' ? 'member' : 'member, not serving yet'
 }
 
 /** Sends this member's report to the manager, if it has changed. */
-export function sendReportToManager(state: HermesState, out: Outbox): void {
+export function sendReportToManager(state: HermesState, out: HermesOutbox): void {
   const { config, lastReport, self, incarnation } = state
   const said = reportedState(state)
   if (config === null || said === null) return
@@ -124,13 +129,13 @@ export function sendReportToManager(state: HermesState, out: Outbox): void {
 
 function reportedState(state: HermesState): ReplicaReport['state'] | null {
   // A copy is right only if all writes reach the new member meanwhile. So it asks to be a member at once.
-  if (isJoiningMember(state)) return 'synced'
+  if (isSelfJoining(state)) return 'synced'
   const member = selfMember(state)
   if (member === null) return null
   if (member.leaving)
     return state.updateCount + state.waitingReads + state.unconfirmed.length === 0 ? 'left' : 'member'
   if (state.phase === 'out') return 'failed'
-  if (state.phase === 'copied' && isPhaseDurable(state)) return 'serving'
+  if (state.phase === 'copied' && isCurrentPhaseSyncedToDisk(state)) return 'serving'
   // The first member has no role of its own, so it has nothing to finish before the order changes.
   return state.config?.yielding && state.position === 0 ? 'yielded' : 'member'
 }

@@ -6,13 +6,13 @@ import type { LogicalTimestampTag } from '../../leaderless/tag.ts'
 
 /** An INV: the receiver takes the register if its tag is higher, and the key is then invalid there. */
 export interface Invalidation {
-  /** The sender's number for the round, which the ACK repeats. It is `NO_ROUND` if no ACK is wanted. */
+  /** The sender's number for the round, which the ACK repeats. It is `NO_INVALIDATION_ROUND` if no ACK is wanted. */
   readonly number: number
   readonly key: Key
   readonly register: TaggedRegister
 }
 
-export const NO_ROUND = 0
+export const NO_INVALIDATION_ROUND = 0
 
 /** A VAL: every member has synced the write with this tag. */
 export interface Validation {

@@ -9,15 +9,20 @@ import { registerToReadResult } from '../../leaderless/register.ts'
 import { sendEchoProbeToPeers } from './links.ts'
 import {
   dequeueWhile,
+  type HermesOutbox,
   type HermesState,
   hasLease,
+  type InvalidOrPendingKey,
   isServing,
-  type KeyWithPendingWrites,
-  type Outbox,
   type PendingClientWrite,
 } from './state.ts'
 
-export function onRead(state: HermesState, request: RequestId, command: ReadCommand, out: Outbox): void {
+export function onRead(
+  state: HermesState,
+  request: RequestId,
+  command: ReadCommand,
+  out: HermesOutbox,
+): void {
   const refusal =
     refuseUnlessServing(state) ?? validateReadFields(command, state.limits) ?? refuseWaiting(state)
   if (refusal !== null) return out.reply(request, refusal)
@@ -53,7 +58,7 @@ function refuseWaiting({ waitingReads, unconfirmed, limits, self, chain }: Herme
  * Answers the reads that have waited for a key, at the moment at which it becomes valid. If they looked again
  * later, the next INV of a hot key would always have come first.
  */
-export function answerWaitingReads(state: HermesState, busy: KeyWithPendingWrites, out: Outbox): void {
+export function answerWaitingReads(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
   if (busy.reads.length === 0) return
   const result = registerToReadResult(busy.register)
   for (const request of busy.reads) answerOnceMembershipConfirmed(state, request, result, null, out)
@@ -73,7 +78,7 @@ export function answerOnceMembershipConfirmed(
   request: RequestId,
   result: ReadResult | WriteResult,
   update: PendingClientWrite | null,
-  out: Outbox,
+  out: HermesOutbox,
 ): void {
   // Mutant: hermes-read-without-lease
   if (hasLease(state)) {
@@ -84,7 +89,7 @@ export function answerOnceMembershipConfirmed(
 }
 
 /** Sends the answers that a new lease or the peers' echoes have confirmed, and probes for the others. */
-export function sendMembershipConfirmedAnswers(state: HermesState, out: Outbox): void {
+export function sendMembershipConfirmedAnswers(state: HermesState, out: HermesOutbox): void {
   const { unconfirmed, counters } = state
   if (unconfirmed.length === 0) return
   const upTo = hasLease(state) ? Infinity : Math.min(...state.peers.map(({ echoed }) => echoed))

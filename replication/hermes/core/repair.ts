@@ -2,7 +2,7 @@
 import type { ServerId } from '../../../protocol/ids.ts'
 import { openInvalidationRound, queueInvalidationRound } from './coordinator.ts'
 import { oldestInvalidationRound, sendEchoProbeToPeers, sendInvalidation } from './links.ts'
-import type { HermesPeer, HermesState, KeyWithPendingWrites, Outbox } from './state.ts'
+import type { HermesOutbox, HermesPeer, HermesState, InvalidOrPendingKey } from './state.ts'
 
 /** Replays the keys whose VALs will not come, and sends a probe if anything else has waited too long. */
 export function recoverLostMessagesOnTick(state: HermesState): void {
@@ -22,11 +22,11 @@ export function recoverLostMessagesOnTick(state: HermesState): void {
 }
 
 /** Whether no round is known that would validate an invalid key. */
-const isAbandoned = ({ coordinator, coordinatorRound }: KeyWithPendingWrites): boolean =>
+const isAbandoned = ({ coordinator, coordinatorRound }: InvalidOrPendingKey): boolean =>
   coordinator === null || coordinator.oldestOpen > coordinatorRound
 
 /** Repeats the INVs that were sent before a probe, and that the peer has not acknowledged before its echo. */
-export function onProbeEcho(state: HermesState, peer: HermesPeer, echo: number, out: Outbox): void {
+export function onProbeEcho(state: HermesState, peer: HermesPeer, echo: number, out: HermesOutbox): void {
   peer.echoed = Math.max(peer.echoed, echo)
   peer.owesSinceMs = echo < state.lastProbe ? state.nowMs : null
   // An earlier echo may have caused a repetition that this one cannot know of.

@@ -21,10 +21,10 @@ import {
 import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
 import type { RegisterStore } from '../../leaderless/registers.ts'
-import { type HermesMessage, type Invalidation, NO_ROUND, type Validation } from './messages.ts'
+import { type HermesMessage, type Invalidation, NO_INVALIDATION_ROUND, type Validation } from './messages.ts'
 
 /** The effects of a step, beside what it puts into `registers`. */
-export interface Outbox {
+export interface HermesOutbox {
   send(to: ServerId, message: HermesMessage): void
   reply(request: RequestId, result: WriteResult | ReadResult | Failure): void
   /** Tells the manager how this member is doing. */
@@ -64,7 +64,7 @@ export interface InvalidationRound extends Invalidation, Validation {
  * - *write* and *replay*: a `round` with and without answers.
  * - *invalid-write*: invalid, while an older round of the key is still in `HermesState.rounds`.
  */
-export interface KeyWithPendingWrites {
+export interface InvalidOrPendingKey {
   readonly key: Key
   /** The newest register of the key. */
   register: TaggedRegister
@@ -125,7 +125,7 @@ export interface ReplyAwaitingSync {
 }
 
 /** The answer to a read that found no lease. It may leave once all peers have echoed `probe`. */
-export interface ReadAwaitingMembershipProof {
+export interface AnswerAwaitingMembershipProof {
   readonly request: RequestId
   readonly result: ReadResult | WriteResult
   readonly probe: number
@@ -168,9 +168,9 @@ export interface HermesState {
   peers: readonly HermesPeer[]
   lastReport: ReplicaReport | null
 
-  readonly keys: ShortLivedEntryMap<Key, KeyWithPendingWrites>
+  readonly keys: ShortLivedEntryMap<Key, InvalidOrPendingKey>
   /** The valid keys that have got writes in this iteration. */
-  due: KeyWithPendingWrites[]
+  due: InvalidOrPendingKey[]
   /** The open rounds by number, oldest first. */
   readonly rounds: ShortLivedEntryMap<number, InvalidationRound>
   lastRound: number
@@ -183,7 +183,7 @@ export interface HermesState {
   /** The answers to peers that wait for a sync, in the order of their sync points. */
   replies: ReplyAwaitingSync[]
   lastProbe: number
-  unconfirmed: ReadAwaitingMembershipProof[]
+  unconfirmed: AnswerAwaitingMembershipProof[]
 
   updateCount: number
   updateBytes: number
@@ -199,7 +199,7 @@ export interface HermesOptions {
   readonly limits?: Partial<ChainLimits>
 }
 
-export const createHermes = ({
+export const createHermesState = ({
   chain,
   self,
   incarnation,
@@ -225,7 +225,7 @@ export const createHermes = ({
   keys: new ShortLivedEntryMap(),
   due: [],
   rounds: new ShortLivedEntryMap(),
-  lastRound: NO_ROUND,
+  lastRound: NO_INVALIDATION_ROUND,
   unsent: [],
   inFlightBytes: 0,
   unsynced: [],
@@ -244,28 +244,30 @@ export function selfMember({ config, self, incarnation, alive }: HermesState): M
   return member?.incarnation === incarnation ? member : null
 }
 
-export const isJoiningMember = ({ config, self, incarnation, alive }: HermesState): boolean =>
+export const isSelfJoining = ({ config, self, incarnation, alive }: HermesState): boolean =>
   alive && config?.joining?.server === self && config.joining.incarnation === incarnation
 
-export const isPhaseDurable = ({ registers, readyAt }: HermesState): boolean => registers.durable >= readyAt
+export const isCurrentPhaseSyncedToDisk = ({ registers, readyAt }: HermesState): boolean =>
+  registers.durable >= readyAt
 
-export const isServing = (state: HermesState): boolean => state.phase === 'serving' && isPhaseDurable(state)
+export const isServing = (state: HermesState): boolean =>
+  state.phase === 'serving' && isCurrentPhaseSyncedToDisk(state)
 
 export const hasLease = ({ nowMs, leaseUntil }: HermesState): boolean => nowMs < leaseUntil
 
 /** Begins to track a valid key. */
-export function trackKeyWithPendingWrites(
+export function beginTrackingKey(
   state: HermesState,
   key: Key,
   register: TaggedRegister,
-): KeyWithPendingWrites {
-  const busy: KeyWithPendingWrites = {
+): InvalidOrPendingKey {
+  const busy: InvalidOrPendingKey = {
     key,
     register,
     isValid: true,
     round: null,
     coordinator: null,
-    coordinatorRound: NO_ROUND,
+    coordinatorRound: NO_INVALIDATION_ROUND,
     invalidSinceMs: state.nowMs,
     reads: [],
     writes: [],

@@ -2,7 +2,13 @@
 import { asMillis, NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { ProtocolEvent } from '../../base-host.ts'
-import { beginRoundsForNewWrites, countOwnAcks, onAck, onAckWithHigherTag, onWrite } from './coordinator.ts'
+import {
+  beginRoundsForNewWrites,
+  countOwnAcks,
+  onAckWithHigherTag,
+  onInvalidationAck,
+  onWrite,
+} from './coordinator.ts'
 import { onCopyPage, onCopyRequest, requestStoreCopyPage } from './copy.ts'
 import { onInvalidation, onValidation } from './follower.ts'
 import {
@@ -18,7 +24,7 @@ import { onConfig, sendReportToManager, stopServing } from './membership.ts'
 import type { HermesBatch, HermesMessage } from './messages.ts'
 import { onRead, sendMembershipConfirmedAnswers } from './reads.ts'
 import { onProbeEcho, recoverLostMessagesOnTick } from './repair.ts'
-import type { HermesPeer, HermesState, Outbox } from './state.ts'
+import type { HermesOutbox, HermesPeer, HermesState } from './state.ts'
 
 export type HermesEvent = ProtocolEvent<HermesMessage>
 
@@ -26,7 +32,7 @@ export type HermesEvent = ProtocolEvent<HermesMessage>
  * Handles one event. The same state and event always give the same effects. The caller logs what
  * `state.registers` has taken after a `flush`, and tells it of a sync before the `durable` event.
  */
-export function step(state: HermesState, event: HermesEvent, out: Outbox): void {
+export function step(state: HermesState, event: HermesEvent, out: HermesOutbox): void {
   switch (event.type) {
     case 'clock':
       state.nowMs = event.nowMs
@@ -72,13 +78,13 @@ export function step(state: HermesState, event: HermesEvent, out: Outbox): void 
   }
 }
 
-function stop(state: HermesState, reason: string, out: Outbox): void {
+function stop(state: HermesState, reason: string, out: HermesOutbox): void {
   state.alive = false
   state.leaseUntil = asMillis(0)
   stopServing(state, reason, out)
 }
 
-function onMessage(state: HermesState, from: ServerId, message: HermesMessage, out: Outbox): void {
+function onMessage(state: HermesState, from: ServerId, message: HermesMessage, out: HermesOutbox): void {
   if (message.type === 'config') return onConfig(state, message.config, out)
   // Mutant: hermes-no-fence
   if (message.epoch !== (state.config?.epoch ?? NO_EPOCH)) return exchangeConfig(state, from, message, out)
@@ -103,7 +109,12 @@ function onMessage(state: HermesState, from: ServerId, message: HermesMessage, o
  * Answers a message of another epoch, which is dropped. A sender that is behind gets the configuration. One
  * that is ahead gets an empty batch, and so sends its own. That works while the coordinators are down.
  */
-function exchangeConfig(state: HermesState, from: ServerId, { epoch }: HermesMessage, out: Outbox): void {
+function exchangeConfig(
+  state: HermesState,
+  from: ServerId,
+  { epoch }: HermesMessage,
+  out: HermesOutbox,
+): void {
   const { config } = state
   if (config !== null && epoch < config.epoch) out.send(from, { type: 'config', epoch: config.epoch, config })
   else if (state.alive) sendBatch(state, from, emptyOutgoingBatch(), out)
@@ -116,13 +127,13 @@ function greet(state: HermesState, peer: HermesPeer): void {
 }
 
 /** Handles the VALs first, because the INV of a key's next write may be in the same batch. */
-function onBatch(state: HermesState, peer: HermesPeer, batch: HermesBatch, out: Outbox): void {
+function onBatch(state: HermesState, peer: HermesPeer, batch: HermesBatch, out: HermesOutbox): void {
   peer.oldestOpen = batch.oldestOpen
   for (const val of batch.vals) onValidation(state, val, out)
   for (const inv of batch.invs) onInvalidation(state, peer, inv, out)
   for (const number of batch.acks) {
     const round = state.rounds.get(number)
-    if (round !== undefined) onAck(state, round, peer.bit, out)
+    if (round !== undefined) onInvalidationAck(state, round, peer.bit, out)
   }
   for (const number of batch.overtaken) {
     const round = state.rounds.get(number)
@@ -136,7 +147,7 @@ function onBatch(state: HermesState, peer: HermesPeer, batch: HermesBatch, out: 
   replyToEchoProbe(state, peer)
 }
 
-function flush(state: HermesState, out: Outbox): void {
+function flush(state: HermesState, out: HermesOutbox): void {
   beginRoundsForNewWrites(state, out)
   countOwnAcks(state, out)
   sendMembershipConfirmedAnswers(state, out)

@@ -26,7 +26,7 @@ export interface Segment {
 }
 
 /** The segment being written. */
-export interface OpenSegment extends Segment {
+export interface WritableSegment extends Segment {
   readonly fd: number
   /** Size of the header and the records. */
   bytes: number
@@ -78,7 +78,7 @@ export function listSegments(directory: string): { number: number; file: string 
  * Creates an empty segment. It gets its name only when its header and the directory are on the disk, so after
  * a power cut it is either whole or absent. The caller must have synced the previous segment.
  */
-export function createSegment(directory: string, options: NewSegmentOptions): OpenSegment {
+export function createSegment(directory: string, options: NewSegmentOptions): WritableSegment {
   const segment = beginSegment(directory, options)
   try {
     fs.fsyncSync(segment.fd)
@@ -95,7 +95,7 @@ export function createSegment(directory: string, options: NewSegmentOptions): Op
 export async function createSegmentAsync(
   directory: string,
   options: NewSegmentOptions,
-): Promise<OpenSegment> {
+): Promise<WritableSegment> {
   const segment = beginSegment(directory, options)
   try {
     await fsync(segment.fd)
@@ -112,7 +112,7 @@ export async function createSegmentAsync(
 function beginSegment(
   directory: string,
   { number, owner, firstPosition, salt }: NewSegmentOptions,
-): OpenSegment {
+): WritableSegment {
   const file = join(directory, fileName(number))
   const header = encodeSegmentHeader({ owner, salt, firstPosition })
   const fd = fs.openSync(`${file}.tmp`, 'w')
@@ -130,14 +130,14 @@ function beginSegment(
  * Opens a segment for appending, and truncates it after its valid records. It is always synced, because the
  * records of a killed process may be only in the page cache.
  */
-export function reopenSegment(segment: Segment, validBytes: number): OpenSegment {
+export function reopenSegment(segment: Segment, validBytes: number): WritableSegment {
   const fd = fs.openSync(segment.file, 'r+')
   if (fs.fstatSync(fd).size !== validBytes) fs.ftruncateSync(fd, validBytes)
   fs.fsyncSync(fd)
   return { ...segment, fd, bytes: validBytes, reservedBytes: validBytes }
 }
 
-export const needsPreallocation = (segment: OpenSegment): boolean =>
+export const needsPreallocation = (segment: WritableSegment): boolean =>
   segment.reservedBytes - segment.bytes < RESERVE_BYTES
 
 /**
@@ -149,7 +149,7 @@ export const needsPreallocation = (segment: OpenSegment): boolean =>
  * The zeros are written in a pool thread, because a write that extends a file may block while the file system
  * commits its journal. Until this resolves, nothing may be written beyond `reservedBytes`.
  */
-export async function preallocate(segment: OpenSegment): Promise<void> {
+export async function preallocate(segment: WritableSegment): Promise<void> {
   const from = Math.max(segment.reservedBytes, segment.bytes)
   try {
     segment.reservedBytes = from + (await write(segment.fd, ZEROS, from))
@@ -160,7 +160,7 @@ export async function preallocate(segment: OpenSegment): Promise<void> {
 }
 
 /** Cuts the unused preallocated zeros off the end of a log file that will get no more records. */
-export function trimPreallocation(segment: OpenSegment): void {
+export function trimPreallocation(segment: WritableSegment): void {
   if (segment.reservedBytes <= segment.bytes) return
   fs.ftruncateSync(segment.fd, segment.bytes)
   segment.reservedBytes = segment.bytes

@@ -17,7 +17,6 @@ import {
   deleteUnfinishedSegments,
   type NewSegmentOptions,
   needsPreallocation,
-  type OpenSegment,
   preallocate,
   randomChecksumSalt,
   reopenSegment,
@@ -25,6 +24,7 @@ import {
   syncDirectory,
   syncDirectoryAsync,
   trimPreallocation,
+  type WritableSegment,
   writeFully,
 } from './segments.ts'
 
@@ -107,7 +107,7 @@ export class Wal {
   #nextPolicy: FsyncPolicy
   readonly #segmentBytesMax: number
   #closedSegments: Segment[] = []
-  #segment: OpenSegment | null = null
+  #segment: WritableSegment | null = null
   #chunks: Chunk[] = []
   #spare: Buffer | null = null
   #appended = 0
@@ -389,7 +389,7 @@ export class Wal {
   }
 
   /** Whether the pending records fit into the preallocated space. */
-  #fits(segment: OpenSegment): boolean {
+  #fits(segment: WritableSegment): boolean {
     let end = segment.bytes
     for (const chunk of this.#chunks) end += chunk.used
     return end <= segment.reservedBytes
@@ -399,7 +399,7 @@ export class Wal {
    * Writes the pending records to the file, on the main thread. A write only fills the page cache, so it
    * takes less time than passing the work to a pool thread and back.
    */
-  #writeChunks(segment: OpenSegment): void {
+  #writeChunks(segment: WritableSegment): void {
     const buffers: Buffer[] = []
     const position = segment.bytes
     let count = 0
@@ -419,7 +419,7 @@ export class Wal {
   }
 
   /** Syncs in a pool thread, however fast the disk is. If it hangs, the process must be able to say so. */
-  async #sync(segment: OpenSegment, when?: 'the last time'): Promise<void> {
+  async #sync(segment: WritableSegment, when?: 'the last time'): Promise<void> {
     const written = this.#written
     this.#syncs++
     const begunMs = performance.now()
@@ -438,14 +438,14 @@ export class Wal {
   }
 
   /** Preallocates space with zeros, if the policy is `sync` and little space is left. */
-  #reserveAhead(segment: OpenSegment): void {
+  #reserveAhead(segment: WritableSegment): void {
     if (this.#policy !== 'sync' || !needsPreallocation(segment)) return
     this.#reserving ??= preallocate(segment).finally(() => {
       this.#reserving = null
     })
   }
 
-  #syncAside(segment: OpenSegment): void {
+  #syncAside(segment: WritableSegment): void {
     if (this.#synced === this.#written) return // the sync was requested during an earlier one that covered it
     this.#aside ??= this.#sync(segment)
       .catch((error) => this.#fail(error))
@@ -456,7 +456,7 @@ export class Wal {
   }
 
   /** Begins the next file (segment) of the log. The full file is synced before the next one is created. */
-  async #nextSegment(segment: OpenSegment): Promise<OpenSegment> {
+  async #nextSegment(segment: WritableSegment): Promise<WritableSegment> {
     await this.#aside
     await this.#reserving
     trimPreallocation(segment)
@@ -469,7 +469,7 @@ export class Wal {
    * because only `sync` preallocates zeros, and its records mark durability differently (see `vouches`).
    * Records that were encoded under the old policy are written to the old file.
    */
-  async #changePolicy(segment: OpenSegment): Promise<OpenSegment> {
+  async #changePolicy(segment: WritableSegment): Promise<WritableSegment> {
     await this.#aside
     await this.#reserving
     while (this.#chunks.length > 0) this.#writeChunks(segment)
@@ -480,7 +480,7 @@ export class Wal {
     return this.#segmentAfter(segment)
   }
 
-  async #segmentAfter(segment: OpenSegment): Promise<OpenSegment> {
+  async #segmentAfter(segment: WritableSegment): Promise<WritableSegment> {
     const onEnded = this.#options.beginSync?.()
     try {
       return this.#replace(segment, await createSegmentAsync(this.#directory, this.#headerAfter(segment)))
@@ -489,12 +489,12 @@ export class Wal {
     }
   }
 
-  #headerAfter({ number, salt }: OpenSegment): NewSegmentOptions {
+  #headerAfter({ number, salt }: WritableSegment): NewSegmentOptions {
     return { owner: this.#options.owner, number: number + 1, firstPosition: this.#written + 1, salt }
   }
 
   /** Closes a full segment, and continues in the next one. */
-  #replace(segment: OpenSegment, next: OpenSegment): OpenSegment {
+  #replace(segment: WritableSegment, next: WritableSegment): WritableSegment {
     this.#segment = next
     fs.closeSync(segment.fd)
     this.#closedSegments.push(segment)

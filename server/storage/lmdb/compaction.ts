@@ -46,7 +46,7 @@ const KEPT_BYTES = 64 * 1024
 const copyPathOf = (path: string): string => join(path, 'compacting')
 
 /** Deletes the copy that a crash has left in a store's directory. */
-export const deleteUnfinishedCopy = (path: string): void =>
+export const deleteUnfinishedCompactionCopy = (path: string): void =>
   fs.rmSync(copyPathOf(path), { recursive: true, force: true })
 
 /**

@@ -1,6 +1,6 @@
 import type { Database, RootDatabase, RootDatabaseOptions } from 'lmdb'
 import {
-  hashKeySegment,
+  hashKeyThroughSegment,
   isLongKey,
   KEY_SEGMENT_BYTES,
   longKeyMarkerRowKey,
@@ -108,7 +108,7 @@ export class OrderedTable {
         continue
       }
       const segment = rest.slice(0, KEY_SEGMENT_BYTES)
-      const below = { before: before + segment, branch: hashKeySegment(branch || this.#name, segment) }
+      const below = { before: before + segment, branch: hashKeyThroughSegment(branch || this.#name, segment) }
       yield* this.#rows(below, start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '', transaction)
     }
   }
@@ -142,7 +142,7 @@ function pathOf(
   let [branch, rest] = ['', key]
   while (isLongKey(rest)) {
     const row = branch + longKeyMarkerRowKey(rest)
-    branch = hashKeySegment(branch || name, rest.slice(0, KEY_SEGMENT_BYTES))
+    branch = hashKeyThroughSegment(branch || name, rest.slice(0, KEY_SEGMENT_BYTES))
     markers.push({ database: markers.length === 0 ? name : 'tails', row, branch })
     rest = rest.slice(KEY_SEGMENT_BYTES)
   }

@@ -1,4 +1,4 @@
-import type { ExpiringKey, SessionRecord, StoreMeta } from '../../../chain/store/clean-store.ts'
+import type { ClientSessionRecord, ExpiryIndexEntry, StoreMeta } from '../../../chain/store/clean-store.ts'
 import { ExpiryIndex, OrderedKeys } from '../../../chain/store/memory-store.ts'
 import { asMillis, type Key, type Millis, type Seq, type SessionId } from '../../../protocol/ids.ts'
 
@@ -96,7 +96,7 @@ export class UnflushedWriteOverlay {
     return this.#keys.from(start)
   }
 
-  due(wallMs: Millis, from: ExpiringKey): Generator<ExpiringKey, void> {
+  due(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
     return this.#expiries.until(wallMs, from)
   }
 }
@@ -112,5 +112,5 @@ export interface SealedOverlay {
    * The client sessions that this batch changes, as they were when the batch was frozen. An expired session
    * is null.
    */
-  readonly sessions: ReadonlyMap<SessionId, SessionRecord | null>
+  readonly sessions: ReadonlyMap<SessionId, ClientSessionRecord | null>
 }

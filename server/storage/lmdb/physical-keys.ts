@@ -45,7 +45,7 @@ let lastHashed = { parent: '', segment: '', hash: '' }
  *
  * @param parent - the branch of the previous segment. For a first segment, it is the name of the database.
  */
-export function hashKeySegment(parent: string, segment: string): string {
+export function hashKeyThroughSegment(parent: string, segment: string): string {
   if (lastHashed.segment !== segment || lastHashed.parent !== parent) {
     const hash = createHash('sha256').update(parent, 'latin1').update(segment, 'latin1').digest()
     lastHashed = { parent, segment, hash: hash.toString('latin1') }
@@ -62,7 +62,7 @@ export function encodeOrderedNumber(value: number): string {
 
 export const ORDERED_NUMBER_BYTES = 8
 
-export const readOrderedNumber = (key: PhysicalKey) =>
+export const decodeOrderedNumber = (key: PhysicalKey) =>
   Buffer.from(key.slice(0, ORDERED_NUMBER_BYTES), 'latin1').readDoubleBE(0)
 
 /** Writes keys straight into LMDB's own buffer, so that a read allocates nothing for them. */

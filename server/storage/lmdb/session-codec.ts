@@ -1,12 +1,12 @@
-import type { SessionRecord } from '../../../chain/store/clean-store.ts'
-import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import type { ClientSessionRecord } from '../../../chain/store/clean-store.ts'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import { readWriteResult, writeWriteResult } from '../../../protocol/codec/command-fields.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../../protocol/codec/fields.ts'
 import { asSeq, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
 
 /** Encodes a client session for the store. */
-export function encodeSession(record: SessionRecord): Uint8Array {
+export function encodeClientSessionRecord(record: ClientSessionRecord): Uint8Array {
   const payload = beginPayload()
   payload.count(record.session)
   payload.count(record.lastSeq)
@@ -16,11 +16,11 @@ export function encodeSession(record: SessionRecord): Uint8Array {
     to.count(origin.answeredBelow)
     writeWriteResult(to, origin.result)
   })
-  if (record.owner !== OPERATOR_SESSION_OWNER) payload.text(record.owner)
+  if (record.owner !== NON_USER_SESSION_OWNER) payload.text(record.owner)
   return payload.end()
 }
 
-export function decodeSession(bytes: Uint8Array): SessionRecord {
+export function decodeClientSessionRecord(bytes: Uint8Array): ClientSessionRecord {
   const reader = new FieldReader(bytes)
   const session = asSessionId(reader.count())
   const lastSeq = asSeq(reader.count())
@@ -34,7 +34,7 @@ export function decodeSession(bytes: Uint8Array): SessionRecord {
     },
   }))
   // A session without an owner field belongs to the operators.
-  const owner = reader.done ? OPERATOR_SESSION_OWNER : reader.text()
+  const owner = reader.done ? NON_USER_SESSION_OWNER : reader.text()
   reader.end()
   return { session, owner, lastSeq, origins }
 }

@@ -3,20 +3,20 @@ import type { FileHandle } from 'node:fs/promises'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { open } from 'lmdb'
 import * as v from 'valibot'
-import type { SessionRecord } from '../../../chain/store/clean-store.ts'
+import type { ClientSessionRecord } from '../../../chain/store/clean-store.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
 import { epochSchema, parseJsonOrThrow, type Schema, seqSchema } from '../../../protocol/json.ts'
 import { asError } from '../../../runtime/as-error.ts'
 import { checkDiskHasRoom } from '../../../runtime/storage/disk-space.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
-import { compactFile, deleteUnfinishedCopy, freeReplacedFileBlocks } from './compaction.ts'
+import { compactFile, deleteUnfinishedCompactionCopy, freeReplacedFileBlocks } from './compaction.ts'
 import { buildLmdbOpenOptions, LOCK_FILE, PAGE_BYTES, storeFileBytes } from './file-options.ts'
 import { type BinaryDatabase, type OrderedTableRow, openBinaryDatabase } from './ordered-table.ts'
 import type { SealedOverlay, StoreMetaAfterOverlay, UnflushedItem } from './overlay.ts'
 import { encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
 import { EncodedWriteBatch, SUB_DATABASE_NAMES } from './prepared-writes.ts'
-import { decodeSession, encodeSession } from './session-codec.ts'
+import { decodeClientSessionRecord, encodeClientSessionRecord } from './session-codec.ts'
 import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
 import { runInWriterThread } from './writer-thread.ts'
 
@@ -118,7 +118,7 @@ export class StoreFile implements CompactableFile {
   constructor(path: string) {
     this.#path = path
     fs.mkdirSync(path, { recursive: true })
-    deleteUnfinishedCopy(path)
+    deleteUnfinishedCompactionCopy(path)
     const fileBytes = storeFileBytes(path)
     if (fileBytes === 0 || storeFileBytes(path, LOCK_FILE) === 0) checkDiskHasRoom(path)
     if (fileBytes === 0) return
@@ -149,8 +149,9 @@ export class StoreFile implements CompactableFile {
     return metaIn(this.#file.state, this.#path)
   }
 
-  *readSessions(): Generator<SessionRecord, void> {
-    for (const { value } of this.#file.sessions.getRange({ start: '' })) yield decodeSession(value)
+  *readSessions(): Generator<ClientSessionRecord, void> {
+    for (const { value } of this.#file.sessions.getRange({ start: '' }))
+      yield decodeClientSessionRecord(value)
   }
 
   /** Begins a read transaction, which sees the items as they are now. */
@@ -274,7 +275,7 @@ async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: ()
   }
   for (const [session, record] of sessions) {
     if (record === null) writes.remove('sessions', encodeOrderedNumber(session))
-    else writes.put('sessions', encodeOrderedNumber(session), encodeSession(record))
+    else writes.put('sessions', encodeOrderedNumber(session), encodeClientSessionRecord(record))
   }
   putMeta({ format: FORMAT, ...meta }, writes)
   return writes.end()

@@ -1,10 +1,10 @@
 import type { RootDatabase } from 'lmdb'
-import type { ExpiringKey, StoredItem } from '../../../chain/store/clean-store.ts'
+import type { ExpiryIndexEntry, StoredItem } from '../../../chain/store/clean-store.ts'
 import { KEYS_ONLY_EMPTY_VALUE } from '../../../chain/store/memory-store.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
 import { type LmdbTransaction, OrderedTable, type OrderedTableRow } from './ordered-table.ts'
-import { encodeOrderedNumber, ORDERED_NUMBER_BYTES, readOrderedNumber } from './physical-keys.ts'
+import { decodeOrderedNumber, encodeOrderedNumber, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
 import type { EncodedWriteBatch } from './prepared-writes.ts'
 
 /** The size of the version and the expiry time, which precede the value in a row. */
@@ -72,9 +72,9 @@ export class LmdbExpiryIndex {
   }
 
   /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
-  *until(wallMs: Millis, from: ExpiringKey): Generator<ExpiringKey, void> {
+  *until(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
     for (const { key } of this.#table.from(encodeOrderedNumber(from.at) + from.key)) {
-      const at = asMillis(readOrderedNumber(key))
+      const at = asMillis(decodeOrderedNumber(key))
       if (at > wallMs) return
       yield { key: asKey(key.slice(ORDERED_NUMBER_BYTES)), at }
     }

@@ -1,15 +1,15 @@
-import type { KeyFactsShownByOperation } from './facts.ts'
+import type { OperationKeyObservations } from './facts.ts'
 
 /**
  * Finds the operations that must be dropped together with a write when a history is shrunk. Dropping a write
  * that no operation can have observed is safe. Dropping an observed write would make the history fail for a
  * new reason, which would explain nothing.
  */
-export class WriteDependencies {
-  readonly #facts: readonly KeyFactsShownByOperation[]
+export class WriteDependentsFinder {
+  readonly #facts: readonly OperationKeyObservations[]
   readonly #keys = new Map<string, KeyUsers>()
 
-  constructor(facts: readonly KeyFactsShownByOperation[]) {
+  constructor(facts: readonly OperationKeyObservations[]) {
     this.#facts = facts
     for (const [i, { writes, shows, misses, vague }] of facts.entries()) {
       for (const { key, isAppend } of writes) if (isAppend) this.#usersOf(key).isAppended = true

@@ -9,7 +9,7 @@ import type {
 } from '../operations.ts'
 
 /** A key and its value. A null value means that the key is absent. */
-export interface KeyValueFact {
+export interface ObservedKeyValue {
   readonly key: string
   readonly value: string | null
   readonly version?: number
@@ -19,7 +19,7 @@ export interface KeyValueFact {
  * What an operation and its answer reveal about its keys, in a form common to all models. A history of a
  * single register is treated as one of the key ''.
  */
-export interface KeyFactsShownByOperation {
+export interface OperationKeyObservations {
   /** The operation changed nothing, so removing it cannot make a correct history incorrect. */
   readonly isRead: boolean
   /**
@@ -33,12 +33,12 @@ export interface KeyFactsShownByOperation {
     readonly version?: number
   }[]
   /** Values that the operation found. Its answer either contains them or implies them. */
-  readonly shows: readonly KeyValueFact[]
+  readonly shows: readonly ObservedKeyValue[]
   /**
    * Values that the operation is known not to have found, such as the expected value of a compare-and-set
    * that failed.
    */
-  readonly misses: readonly KeyValueFact[]
+  readonly misses: readonly ObservedKeyValue[]
   /**
    * Keys that the answer depends on, although it does not show their values. A condition on a key's version
    * is an example.
@@ -46,7 +46,7 @@ export interface KeyFactsShownByOperation {
   readonly vague: readonly string[]
 }
 
-const NOTHING: KeyFactsShownByOperation = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
+const NOTHING: OperationKeyObservations = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
 
 /**
  * Converts an operation on a single register into a key-value operation on the key ''. Values become text, so
@@ -72,7 +72,7 @@ export function toKeyValueOperation(operation: HistoryOperation): HistoryOperati
   )
 }
 
-export function extractKeyFactsFromOperation(operation: HistoryOperation): KeyFactsShownByOperation {
+export function extractKeyObservations(operation: HistoryOperation): OperationKeyObservations {
   const { input, output } = toKeyValueOperation(operation)
   const version = output?.version
   const tag = version === undefined ? {} : { version }
@@ -108,7 +108,7 @@ function casFacts(
   input: Extract<KvInput, { f: 'cas' }>,
   output: KvOutput | null,
   tag: { version?: number },
-): KeyFactsShownByOperation {
+): OperationKeyObservations {
   const { key, expect, value } = input
   if (output?.matched !== false)
     return { ...NOTHING, ...expected(key, expect), writes: [{ key, value, isAppend: false, ...tag }] }
@@ -122,7 +122,7 @@ function transactionFacts(
   input: Extract<KvInput, { f: 'txn' }>,
   output: KvOutput | null,
   tag: { version?: number },
-): KeyFactsShownByOperation {
+): OperationKeyObservations {
   const compares = input.compares.map(({ key, expect }) => expected(key, expect))
   const reads = toldOf(input.reads, output?.reads)
   if (output?.applied === false)
@@ -136,7 +136,7 @@ function transactionFacts(
   }
 }
 
-function expected(key: string, expect: KvWriteCondition): Pick<KeyFactsShownByOperation, 'shows' | 'vague'> {
+function expected(key: string, expect: KvWriteCondition): Pick<OperationKeyObservations, 'shows' | 'vague'> {
   return 'version' in expect
     ? { shows: [], vague: [key] }
     : { shows: [{ key, value: expect.value }], vague: [] }
@@ -146,7 +146,7 @@ function expected(key: string, expect: KvWriteCondition): Pick<KeyFactsShownByOp
 const toldOf = (
   keys: readonly string[],
   found: readonly (KvVersionedValue | null | undefined)[] = [],
-): KeyValueFact[] =>
+): ObservedKeyValue[] =>
   keys.flatMap((key, i) => {
     const value = found[i]
     return value === undefined ? [] : [{ key, ...(value ?? { value: null }) }]

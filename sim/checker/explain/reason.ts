@@ -1,19 +1,19 @@
 import { isOperationCompleted } from '../event-list.ts'
 import type { HistoryOperation } from '../operations.ts'
-import { extractKeyFactsFromOperation, type KeyFactsShownByOperation, type KeyValueFact } from './facts.ts'
+import { extractKeyObservations, type ObservedKeyValue, type OperationKeyObservations } from './facts.ts'
 import { operationLabel } from './labels.ts'
 import { formatLabelValue } from './text.ts'
 
 interface Known {
   readonly operation: HistoryOperation
-  readonly facts: KeyFactsShownByOperation
+  readonly facts: OperationKeyObservations
 }
 
 /**
  * Explains a failing history in words, if it shows a common kind of bug. Otherwise reports only that no order
  * explains the history.
  */
-export function explainViolation(
+export function explainLinearizabilityViolation(
   part: readonly HistoryOperation[],
   smallest: readonly HistoryOperation[],
   initial: string | null,
@@ -42,7 +42,7 @@ export function explainViolation(
 
 const known = (operation: HistoryOperation): Known => ({
   operation,
-  facts: extractKeyFactsFromOperation(operation),
+  facts: extractKeyObservations(operation),
 })
 const ended = (a: HistoryOperation, b: HistoryOperation) => a.return < b.call
 const time = (value: number) => String(Math.round(value * 1000) / 1000)
@@ -56,7 +56,7 @@ const times = ({ call, return: end }: HistoryOperation) =>
  * Finds the operations that can have written this value. Returns null if that cannot be determined, because
  * the key has appends or writes of unknown values.
  */
-function writersOf(shown: KeyValueFact, all: readonly Known[], except: Known): readonly Known[] | null {
+function writersOf(shown: ObservedKeyValue, all: readonly Known[], except: Known): readonly Known[] | null {
   const writes = all.flatMap((each) => each.facts.writes.filter(({ key }) => key === shown.key))
   if (writes.some(({ isAppend, value }) => isAppend || value === undefined)) return null
   return all.filter(
@@ -67,7 +67,7 @@ function writersOf(shown: KeyValueFact, all: readonly Known[], except: Known): r
 
 function nothingWrote(
   reader: Known,
-  shown: KeyValueFact,
+  shown: ObservedKeyValue,
   all: readonly Known[],
   initial: string | null,
 ): string | null {
@@ -88,7 +88,7 @@ function nothingWrote(
  * Describes a stale read: its value was overwritten before the read began. The text names the overwriting
  * write.
  */
-function staleRead(reader: Known, shown: KeyValueFact, few: readonly Known[]): string | null {
+function staleRead(reader: Known, shown: ObservedKeyValue, few: readonly Known[]): string | null {
   // `few` is the shrunk history. It includes the write of this value, because shrinking never drops a write
   // while it keeps a read of that write.
   const writers = writersOf(shown, few, reader)
@@ -109,7 +109,7 @@ function staleRead(reader: Known, shown: KeyValueFact, few: readonly Known[]): s
  * Describes a read that misses an append. If a key is only appended to, a read must return what earlier reads
  * returned, followed by every other append that completed before the read.
  */
-function missedAppend(reader: Known, shown: KeyValueFact, few: readonly Known[]): string | null {
+function missedAppend(reader: Known, shown: ObservedKeyValue, few: readonly Known[]): string | null {
   const value = shown.value ?? ''
   const earlier = few.filter(({ operation }) => ended(operation, reader.operation))
   const writes = few.flatMap(({ facts }) => facts.writes.filter(({ key }) => key === shown.key))
@@ -126,7 +126,7 @@ function missedAppend(reader: Known, shown: KeyValueFact, few: readonly Known[])
 }
 
 /** Describes a read that returns an older state than an earlier read did. */
-function wentBack(reader: Known, shown: KeyValueFact, few: readonly Known[]): string | null {
+function wentBack(reader: Known, shown: ObservedKeyValue, few: readonly Known[]): string | null {
   for (const earlier of few) {
     if (!ended(earlier.operation, reader.operation)) continue
     for (const before of earlier.facts.shows) {
@@ -144,8 +144,8 @@ function wentBack(reader: Known, shown: KeyValueFact, few: readonly Known[]): st
 }
 
 /** Whether every write of the value `older` had ended before any write of the value `newer` began. */
-function isOrdered(few: readonly Known[], older: KeyValueFact, newer: KeyValueFact): boolean {
-  const wrote = (told: KeyValueFact) =>
+function isOrdered(few: readonly Known[], older: ObservedKeyValue, newer: ObservedKeyValue): boolean {
+  const wrote = (told: ObservedKeyValue) =>
     few.filter(({ facts }) => facts.writes.some(({ key, value }) => key === told.key && value === told.value))
   const [before, after] = [wrote(older), wrote(newer)]
   return after.length > 0 && before.every((a) => after.every((b) => ended(a.operation, b.operation)))
@@ -229,5 +229,5 @@ function sameNumber(few: readonly Known[]): string | null {
   return null
 }
 
-const told = ({ value, version }: KeyValueFact) =>
+const told = ({ value, version }: ObservedKeyValue) =>
   `${formatLabelValue(value)}${version === undefined ? '' : ` (version ${version})`}`

@@ -12,7 +12,7 @@ import {
 type Cells = ReadonlyMap<string, ModelKeyState>
 
 /** The keys that an operation reads or writes. */
-export function operationKeys(input: KvInput): readonly string[] {
+export function kvOperationKeys(input: KvInput): readonly string[] {
   if (input.f === 'multi-get') return input.keys
   if (input.f !== 'txn') return [input.key]
   const { compares, reads, writes } = input

@@ -1,9 +1,9 @@
 import { StringInterner } from '../../interner.ts'
-import { extractKeyFactsFromOperation, toKeyValueOperation } from '../explain/facts.ts'
+import { extractKeyObservations, toKeyValueOperation } from '../explain/facts.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../machine.ts'
 import type { HistoryOperation, KvInput, KvOutput } from '../operations.ts'
 import { describeKeyState, keyStateFingerprint, type ModelKeyState } from './key-state.ts'
-import { applyToKeyValueModel, operationKeys } from './key-value-step.ts'
+import { applyToKeyValueModel, kvOperationKeys } from './key-value-step.ts'
 import type { HistoryPartition, SequentialModel } from './model.ts'
 import { ValuesObservedInHistory } from './observed-values.ts'
 
@@ -41,7 +41,7 @@ function partsOf(operations: readonly KvOperation[]): readonly HistoryPartition[
     return root
   }
   for (const { input } of operations) {
-    const [first = '', ...others] = operationKeys(input)
+    const [first = '', ...others] = kvOperationKeys(input)
     if (!parents.has(first)) parents.set(first, first)
     for (const other of others) {
       if (!parents.has(other)) parents.set(other, other)
@@ -50,7 +50,7 @@ function partsOf(operations: readonly KvOperation[]): readonly HistoryPartition[
   }
   const parts = new Map<string, { keys: Set<string>; operations: KvOperation[] }>()
   for (const operation of operations) {
-    const keys = operationKeys(operation.input)
+    const keys = kvOperationKeys(operation.input)
     const root = rootOf(keys[0] ?? '')
     const part = parts.get(root) ?? { keys: new Set(), operations: [] }
     parts.set(root, part)
@@ -81,12 +81,12 @@ class KeyValueMachine implements ModelStateMachine {
 
   constructor(operations: readonly KvOperation[], initial: string | null) {
     this.#operations = operations
-    this.#keys = [...new Set(operations.flatMap(({ input }) => operationKeys(input)))].sort()
+    this.#keys = [...new Set(operations.flatMap(({ input }) => kvOperationKeys(input)))].sort()
     const positions = new Map(this.#keys.map((key, i) => [key, i]))
     this.#positions = operations.map(({ input }) =>
-      operationKeys(input).map((key) => positions.get(key) ?? 0),
+      kvOperationKeys(input).map((key) => positions.get(key) ?? 0),
     )
-    this.#reads = operations.map((operation) => extractKeyFactsFromOperation(operation).isRead)
+    this.#reads = operations.map((operation) => extractKeyObservations(operation).isRead)
     this.#after = versionOrder(operations)
     this.#seen = new ValuesObservedInHistory(operations)
     this.#joinsKeys = this.#positions.some((each) => each.length > 1)
@@ -173,9 +173,9 @@ class KeyValueMachine implements ModelStateMachine {
 function versionOrder(operations: readonly KvOperation[]): Int32Array {
   const chains = new Map<string, { operation: number; version: number; isRead: boolean; call: number }[]>()
   for (const [i, operation] of operations.entries()) {
-    const { isRead, shows, writes } = extractKeyFactsFromOperation(operation)
+    const { isRead, shows, writes } = extractKeyObservations(operation)
     const [told] = isRead ? shows : writes
-    const isAlone = operationKeys(operation.input).length === 1
+    const isAlone = kvOperationKeys(operation.input).length === 1
     if (!isAlone || operation.output === null || told?.version === undefined || told.version === 0) continue
     const chain = chains.get(told.key) ?? []
     chains.set(told.key, chain)

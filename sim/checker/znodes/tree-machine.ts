@@ -2,11 +2,11 @@ import { StringInterner } from '../../interner.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../machine.ts'
 import type { HistoryOperation, ZnodeInput, ZnodeOutput } from '../operations.ts'
 import {
-  applyZnodeOperation,
+  applyToZnodeModel,
   INITIAL_MODEL_ZNODE_TREE,
+  type ModelZnodeOutcome,
   type ModelZnodeTree,
   modelOutcomeMatchesResponse,
-  type ZnodeOperationOutcome,
 } from './tree.ts'
 
 export type ZnodeOperation = HistoryOperation<ZnodeInput, ZnodeOutput>
@@ -77,8 +77,8 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
   }
 
   /** Returns what the operation would do to the tree in this state, and what it would answer. */
-  outcome(state: number, operation: ZnodeOperation): ZnodeOperationOutcome {
-    return applyZnodeOperation(this.#trees.value(this.#states.value(state).tree), operation.input)
+  outcome(state: number, operation: ZnodeOperation): ModelZnodeOutcome {
+    return applyToZnodeModel(this.#trees.value(this.#states.value(state).tree), operation.input)
   }
 
   #step(id: number, index: number): number {
@@ -87,7 +87,7 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
     const { input, output } = operation
     const state = this.#states.value(id)
     const tree = this.#trees.value(state.tree)
-    const outcome = applyZnodeOperation(tree, input)
+    const outcome = applyToZnodeModel(tree, input)
     if (output === null) {
       if (outcome.tree === tree) return ILLEGAL_MODEL_TRANSITION
       return this.#idOf({ tree: this.#treeId(outcome.tree), zxid: state.zxid + 1 })

@@ -26,14 +26,14 @@ const ANY_VERSION = -1
 const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY']
 
 /** The effect of an operation on a tree: a new tree and an answer, or the errors that it may end with. */
-export interface ZnodeOperationOutcome {
+export interface ModelZnodeOutcome {
   readonly tree: ModelZnodeTree
   /** Possible errors; empty where the operation succeeds. */
   readonly errors: readonly string[]
   readonly answer: Omit<ZnodeOutput, 'zxid' | 'error'>
 }
 
-export function applyZnodeOperation(tree: ModelZnodeTree, input: ZnodeInput): ZnodeOperationOutcome {
+export function applyToZnodeModel(tree: ModelZnodeTree, input: ZnodeInput): ModelZnodeOutcome {
   switch (input.f) {
     case 'sync':
       return { tree, errors: [], answer: {} }
@@ -61,7 +61,7 @@ export function applyZnodeOperation(tree: ModelZnodeTree, input: ZnodeInput): Zn
 }
 
 /** Whether the model's outcome matches the answer that the client received. */
-export function modelOutcomeMatchesResponse(outcome: ZnodeOperationOutcome, told: ZnodeOutput): boolean {
+export function modelOutcomeMatchesResponse(outcome: ModelZnodeOutcome, told: ZnodeOutput): boolean {
   if (told.error !== null) return !FORETOLD.includes(told.error) || outcome.errors.includes(told.error)
   if (outcome.errors.length > 0) return false
   const { path, version, data, children } = outcome.answer
@@ -79,7 +79,7 @@ export function parentZnodePath(path: string): string {
   return slash <= 0 ? '/' : path.slice(0, slash)
 }
 
-function create(tree: ModelZnodeTree, input: Extract<ZnodeInput, { f: 'create' }>): ZnodeOperationOutcome {
+function create(tree: ModelZnodeTree, input: Extract<ZnodeInput, { f: 'create' }>): ModelZnodeOutcome {
   const parentPath = parentZnodePath(input.path)
   const parent = tree.get(parentPath)
   if (parent === undefined) return failed(tree, ['NO_NODE'])
@@ -95,7 +95,7 @@ function create(tree: ModelZnodeTree, input: Extract<ZnodeInput, { f: 'create' }
 function remove(
   tree: ModelZnodeTree,
   { path, version }: Extract<ZnodeInput, { f: 'remove' }>,
-): ZnodeOperationOutcome {
+): ModelZnodeOutcome {
   const node = tree.get(path)
   if (node === undefined) return failed(tree, ['NO_NODE'])
   const errors = [
@@ -118,7 +118,7 @@ function childrenOf(tree: ModelZnodeTree, path: string): readonly string[] {
 }
 
 const fits = (version: number, node: ModelZnode) => version === ANY_VERSION || version === node.dataVersion
-const failed = (tree: ModelZnodeTree, errors: readonly string[]): ZnodeOperationOutcome => ({
+const failed = (tree: ModelZnodeTree, errors: readonly string[]): ModelZnodeOutcome => ({
   tree,
   errors,
   answer: {},

@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path'
 import { openLoadTarget } from '../../../compare/load/open-target.ts'
-import type { SingleRequestOperation } from '../../../compare/load/target.ts'
+import type { SingleRequestLoadOperation } from '../../../compare/load/target.ts'
 import type { SystemUnderTest } from '../../../compare/systems/system.ts'
 import { localClusterOf } from '../local-cluster-of.ts'
 
@@ -100,7 +100,7 @@ export function peer({
       const members = await running.members()
       const spec = running.target({ name: 'client1', members, near: members })
       const target = await openLoadTarget(spec, { retries: true })
-      const submit = (operation: SingleRequestOperation) =>
+      const submit = (operation: SingleRequestLoadOperation) =>
         new Promise<void>((done, fail) =>
           target.submit(operation, (error) => (error === null ? done() : fail(new Error(error)))),
         )

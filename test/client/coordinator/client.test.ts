@@ -6,7 +6,7 @@ import type {
 } from '../../../client/coordinator/api.ts'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
-import { createNodeSocketsAndClock } from '../../../client/coordinator/node-platform.ts'
+import { createNodejsSessionEnvironment } from '../../../client/coordinator/node-platform.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
@@ -419,7 +419,7 @@ describe('subscriptions', () => {
     const bugs: unknown[] = []
     const client = openCoordinatorClient(
       { servers: first().address },
-      { ...createNodeSocketsAndClock(null), onBug: (error) => bugs.push(error) },
+      { ...createNodejsSessionEnvironment(null), onBug: (error) => bugs.push(error) },
     )
     clients.push(client)
     const connection = await first().accept()

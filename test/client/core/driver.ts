@@ -4,7 +4,7 @@ import type {
   OperationResult,
   ReadPolicy,
 } from '../../../client/core/events.ts'
-import { CLIENT_LIMITS, type ClientLimits } from '../../../client/core/limits.ts'
+import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import type { CacheLimits } from '../../../client/core/read-cache.ts'
 import { type ClientState, createClientState } from '../../../client/core/state.ts'
 import { step } from '../../../client/core/step.ts'
@@ -51,7 +51,7 @@ export class Driver implements ClientOutbox {
       zone,
       site: options.site,
       exactlyOnce,
-      limits: { ...CLIENT_LIMITS, ...limits },
+      limits: { ...DEFAULT_CLIENT_LIMITS, ...limits },
       cache,
     })
   }

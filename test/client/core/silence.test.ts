@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { CACHE_LIMITS } from '../../../client/core/read-cache.ts'
+import { DEFAULT_CACHE_LIMITS } from '../../../client/core/read-cache.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, identityOf, type Sent } from './driver.ts'
 
@@ -114,7 +114,7 @@ describe('hedged reads', () => {
   })
 
   test('a hedge carries the token, and only the delegation of the winner is kept', () => {
-    const driver = Driver.knowing({ ...map, delegates: true }, { cache: CACHE_LIMITS })
+    const driver = Driver.knowing({ ...map, delegates: true }, { cache: DEFAULT_CACHE_LIMITS })
     const { first, second } = hedged(driver)
     const delegation = { ms: 1_000, recalls: 0 }
     driver.answerRead(second, { at: 7, delegation })

@@ -10,7 +10,7 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
 import type { LocalCluster } from '../../../launcher/local-cluster.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { DEFAULT_SILENCE_TIMEOUT_MS } from '../../../protocol/cluster.ts'
+import { DEFAULT_SERVER_SILENCE_TIMEOUT_MS } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { chainConfigFromJson, chainConfigPath } from '../../../runtime/cluster-znodes.ts'
 import {
@@ -195,7 +195,7 @@ describe('one member', () => {
         servers: length + 1,
         replication: length,
         sessionTimeoutMs: SESSION_TIMEOUT_MS,
-        silenceMs: DEFAULT_SILENCE_TIMEOUT_MS,
+        silenceMs: DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
       }
       await withCluster({ ...shape, env: faults.env }, async (test) => {
         table.push([`${row.name}: ${position}`, ...(await runRow(row, position, test, faults))])
@@ -206,7 +206,7 @@ describe('one member', () => {
 
 test('no healthy member leaves while all cores are saturated', { timeout: SATURATED_MS + 120_000 }, () =>
   withCluster(
-    { servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: DEFAULT_SILENCE_TIMEOUT_MS },
+    { servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: DEFAULT_SERVER_SILENCE_TIMEOUT_MS },
     async (test) => {
       const seen = followChain(test)
       const load = await ClusterLoad.start(test)

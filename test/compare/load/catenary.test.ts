@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { openLoadTarget } from '../../../compare/load/open-target.ts'
-import type { LoadTarget, SingleRequestOperation } from '../../../compare/load/target.ts'
+import type { LoadTarget, SingleRequestLoadOperation } from '../../../compare/load/target.ts'
 import { startFakeServer } from './fake-server.ts'
 
 async function startServer(...shape: Parameters<typeof startFakeServer>) {
@@ -10,13 +10,17 @@ async function startServer(...shape: Parameters<typeof startFakeServer>) {
   return { heard, target }
 }
 
-const ask = (target: LoadTarget, ...operations: SingleRequestOperation[]) =>
+const ask = (target: LoadTarget, ...operations: SingleRequestLoadOperation[]) =>
   Promise.all(
     operations.map((operation) => new Promise<string | null>((done) => target.submit(operation, done))),
   )
 
-const read = (key: string): SingleRequestOperation => ({ type: 'read', key })
-const update = (key: string): SingleRequestOperation => ({ type: 'update', key, value: new Uint8Array(3) })
+const read = (key: string): SingleRequestLoadOperation => ({ type: 'read', key })
+const update = (key: string): SingleRequestLoadOperation => ({
+  type: 'update',
+  key,
+  value: new Uint8Array(3),
+})
 
 describe('a load on the store', () => {
   test('is that of its own client: writes have numbers in a session of their chain', async () => {

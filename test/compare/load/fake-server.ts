@@ -1,6 +1,6 @@
 import { onTestFinished } from 'vitest'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
-import { decodeClientBatch, encodeServerBatch } from '../../../protocol/codec/client-codec.ts'
+import { decodeClientBatch, encodeServerToClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { encodeFrame } from '../../../protocol/frame.ts'
 import { asChainId, asEpoch, asIncarnation, asSeq, asServerId } from '../../../protocol/ids.ts'
 import { splitSlotsEvenly } from '../../../protocol/slots.ts'
@@ -36,7 +36,8 @@ export async function startFakeServer(
     return answer(message) ?? wentWell(message)
   }
   const { port, server } = await listenBare(
-    (send) => (payload) => send(encodeFrame(encodeServerBatch(decodeClientBatch(payload).map(reply)))),
+    (send) => (payload) =>
+      send(encodeFrame(encodeServerToClientBatch(decodeClientBatch(payload).map(reply)))),
   )
   const servers = ['127.0.0.1:1', `127.0.0.1:${port}`] // the first address is unreachable
   const how = { reads: 'spread', consistency: 'strong' } as const

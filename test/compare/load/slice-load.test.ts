@@ -3,13 +3,13 @@ import { describe, expect, test } from 'vitest'
 import { LatencyHistogram } from '../../../compare/load/latencies.ts'
 import type { LoadSpec } from '../../../compare/load/load-spec.ts'
 import { TimeSliceLoadRunner } from '../../../compare/load/slice-load.ts'
-import type { LoadTarget, SingleRequestOperation } from '../../../compare/load/target.ts'
+import type { LoadTarget, SingleRequestLoadOperation } from '../../../compare/load/target.ts'
 import { readWriteWorkload, ycsbWorkload } from '../../../compare/workload/workloads.ts'
 import { VirtualTimeScheduler } from '../../../sim/kernel/scheduler.ts'
 import { shortLoad } from './short-load.ts'
 
 /** Returns when a request is answered, and with which error. Null means never. */
-type Store = (operation: SingleRequestOperation, nowMs: number) => { atMs: number; error?: string } | null
+type Store = (operation: SingleRequestLoadOperation, nowMs: number) => { atMs: number; error?: string } | null
 
 const answering =
   (ms: number): Store =>
@@ -23,7 +23,7 @@ function run(change: Partial<LoadSpec>, store: Store, clients = 1) {
   const now = () => scheduler.nowUs / 1000
   const after = (ms: number, act: () => void) => void scheduler.after(Math.ceil(ms * 1000), act)
   const seen = Array.from({ length: clients }, () => ({
-    sent: [] as SingleRequestOperation[],
+    sent: [] as SingleRequestLoadOperation[],
     now: 0,
     most: 0,
   }))

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import {
+  createScrambledZipfianPicker,
   SCRAMBLED_ZIPFIAN_ITEM_COUNT,
   SCRAMBLED_ZIPFIAN_ZETA,
-  scrambledZipfian,
 } from '../../../compare/workload/key-chooser.ts'
 import { ZipfianGenerator, zipfianZetaSum } from '../../../compare/workload/zipfian.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
@@ -85,7 +85,7 @@ describe('zipfian', () => {
 describe('scrambled zipfian', () => {
   test('the popular records are those that the hash tells, as often as ten billion items say', () => {
     const rng = new Rng(11)
-    const draw = scrambledZipfian(1000)
+    const draw = createScrambledZipfianPicker(1000)
     const found = shares(1000, () => draw(rng))
     // Item 0 gets 1/26.47 of all draws, and item 1 about half as many, at their scrambled positions. The rest
     // is spread evenly over all records.
@@ -99,7 +99,7 @@ describe('scrambled zipfian', () => {
 
   test('another constant has another zeta', () => {
     const rng = new Rng(2)
-    const draw = scrambledZipfian(100, 0.5)
+    const draw = createScrambledZipfianPicker(100, 0.5)
     const found = shares(100, () => draw(rng))
     expect(Math.max(...found)).toBeLessThan(0.02)
   })

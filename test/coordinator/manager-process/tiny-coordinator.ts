@@ -4,7 +4,7 @@ import type { ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
 import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
 import { serveRequestWithoutLeader } from '../../../coordinator/znodes/local-requests.ts'
 import { newTreeWithBuiltInZnodes, type SessionOwnerConnection } from '../../../coordinator/znodes/tree.ts'
-import { WatchTable } from '../../../coordinator/znodes/watches.ts'
+import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
 import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import {
   isWriteRequest,
@@ -33,7 +33,7 @@ interface Connection {
  */
 export class TinyCoordinator {
   readonly tree = newTreeWithBuiltInZnodes()
-  readonly #watches = new WatchTable()
+  readonly #watches = new ConnectionWatchRegistry()
   readonly #connections = new Map<number, Connection>()
   #server: Server | null = null
   #port = 0

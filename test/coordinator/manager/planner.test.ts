@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { canManagerSleep } from '../../../coordinator/manager/idle.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { type ConfigProposal, newPlannerState } from '../../../coordinator/manager/view.ts'
+import { type ChainConfigProposal, newPlannerState } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
@@ -451,7 +451,7 @@ describe('the operator’s reset', () => {
 })
 
 describe('production assertions', () => {
-  const check = (before: ChainConfig, after: ChainConfig, step: ConfigProposal['step'] = 'serve') =>
+  const check = (before: ChainConfig, after: ChainConfig, step: ChainConfigProposal['step'] = 'serve') =>
     checkConfigProposalSafety(view({ servers: three, chain: before }), {
       chain: C0,
       config: after,

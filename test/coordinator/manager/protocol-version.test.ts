@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
-import { FIRST_PROTOCOL_VERSION } from '../../../protocol/versions.ts'
+import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from '../../../protocol/versions.ts'
 import { config, next, server, type ViewSketch, view } from './sketch.ts'
 
-const [OLD, NEW] = [FIRST_PROTOCOL_VERSION, FIRST_PROTOCOL_VERSION + 1]
+const [OLD, NEW] = [FIRST_UPGRADABLE_PROTOCOL_VERSION, FIRST_UPGRADABLE_PROTOCOL_VERSION + 1]
 const servers = (...versions: number[]) =>
   versions.map((protocolVersion, i) => ({ ...server(`n${i + 1}`), protocolVersion }))
 const whole = config(4, 'n1 n2 n3')

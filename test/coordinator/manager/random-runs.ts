@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
 import { recoverChainConfigs } from '../../../coordinator/manager/recovery.ts'
-import type { ConfigProposal } from '../../../coordinator/manager/view.ts'
+import type { ChainConfigProposal } from '../../../coordinator/manager/view.ts'
 import { hasNeverOwnedSlots, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
 import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
@@ -14,7 +14,7 @@ const STEPS = 500
  * Checks a configuration that a chain manager writes. The check uses the true state of the simulated servers,
  * and not the manager's view, which may be stale.
  */
-function checkWrite(world: World, chain: Chain, proposal: ConfigProposal): void {
+function checkWrite(world: World, chain: Chain, proposal: ChainConfigProposal): void {
   const { config: after, step } = proposal
   const before = chain.config
   const where = `${after.chain}@${after.epoch} ${step}: ${proposal.reason} at ${world.nowMs}`

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import {
+  type ChainConfigProposal,
   type ChainView,
-  type ConfigProposal,
   type ManagerClusterView,
   NO_OPERATOR_ORDERS,
   newPlannerState,
@@ -97,7 +97,7 @@ function viewOf(
   }
 }
 
-const show = ({ config, pair, step }: ConfigProposal) =>
+const show = ({ config, pair, step }: ChainConfigProposal) =>
   `${step}: ${[config, pair?.config].map((one) => `${one?.chain}@${one?.epoch} ${formatSlotRanges(one?.slots ?? [])}${one?.moving ? ' moving' : ''} ${one?.moved?.number ?? 0}`).join(', ')}`
 const planned = (view: ManagerClusterView) => planClusterChanges(view).proposals.map(show)
 const under = { moving: MOVE }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { chainIdsForCount } from '../../../coordinator/manager/placement.ts'
-import { planWeightedSlotMoves } from '../../../coordinator/manager/weigh-slots.ts'
+import { planLoadBalancingSlotMoves } from '../../../coordinator/manager/weigh-slots.ts'
 import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
 
 const moves = (weights: number[], ...owned: SlotRange[][]) =>
-  planWeightedSlotMoves(
+  planLoadBalancingSlotMoves(
     new Map(chainIdsForCount(owned.length).map((chain, i) => [chain, owned[i] ?? []])),
     weights,
   ).map(({ from, to, slots }) => `${from} ${formatSlotRanges(slots)} ${to}`)

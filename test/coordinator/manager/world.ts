@@ -7,7 +7,7 @@ import type {
   ManagerClusterView,
 } from '../../../coordinator/manager/view.ts'
 import {
-  type ConfigProposal,
+  type ChainConfigProposal,
   NO_OPERATOR_ORDERS,
   newPlannerState,
   type PlannerState,
@@ -84,7 +84,7 @@ interface Manager {
   electedAtMs: number
   stage: number
   view: ManagerClusterView
-  proposals: ConfigProposal[]
+  proposals: ChainConfigProposal[]
 }
 
 export interface WorldOptions {
@@ -437,7 +437,7 @@ export class World {
   }
 
   /** Writes a proposal with compare-and-set. The test's `checkWrite` checks every successful write. */
-  write(proposal: ConfigProposal): void {
+  write(proposal: ChainConfigProposal): void {
     const chain: Chain = this.chains.get(proposal.chain) ?? {
       config: null,
       version: -1,
@@ -469,7 +469,7 @@ export class World {
     this.chains.set(proposal.chain, chain)
   }
 
-  onWrite: (chain: Chain, proposal: ConfigProposal) => void = () => {}
+  onWrite: (chain: Chain, proposal: ChainConfigProposal) => void = () => {}
 
   // ---- healing ----
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CommandForwarder } from '../../../coordinator/process/forwarder.ts'
-import { asMemberId, asProposalId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asProposalId, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import {
   decodeZnodeCommand,
   encodeZnodeCommand,
@@ -8,8 +8,8 @@ import {
 } from '../../../coordinator/znodes/command.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 
-const SELF = asMemberId('coordinator-1')
-const OTHER = asMemberId('coordinator-2')
+const SELF = asRaftMemberId('coordinator-1')
+const OTHER = asRaftMemberId('coordinator-2')
 
 function forwarder() {
   const effects: string[] = []
@@ -78,7 +78,7 @@ test('what opens a session is repeated where it may have got lost, and counts on
   subject.repeatOpenings()
   expect(take()).toEqual([`send ${OTHER} order=0`])
   subject.onRole(null, asTerm(1))
-  subject.onRole(asMemberId('coordinator-3'), asTerm(2))
+  subject.onRole(asRaftMemberId('coordinator-3'), asTerm(2))
   expect(take()).toEqual(['send coordinator-3 order=0'])
   subject.onApplied(opening)
   subject.forward(command(7, 1))
@@ -86,7 +86,7 @@ test('what opens a session is repeated where it may have got lost, and counts on
   // A duplicate of the command that opened the session is applied. The write must still count as in flight.
   subject.onApplied(opening)
   expect(subject.outstanding).toBe(1)
-  subject.onLinkLost(asMemberId('coordinator-3'))
+  subject.onLinkLost(asRaftMemberId('coordinator-3'))
   expect(take()).toEqual(['close 7'])
 })
 
@@ -103,7 +103,7 @@ test('a lost link to the leader closes what was sent to it; one to another membe
   const { subject, take } = forwarder()
   subject.onRole(OTHER, asTerm(1))
   subject.forward(command(7, 1))
-  subject.onLinkLost(asMemberId('coordinator-3'))
+  subject.onLinkLost(asRaftMemberId('coordinator-3'))
   subject.onLinkLost(OTHER)
   subject.onLinkLost(OTHER)
   expect(take()).toEqual([`send ${OTHER} order=1`, 'close 7'])

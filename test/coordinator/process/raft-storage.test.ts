@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { openRaftWal } from '../../../coordinator/process/raft-wal.ts'
 import { SnapshotCorruptError, SnapshotFiles } from '../../../coordinator/process/snapshot-files.ts'
 import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
-import { asDiskWriteId, asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
-import { EMPTY_SNAPSHOT } from '../../../coordinator/raft/state.ts'
+import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
 import { WalCorruptError, WalForeignError } from '../../../runtime/storage/wal/errors.ts'
 import { eventually } from './ensemble.ts'
 import { textOf, utf8 } from './raw-client.ts'
@@ -45,7 +45,7 @@ describe('the log', () => {
           throw error
         },
       },
-      options.snapshot ?? EMPTY_SNAPSHOT,
+      options.snapshot ?? EMPTY_SNAPSHOT_META,
     )
     return { ...opened, durable: () => durable }
   }
@@ -55,7 +55,7 @@ describe('the log', () => {
   test('a restart finds hard state, entries and truncations', async () => {
     const first = open()
     expect(first.stored).toEqual({ hardState: { term: 0, votedFor: null }, entries: [] })
-    const hardState = { term: asTerm(2), votedFor: asMemberId('coordinator-3') }
+    const hardState = { term: asTerm(2), votedFor: asRaftMemberId('coordinator-3') }
     first.storage.persist({ write: asDiskWriteId(1), hardState, entries: run(1, 5) })
     first.storage.persist({
       write: asDiskWriteId(2),
@@ -79,7 +79,7 @@ describe('the log', () => {
 
   test('what a snapshot stands for is dropped; the hard state that lay there is not lost', async () => {
     const { storage, durable, wal } = open()
-    const hardState = { term: asTerm(1), votedFor: asMemberId('coordinator-2') }
+    const hardState = { term: asTerm(1), votedFor: asRaftMemberId('coordinator-2') }
     storage.persist({ write: asDiskWriteId(1), hardState })
     for (let n = 0; n < 50; n += 1) {
       storage.persist({ write: asDiskWriteId(n + 2), entries: run(10 * n + 1, 10 * n + 10) })

@@ -7,8 +7,13 @@
 
 import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
-import type { LogIndex, MemberId } from '../../../coordinator/raft/ids.ts'
-import { asLogIndex, asMemberId, asProposalId, asReadIndexRequestId } from '../../../coordinator/raft/ids.ts'
+import type { LogIndex, RaftMemberId } from '../../../coordinator/raft/ids.ts'
+import {
+  asLogIndex,
+  asProposalId,
+  asRaftMemberId,
+  asReadIndexRequestId,
+} from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
 import type { Membership, RaftMember } from '../../../coordinator/raft/membership.ts'
 import { membershipAt, newestMembership } from '../../../coordinator/raft/membership.ts'
@@ -25,7 +30,7 @@ import {
   type RaftEffectRecorder,
   RaftNode,
 } from '../../../sim/raft-node.ts'
-import { checkDurableOnMajority, checkElectionSafety, isSameEntry } from '../../../sim/rules/raft.ts'
+import { checkDurableOnMajority, checkElectionSafety, isSameRaftEntry } from '../../../sim/rules/raft.ts'
 import { bytesOf, textOf } from './member.ts'
 
 const SMALL: RaftLimits = {
@@ -46,7 +51,7 @@ const SMALL: RaftLimits = {
 
 /** A member, with its state machine. */
 interface Node extends ObservedCoordinator {
-  readonly id: MemberId
+  readonly id: RaftMemberId
   readonly member: RaftNode
   applied: LogIndex
   digest: number
@@ -88,9 +93,9 @@ export class Cluster {
   faults: Faults
   readonly counts = { commits: 0, installs: 0, crashes: 0, elections: 0, reads: 0, forwarded: 0, changes: 0 }
   readonly #rng: Rng
-  #network: { readonly from: MemberId; readonly to: MemberId; readonly message: RaftMessage }[] = []
-  #past: { readonly from: MemberId; readonly to: MemberId; readonly message: RaftMessage }[] = []
-  #cut = new Set<MemberId>()
+  #network: { readonly from: RaftMemberId; readonly to: RaftMemberId; readonly message: RaftMessage }[] = []
+  #past: { readonly from: RaftMemberId; readonly to: RaftMemberId; readonly message: RaftMessage }[] = []
+  #cut = new Set<RaftMemberId>()
   readonly #observer: RaftInvariantObserver
   /** The digest of the state machine after each committed entry. */
   #digests: number[] = [0]
@@ -122,7 +127,7 @@ export class Cluster {
     this.#haste = 0.1 + 0.15 * rng.next()
     const ids = Array.from({ length: size + spare }, (_, n) => `m${n + 1}`)
     this.#founders = ids.slice(0, size)
-    this.nodes = ids.map((id) => this.#newNode(asMemberId(id)))
+    this.nodes = ids.map((id) => this.#newNode(asRaftMemberId(id)))
     const view = { coordinators: this.nodes, servers: [] }
     this.#observer = new RaftInvariantObserver(view, (entry, who) => this.#onCommitted(entry, who))
   }
@@ -246,10 +251,10 @@ export class Cluster {
     return node
   }
 
-  #newNode(id: MemberId): Node {
+  #newNode(id: RaftMemberId): Node {
     const draw = new Rng(this.#rng.below(2 ** 31))
-    const voters = this.#founders.includes(id) ? this.#founders.map(asMemberId) : []
-    const send = (to: MemberId, message: RaftMessage) => this.#post(id, to, message)
+    const voters = this.#founders.includes(id) ? this.#founders.map(asRaftMemberId) : []
+    const send = (to: RaftMemberId, message: RaftMessage) => this.#post(id, to, message)
     const member = new RaftNode({
       id,
       voters,
@@ -289,7 +294,7 @@ export class Cluster {
     this.#feed(to, { type: 'message', from: packet.from, message })
   }
 
-  #post(from: MemberId, to: MemberId, message: RaftMessage): void {
+  #post(from: RaftMemberId, to: RaftMemberId, message: RaftMessage): void {
     this.#serial += 1
     const packet = deepFreeze({ from, to, message })
     this.#network.push(packet)
@@ -431,7 +436,7 @@ export class Cluster {
       entry,
       disks,
       ({ snapshot, entries }) =>
-        snapshot.meta.lastIndex >= entry.index || entries.some((stored) => isSameEntry(entry, stored)),
+        snapshot.meta.lastIndex >= entry.index || entries.some((stored) => isSameRaftEntry(entry, stored)),
     )
     this.#digests.push(digestOf(this.#digests.at(-1) ?? 0, entry))
     this.counts.commits += 1

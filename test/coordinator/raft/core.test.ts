@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import type { RaftDiskWrite, RaftOutbox } from '../../../coordinator/raft/events.ts'
-import { asDiskWriteId, asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { checkRaftLimits, DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import { PendingDiskWrites } from '../../../coordinator/raft/pending-disk-writes.ts'
-import { EMPTY_SNAPSHOT } from '../../../coordinator/raft/state.ts'
+import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
 import { step } from '../../../coordinator/raft/step.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { A, B, diskOf, elect, logOf, Member } from './member.ts'
@@ -95,7 +95,7 @@ describe('the write ledger', () => {
 
 describe('the log', () => {
   test('terms are found by binary search', () => {
-    const log = new RaftLog(EMPTY_SNAPSHOT, logOf(1, 1, 3, 3, 3, 6))
+    const log = new RaftLog(EMPTY_SNAPSHOT_META, logOf(1, 1, 3, 3, 3, 6))
     expect([1, 3, 6].map((term) => log.lastOfTerm(asTerm(term)))).toEqual([2, 5, 6])
     expect([2, 5, 7].map((term) => log.lastOfTerm(asTerm(term)))).toEqual([null, null, null])
     expect([2, 4, 6].map((index) => log.firstOfTermAt(asLogIndex(index)))).toEqual([1, 3, 6])
@@ -103,7 +103,7 @@ describe('the log', () => {
 
   test('bytes are counted through appends, truncations and compactions', () => {
     // six entries with commands of four bytes each
-    const log = new RaftLog(EMPTY_SNAPSHOT, logOf(1, 1, 1, 1, 1, 1))
+    const log = new RaftLog(EMPTY_SNAPSHOT_META, logOf(1, 1, 1, 1, 1, 1))
     log.truncateFrom(asLogIndex(6))
     log.compact(asLogIndex(2), { lastIndex: asLogIndex(2), lastTerm: asTerm(1) })
     log.append([{ term: asTerm(2), index: asLogIndex(6), command: new Uint8Array(10) }])
@@ -133,7 +133,7 @@ describe('construction', () => {
   })
 
   test('who is no voter calls no election', () => {
-    const observer = new Member({ self: 'z', voters: [A, B, asMemberId('c')] })
+    const observer = new Member({ self: 'z', voters: [A, B, asRaftMemberId('c')] })
     expect(observer.tick(100).all).toEqual([])
   })
 })

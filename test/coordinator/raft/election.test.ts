@@ -4,7 +4,7 @@ import { asDiskWriteId, asLogIndex, asTerm } from '../../../coordinator/raft/ids
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { PreVoteRequest, RaftMessage, VoteRequest } from '../../../coordinator/raft/messages.ts'
-import { EMPTY_SNAPSHOT } from '../../../coordinator/raft/state.ts'
+import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
 import { A, B, C, diskOf, elect, logOf, Member } from './member.ts'
 
 const { electionTicksMin, electionTicksMax } = DEFAULT_RAFT_LIMITS
@@ -32,7 +32,7 @@ const heartbeat = (term: number): RaftMessage => ({
   entries: [],
 })
 const upToDate = (candidate: readonly number[], voter: readonly number[]) => {
-  const log = new RaftLog(EMPTY_SNAPSHOT, logOf(...voter))
+  const log = new RaftLog(EMPTY_SNAPSHOT_META, logOf(...voter))
   return isCandidateLogUpToDate(
     { lastTerm: asTerm(candidate.at(-1) ?? 0), lastIndex: asLogIndex(candidate.length) },
     log,

@@ -1,6 +1,6 @@
 /** Far is not slow: the election timeout must not discard votes and acks that are under way. */
 import { expect, test } from 'vitest'
-import type { MemberId } from '../../../coordinator/raft/ids.ts'
+import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { type Effects, Member } from './member.ts'
@@ -10,10 +10,10 @@ const TICK_MS = 50
 /** Runs three members that are all this far apart. @returns the terms that had a leader in the last 10 s. */
 function leadersAfterOneMinute(roundTripMs: number, rng: Rng): Set<number | null> {
   const members = ['a', 'b', 'c'].map((self) => new Member({ self, rng }))
-  const arrivals = new Map<number, { from: MemberId; to: MemberId; message: RaftMessage }[]>()
+  const arrivals = new Map<number, { from: RaftMemberId; to: RaftMemberId; message: RaftMessage }[]>()
   const terms = new Set<number | null>()
   for (let nowMs = 0; nowMs < 60_000; nowMs += TICK_MS) {
-    const sent: { from: MemberId; to: MemberId; message: RaftMessage }[] = []
+    const sent: { from: RaftMemberId; to: RaftMemberId; message: RaftMessage }[] = []
     for (const member of members) {
       const post = (effects: Effects) => {
         for (const { to, message } of effects.of('send')) sent.push({ from: member.id, to, message })

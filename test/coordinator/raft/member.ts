@@ -1,6 +1,12 @@
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
-import { asLogIndex, asMemberId, asProposalId, asTerm, type MemberId } from '../../../coordinator/raft/ids.ts'
+import {
+  asLogIndex,
+  asProposalId,
+  asRaftMemberId,
+  asTerm,
+  type RaftMemberId,
+} from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
 import type { RaftMessage, RaftMessageType } from '../../../coordinator/raft/messages.ts'
 import type { LeaderState } from '../../../coordinator/raft/state.ts'
@@ -18,9 +24,9 @@ export interface MemberOptions extends Partial<Pick<RaftNodeOptions, 'rng' | 'di
   readonly limits?: Partial<RaftLimits>
 }
 
-export const A = asMemberId('a')
-export const B = asMemberId('b')
-export const C = asMemberId('c')
+export const A = asRaftMemberId('a')
+export const B = asRaftMemberId('b')
+export const C = asRaftMemberId('c')
 
 /** One Raft member whose effects a test inspects. */
 export class Member extends RaftNode {
@@ -28,8 +34,8 @@ export class Member extends RaftNode {
     super({
       rng: { next: () => 0 },
       ...options,
-      id: asMemberId(self),
-      voters: voters.map(asMemberId),
+      id: asRaftMemberId(self),
+      voters: voters.map(asRaftMemberId),
       limits: { ...DEFAULT_RAFT_LIMITS, ...limits },
     })
   }
@@ -42,7 +48,7 @@ export class Member extends RaftNode {
     return new Effects(Array.from({ length: count }, () => this.step({ type: 'tick' }).all).flat())
   }
 
-  receive(from: MemberId, message: RaftMessage): Effects {
+  receive(from: RaftMemberId, message: RaftMessage): Effects {
     return this.step({ type: 'message', from, message })
   }
 
@@ -71,7 +77,7 @@ export class Member extends RaftNode {
 
 export class Effects extends RaftEffectRecorder {
   /** Returns the sent messages of one type, each with its receiver and the disk write that it waits for. */
-  sent<Type extends RaftMessageType>(type: Type, to?: MemberId) {
+  sent<Type extends RaftMessageType>(type: Type, to?: RaftMemberId) {
     return this.of('send').flatMap((effect) =>
       isOfType(effect.message, type) && (to === undefined || effect.to === to)
         ? [{ to: effect.to, after: effect.after, message: effect.message }]

@@ -1,13 +1,19 @@
 import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { ProposalRejectReason } from '../../../coordinator/raft/events.ts'
-import { asLogIndex, asMemberId, asProposalId, asTerm, type MemberId } from '../../../coordinator/raft/ids.ts'
+import {
+  asLogIndex,
+  asProposalId,
+  asRaftMemberId,
+  asTerm,
+  type RaftMemberId,
+} from '../../../coordinator/raft/ids.ts'
 import { decodeMembership, encodeMembership, type RaftMember } from '../../../coordinator/raft/membership.ts'
 import { A, B, bytesOf, C, diskOf, type Effects, elect, Member } from './member.ts'
 
-const D = asMemberId('d')
-const voter = (id: MemberId): RaftMember => ({ id, voter: true, address: `at ${id}` })
-const learner = (id: MemberId): RaftMember => ({ ...voter(id), voter: false })
+const D = asRaftMemberId('d')
+const voter = (id: RaftMemberId): RaftMember => ({ id, voter: true, address: `at ${id}` })
+const learner = (id: RaftMemberId): RaftMember => ({ ...voter(id), voter: false })
 
 const change = (member: Member, ...members: RaftMember[]): Effects =>
   member.step({ type: 'change-membership', id: asProposalId(9), members })
@@ -15,7 +21,7 @@ const refused = (effects: Effects): (ProposalRejectReason | undefined)[] =>
   effects.of('rejected').map(({ reason }) => reason)
 
 /** Tells the leader that the member `from` has its whole log. */
-function matched(leader: Member, from: MemberId): Effects {
+function matched(leader: Member, from: RaftMemberId): Effects {
   const { term, log } = leader.raft
   const outcome = { type: 'matched', index: log.last } as const
   return leader.receive(from, { type: 'append-reply', term, round: 1, outcome })
@@ -74,7 +80,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
 
   test('the story of that bug (Ongaro, raft-dev, July 2015) ends well', () => {
     const four = ['a', 'b', 'c', 'd']
-    const E = asMemberId('e')
+    const E = asRaftMemberId('e')
     // 1. `a` leads term 1 and appends an entry that adds `e`. The entry reaches no other member.
     const command = encodeMembership([A, B, C, D, E].map(voter))
     const addition = { term: asTerm(1), index: asLogIndex(2), command }

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
-import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage, RaftMessageType } from '../../../coordinator/raft/messages.ts'
 import { raftMessageFromArray, raftMessageToArray } from '../../../coordinator/raft/messages.ts'
 
@@ -37,7 +37,7 @@ const membership = fc
     fc.record({
       index,
       members: fc.uniqueArray(
-        fc.record({ id: fc.string().map(asMemberId), voter: fc.boolean(), address: fc.string() }),
+        fc.record({ id: fc.string().map(asRaftMemberId), voter: fc.boolean(), address: fc.string() }),
         {
           selector: ({ id }) => id,
           maxLength: 4,

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import type { MemberId } from '../../../coordinator/raft/ids.ts'
+import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import { asLogIndex, asReadIndexRequestId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { A, B, C, elect, Member } from './member.ts'
 
 const read = (member: Member, id: number) => member.step({ type: 'read-index', id: asReadIndexRequestId(id) })
-const answerRound = (leader: Member, from: MemberId, round: number, index = 1) =>
+const answerRound = (leader: Member, from: RaftMemberId, round: number, index = 1) =>
   leader.receive(from, {
     type: 'append-reply',
     term: leader.raft.term,

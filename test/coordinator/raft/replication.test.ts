@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
-import type { MemberId } from '../../../coordinator/raft/ids.ts'
-import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
+import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { AppendConflict, AppendEntries } from '../../../coordinator/raft/messages.ts'
 import { nextIndexAfterConflict } from '../../../coordinator/raft/replication.ts'
-import { EMPTY_SNAPSHOT, raftStatus } from '../../../coordinator/raft/state.ts'
+import { EMPTY_SNAPSHOT_META, raftStatus } from '../../../coordinator/raft/state.ts'
 import { A, B, C, diskOf, elect, logOf, Member } from './member.ts'
 
 interface Append {
@@ -23,14 +23,14 @@ const append = ({ term, prev, entries = [], commit = 0 }: Append): AppendEntries
   commit: asLogIndex(commit),
   entries,
 })
-const matched = (leader: Member, from: MemberId, index: number) =>
+const matched = (leader: Member, from: RaftMemberId, index: number) =>
   leader.receive(from, {
     type: 'append-reply',
     term: leader.raft.term,
     round: 1,
     outcome: { type: 'matched', index: asLogIndex(index) },
   })
-const conflict = (leader: Member, from: MemberId, outcome: Omit<AppendConflict, 'type'>) =>
+const conflict = (leader: Member, from: RaftMemberId, outcome: Omit<AppendConflict, 'type'>) =>
   leader.receive(from, {
     type: 'append-reply',
     term: leader.raft.term,
@@ -50,7 +50,7 @@ function backUp(leaderTerms: readonly number[], followerTerms: readonly number[]
   const prev = [leaderTerms.length, leaderTerms.at(-1) ?? 0] as const
   const outcome = outcomeOf(follower, append({ term: 7, prev }))
   if (outcome?.type !== 'conflict') throw new Error('no conflict')
-  return nextIndexAfterConflict(new RaftLog(EMPTY_SNAPSHOT, logOf(...leaderTerms)), outcome)
+  return nextIndexAfterConflict(new RaftLog(EMPTY_SNAPSHOT_META, logOf(...leaderTerms)), outcome)
 }
 
 describe('fast backup (Raft §5.3, end), with the names XTerm, XIndex and XLen of MIT 6.824', () => {
@@ -176,7 +176,7 @@ describe('commit (Raft §5.4.2)', () => {
       lastTerm: asTerm(3),
       transfer: false,
     } as const
-    expect(voter.receive(asMemberId('e'), request).sent('vote-reply')[0]?.message.granted).toBe(true)
+    expect(voter.receive(asRaftMemberId('e'), request).sent('vote-reply')[0]?.message.granted).toBe(true)
     // Case (e) of the Raft paper's Figure 8: once the entry of term 4 is on a majority, all entries before it
     // are committed with it.
     matched(s1, B, 3)

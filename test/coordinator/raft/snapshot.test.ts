@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
-import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { SnapshotChunk, SnapshotReply } from '../../../coordinator/raft/messages.ts'
 import { trimRaftLogToBytes } from '../../../coordinator/raft/snapshot.ts'
 import { B, bytesOf, C, diskOf, elect, logOf, Member, textOf } from './member.ts'
@@ -287,7 +287,7 @@ describe('restart', () => {
       const snapshot = { meta: metaOf(3, 2), bytes: bytesOf(STATE) }
       const member = new Member({ disk: { ...diskOf(2, terms), snapshot } })
       expect([member.raft.log.last, member.raft.log.lastTerm]).toEqual([3, 2])
-      const effects = member.receive(asMemberId('b'), {
+      const effects = member.receive(asRaftMemberId('b'), {
         type: 'append-entries',
         term: asTerm(2),
         round: 1,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { A, B, C, elect, Member } from './member.ts'
 
@@ -47,7 +47,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     const leader = new Member()
     expect(leader.step({ type: 'transfer-leadership', to: B }).all).toEqual([])
     elect(leader)
-    for (const to of [A, asMemberId('z')]) leader.step({ type: 'transfer-leadership', to })
+    for (const to of [A, asRaftMemberId('z')]) leader.step({ type: 'transfer-leadership', to })
     expect(leader.propose('x').of('proposed')).toHaveLength(1)
   })
 

@@ -10,14 +10,14 @@ import {
 } from '../../../coordinator/znodes/identities.ts'
 import { isAddressInCidrNetwork, parseCidrNetwork } from '../../../coordinator/znodes/networks.ts'
 import {
+  answerGetAcl,
+  answerGetAllChildrenNumber,
+  answerGetEphemerals,
   answerMultiRead,
-  countDescendants,
-  listOwnEphemerals,
-  readAcl,
-  readFromTree,
-  whoAmI,
+  answerWhoAmI,
+  answerZnodeRead,
 } from '../../../coordinator/znodes/reads.ts'
-import { nodeAt } from '../../../coordinator/znodes/tree.ts'
+import { znodeAt } from '../../../coordinator/znodes/tree.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { ZK_ERRORS, type ZkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
@@ -123,7 +123,7 @@ describe('ACLs', () => {
     const { driver, write } = furnished()
     const { response } = write(multi(create('/open/new'), setData('/locked')))
     expect(response).toMatchObject({ results: [{ err: 0 }, { err: ZK_ERRORS.NoAuth }] })
-    expect(nodeAt(driver.tree, '/open/new')).toBeUndefined()
+    expect(znodeAt(driver.tree, '/open/new')).toBeUndefined()
   })
 
   test('a setACL counts aversion and nothing else, and fires nothing', () => {
@@ -138,7 +138,7 @@ describe('ACLs', () => {
     const { driver, write } = openTree()
     const both = withIdentity(ANN, digest('bob:2'))
     write(create('/a', 0, [{ perms: 3, id: { scheme: 'auth', id: 'ignored' } }]), both)
-    expect(nodeAt(driver.tree, '/a')?.acl).toEqual([
+    expect(znodeAt(driver.tree, '/a')?.acl).toEqual([
       { perms: 3, id: digest('ann:1') },
       { perms: 3, id: digest('bob:2') },
     ])
@@ -148,23 +148,23 @@ describe('ACLs', () => {
     const { driver, write } = openTree()
     const world = { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'world', id: 'anyone' } }
     write(create('/a', 0, [...annMay(ACL_PERMISSION_BITS.all), world]))
-    const shown = (identities: typeof ANN) => readAcl(driver.tree, '/a', identities).response
+    const shown = (identities: typeof ANN) => answerGetAcl(driver.tree, '/a', identities).response
     expect(shown(ANN)).toMatchObject({ acl: [{ id: digest('ann:1') }, world] })
     expect(shown(BOB)).toMatchObject({ acl: [{ id: { scheme: 'digest', id: 'ann:x' } }, world] })
     write(setAcl('/a', annMay(ACL_PERMISSION_BITS.all)), ANN)
-    expect(readAcl(driver.tree, '/a', BOB).err).toBe(ZK_ERRORS.NoAuth)
-    expect(readAcl(driver.tree, '/none', BOB).err).toBe(ZK_ERRORS.NoNode)
+    expect(answerGetAcl(driver.tree, '/a', BOB).err).toBe(ZK_ERRORS.NoAuth)
+    expect(answerGetAcl(driver.tree, '/none', BOB).err).toBe(ZK_ERRORS.NoNode)
   })
 
   test('reads need READ; exists, as in 3.8, needs nothing', () => {
     const { driver } = furnished()
     const { tree } = driver
     for (const type of ['getData', 'getChildren', 'getChildren2'] as const) {
-      expect(readFromTree(tree, { type, path: '/locked', watch: false }, BOB).err).toBe(ZK_ERRORS.NoAuth)
-      expect(readFromTree(tree, { type, path: '/locked', watch: false }, ANN).err).toBe(0)
+      expect(answerZnodeRead(tree, { type, path: '/locked', watch: false }, BOB).err).toBe(ZK_ERRORS.NoAuth)
+      expect(answerZnodeRead(tree, { type, path: '/locked', watch: false }, ANN).err).toBe(0)
     }
-    expect(readFromTree(tree, { type: 'exists', path: '/locked', watch: false }, BOB).err).toBe(0)
-    expect(countDescendants(tree, '/locked', BOB).err).toBe(ZK_ERRORS.NoAuth)
+    expect(answerZnodeRead(tree, { type: 'exists', path: '/locked', watch: false }, BOB).err).toBe(0)
+    expect(answerGetAllChildrenNumber(tree, '/locked', BOB).err).toBe(ZK_ERRORS.NoAuth)
   })
 
   test('entries of a format without identities are applied as they were: unchecked', () => {
@@ -182,7 +182,7 @@ describe('identities', () => {
       digest('ann:1'),
       digest('bob:2'),
     ])
-    expect(whoAmI(withIdentity(shown, SUPERUSER)).response).toMatchObject({
+    expect(answerWhoAmI(withIdentity(shown, SUPERUSER)).response).toMatchObject({
       identities: [
         { scheme: 'ip', user: '127.0.0.1' },
         { scheme: 'digest', user: 'ann' },
@@ -243,7 +243,7 @@ describe('what a session and a subtree hold', () => {
     const other = driver.open({ member: 2, connection: 5 })
     for (const path of ['/a1', '/a2', '/b']) write(create(path, 1))
     driver.write(other, { member: 2, connection: 5 }, create('/a3', 1))
-    const paths = (prefix: string) => listOwnEphemerals(driver.tree, session, prefix).response
+    const paths = (prefix: string) => answerGetEphemerals(driver.tree, session, prefix).response
     expect(paths('/a')).toEqual({ type: 'getEphemerals', paths: ['/a1', '/a2'] })
     expect(paths('')).toEqual({ type: 'getEphemerals', paths: ['/a1', '/a2', '/b'] })
   })
@@ -251,17 +251,17 @@ describe('what a session and a subtree hold', () => {
   test('getAllChildrenNumber does not walk through the tree: anybody may ask for it, thousands of times at once', () => {
     const { driver } = furnished()
     const get = vi.spyOn(driver.tree.nodes, 'get')
-    countDescendants(driver.tree, '/zookeeper', ANN)
+    answerGetAllChildrenNumber(driver.tree, '/zookeeper', ANN)
     expect(get).toHaveBeenCalledOnce()
   })
 
   test('getAllChildrenNumber: all descendants', () => {
     const { driver } = furnished()
-    const total = (path: string) => countDescendants(driver.tree, path, ANN).response
+    const total = (path: string) => answerGetAllChildrenNumber(driver.tree, path, ANN).response
     expect(total('/')).toMatchObject({ total: driver.tree.nodes.size - 1 })
     expect(total('/zookeeper')).toMatchObject({ total: 2 })
     expect(total('/open/child')).toMatchObject({ total: 0 })
-    expect(countDescendants(driver.tree, '/none', ANN).err).toBe(ZK_ERRORS.NoNode)
+    expect(answerGetAllChildrenNumber(driver.tree, '/none', ANN).err).toBe(ZK_ERRORS.NoNode)
   })
 
   test('multiRead: each on its own', () => {

@@ -3,8 +3,8 @@ import { applyCommandToTree, buildSessionId } from '../../../coordinator/znodes/
 import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
 import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
 import { isValidPath, sequenceSuffix } from '../../../coordinator/znodes/paths.ts'
-import { readFromTree } from '../../../coordinator/znodes/reads.ts'
-import { nodeAt } from '../../../coordinator/znodes/tree.ts'
+import { answerZnodeRead } from '../../../coordinator/znodes/reads.ts'
+import { znodeAt } from '../../../coordinator/znodes/tree.ts'
 import { nextZnodeVersion } from '../../../coordinator/znodes/writes.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorName, zkErrorName } from '../../../protocol/zookeeper/errors.ts'
@@ -16,7 +16,7 @@ describe('a new tree', () => {
   test('has four nodes; the root shows cversion -1', () => {
     const { tree } = new TreeDriver()
     expect([...tree.nodes.keys()]).toEqual(['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config'])
-    const root = readFromTree(tree, { type: 'exists', path: '/', watch: false }, NO_IDENTITIES).response
+    const root = answerZnodeRead(tree, { type: 'exists', path: '/', watch: false }, NO_IDENTITIES).response
     expect(root).toMatchObject({ stat: { czxid: 0, ctime: 0, cversion: -1, numChildren: 1, version: 0 } })
   })
 })
@@ -89,18 +89,18 @@ describe('the first check that fails decides', () => {
     const user = { perms: 3, id: { scheme: 'digest', id: 'u:p' } }
     const world = { perms: 1, id: { scheme: 'world', id: 'anyone' } }
     write(create('/a', 0, [user, world, user]))
-    expect(nodeAt(driver.tree, '/a')?.acl).toEqual([user, world])
+    expect(znodeAt(driver.tree, '/a')?.acl).toEqual([user, world])
   })
 
   test('reads never validate a path', () => {
     const { driver } = openTree()
     for (const path of ['none', '/a//b', '/a/', '/..']) {
-      expect(readFromTree(driver.tree, { type: 'getData', path, watch: false }, NO_IDENTITIES).err).toBe(
+      expect(answerZnodeRead(driver.tree, { type: 'getData', path, watch: false }, NO_IDENTITIES).err).toBe(
         ZK_ERRORS.NoNode,
       )
     }
     expect(
-      readFromTree(driver.tree, { type: 'getChildren', path: '', watch: false }, NO_IDENTITIES).err,
+      answerZnodeRead(driver.tree, { type: 'getChildren', path: '', watch: false }, NO_IDENTITIES).err,
     ).toBe(0)
   })
 
@@ -145,7 +145,11 @@ describe('Stat', () => {
   test('null data stays null, with length 0', () => {
     const { driver, write } = openTree()
     write(create2('/null'))
-    const answer = readFromTree(driver.tree, { type: 'getData', path: '/null', watch: false }, NO_IDENTITIES)
+    const answer = answerZnodeRead(
+      driver.tree,
+      { type: 'getData', path: '/null', watch: false },
+      NO_IDENTITIES,
+    )
     expect(answer.response).toMatchObject({ data: null, stat: { dataLength: 0 } })
   })
 
@@ -155,7 +159,7 @@ describe('Stat', () => {
     write(request)
     request.data.fill(0)
     expect(
-      readFromTree(driver.tree, { type: 'getData', path: '/a', watch: false }, NO_IDENTITIES).response,
+      answerZnodeRead(driver.tree, { type: 'getData', path: '/a', watch: false }, NO_IDENTITIES).response,
     ).toMatchObject({
       data: new TextEncoder().encode('x'),
     })
@@ -200,7 +204,7 @@ describe('sequential names', () => {
     ])
     const { driver, write } = openTree()
     write(create('/q'))
-    const node = nodeAt(driver.tree, '/q')
+    const node = znodeAt(driver.tree, '/q')
     if (node !== undefined) node.createCount = 2 ** 31 - 1
     expect(pathOf(write(create('/q/s', 2)))).toBe('/q/s2147483647')
     expect(pathOf(write(create('/q/s', 2)))).toBe('/q/s-2147483648')
@@ -257,7 +261,7 @@ describe('multi', () => {
     })
     expect(stats()).toEqual(before)
     expect(write(create('/p/s', 2)).response).toMatchObject({ path: '/p/s0000000002' })
-    expect([...(nodeAt(driver.tree, '/p')?.children ?? [])].sort()).toEqual([
+    expect([...(znodeAt(driver.tree, '/p')?.children ?? [])].sort()).toEqual([
       'ephemeral',
       'old',
       's0000000002',
@@ -313,7 +317,7 @@ describe('sessions', () => {
         { type: 'deleted', path: '/p/one' },
         { type: 'deleted', path: '/p/two0000000002' },
       ])
-      expect([...(nodeAt(driver.tree, '/p')?.children ?? [])]).toEqual(['other'])
+      expect([...(znodeAt(driver.tree, '/p')?.children ?? [])]).toEqual(['other'])
       expect(driver.stat('/p')).toMatchObject({ pzxid: result.zxid })
 
       // A later request of the closed session is refused, and closing it again has no effect.
@@ -327,7 +331,7 @@ describe('sessions', () => {
   test('an ephemeral that its session does not own is our own bug (EphemeralOwner)', () => {
     const { driver, session, write } = openTree()
     write(create('/e', 1))
-    const node = nodeAt(driver.tree, '/e')
+    const node = znodeAt(driver.tree, '/e')
     if (node !== undefined) node.ephemeralOwner = 0n
     expect(() => driver.expire(session)).toThrow(InvariantViolation)
   })

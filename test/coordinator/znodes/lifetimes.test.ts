@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { expiredZnodePaths, UNUSED_CONTAINER_TTL_MS } from '../../../coordinator/znodes/reaper.ts'
 import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
-import { nodeAt } from '../../../coordinator/znodes/tree.ts'
+import { znodeAt } from '../../../coordinator/znodes/tree.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { create, multi, OPEN, openTree, remove, setData, type TreeDriver, utf8 } from './tree-driver.ts'
 
@@ -28,7 +28,7 @@ describe('containers', () => {
     expect(reap(driver, '/c').changes).toEqual([])
     write(remove('/c/b'))
     expect(reap(driver, '/c').changes).toMatchObject([{ type: 'deleted', path: '/c' }])
-    expect(nodeAt(driver.tree, '/c')).toBeUndefined()
+    expect(znodeAt(driver.tree, '/c')).toBeUndefined()
     expect(reap(driver, '/c').changes).toEqual([])
     expect(driver.tree.mortal.size).toBe(0)
   })
@@ -56,7 +56,7 @@ describe('TTL znodes', () => {
     write(ttl('/t-', 5000, 6))
     const born = driver.timeWallMs - 1
     expect(driver.stat('/t')?.ephemeralOwner).toBe(0n)
-    expect(nodeAt(driver.tree, '/t-0000000001')?.ttlMs).toBe(5000)
+    expect(znodeAt(driver.tree, '/t-0000000001')?.ttlMs).toBe(5000)
     expect(expiredZnodePaths(driver.tree, born + 1000, 10)).toEqual([])
     expect(expiredZnodePaths(driver.tree, born + 1001, 10)).toEqual(['/t'])
     write(setData('/t'))
@@ -85,7 +85,7 @@ describe('quotas', () => {
     driver.write(createText('/zookeeper/quota/app/zookeeper_stats', ''))
   }
   const stats = ({ driver }: ReturnType<typeof openTree>) =>
-    new TextDecoder().decode(nodeAt(driver.tree, '/zookeeper/quota/app/zookeeper_stats')?.data ?? undefined)
+    new TextDecoder().decode(znodeAt(driver.tree, '/zookeeper/quota/app/zookeeper_stats')?.data ?? undefined)
 
   test('stats count the subtree, its top included, from their creation on', () => {
     const world = openTree()

@@ -1,13 +1,16 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ZnodeChange } from '../../../coordinator/znodes/tree.ts'
-import { WatchTable } from '../../../coordinator/znodes/watches.ts'
-import { WATCHER_TYPES, type WatcherType } from '../../../protocol/zookeeper/ops.ts'
+import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
+import { WATCHER_TYPES, type WatcherTypeCode } from '../../../protocol/zookeeper/ops.ts'
 import { WatchList } from '../../models/watch-list.ts'
 import { MemberDriver } from './queue-driver.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
-function fired(watches: WatchTable, { type, path }: Pick<ZnodeChange, 'type' | 'path'>): string[] {
+function fired(
+  watches: ConnectionWatchRegistry,
+  { type, path }: Pick<ZnodeChange, 'type' | 'path'>,
+): string[] {
   const events: string[] = []
   watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (told) =>
     events.push(`${told.connection} ${told.type} ${told.path}`),
@@ -15,12 +18,12 @@ function fired(watches: WatchTable, { type, path }: Pick<ZnodeChange, 'type' | '
   return events
 }
 
-const steps = (watches: WatchTable, ...changes: [ZnodeChange['type'], string][]) =>
+const steps = (watches: ConnectionWatchRegistry, ...changes: [ZnodeChange['type'], string][]) =>
   changes.map(([type, path]) => fired(watches, { type, path }))
 
 describe('watches that stay', () => {
   test('a persistent one hears of its node and of its children, again and again', () => {
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     watches.addPersistent('persistent', '/p', 1)
     for (let round = 0; round < 2; round += 1)
       expect(
@@ -38,7 +41,7 @@ describe('watches that stay', () => {
   })
 
   test('a recursive one hears of every node below, never of children', () => {
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     watches.addPersistent('recursive', '/p', 1)
     expect(
       steps(
@@ -63,7 +66,7 @@ describe('watches that stay', () => {
   })
 
   test('on the root', () => {
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     watches.addPersistent('recursive', '/', 1)
     watches.addPersistent('persistent', '/', 2)
     expect(steps(watches, ['created', '/a'], ['created', '/a/b'])).toEqual([
@@ -73,7 +76,7 @@ describe('watches that stay', () => {
   })
 
   test('several matching watches of a connection are one event for each trigger and table', () => {
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     watches.add('data', '/p/n', 1)
     watches.add('child', '/p/n', 1)
     watches.add('child', '/p', 1)
@@ -87,8 +90,8 @@ describe('watches that stay', () => {
   test('the bounds hold for them, in bytes, too', () => {
     // A persistent watch counts as two watches, one for data and one for children. So it exceeds a limit of
     // one.
-    expect(new WatchTable(1).addPersistent('persistent', '/a', 1)).toBe(false)
-    const watches = new WatchTable(100, 10)
+    expect(new ConnectionWatchRegistry(1).addPersistent('persistent', '/a', 1)).toBe(false)
+    const watches = new ConnectionWatchRegistry(100, 10)
     expect(watches.addPersistent('recursive', '/12345', 1)).toBe(true)
     expect(watches.add('data', '/1234', 1)).toBe(false)
     expect(watches.add('data', '/1234', 2)).toBe(true)
@@ -103,7 +106,7 @@ test('setWatches2 sets them again without a word about what was missed', () => {
   write(create('/p/n'))
   write(setData('/p'))
   write(remove('/p/n'))
-  const watches = new WatchTable()
+  const watches = new ConnectionWatchRegistry()
   const events: string[] = []
   const restored = watches.restore(
     driver.tree,
@@ -155,7 +158,7 @@ test('answers of addWatch, removeWatches and checkWatches', () => {
 const PATHS = ['/', '/a', '/a/b', '/a/b/c', '/ab', '/c']
 const path = fc.constantFrom(...PATHS)
 const connection = fc.integer({ min: 1, max: 3 })
-const watcherType = fc.constantFrom<WatcherType>(1, 2, 3, 4, 5)
+const watcherType = fc.constantFrom<WatcherTypeCode>(1, 2, 3, 4, 5)
 const step = fc.oneof(
   fc.record({ f: fc.constantFrom('data', 'child', 'persistent', 'recursive', 'drop'), path, connection }),
   fc.record({ f: fc.constantFrom('remove', 'has'), path, connection, watcherType }),
@@ -176,7 +179,7 @@ function sortedTriggers(events: readonly string[]): string[] {
 test('random walks: the table tells what the plain list tells', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (walk) => {
-      const watches = new WatchTable()
+      const watches = new ConnectionWatchRegistry()
       const model = new WatchList()
       for (const each of walk) {
         if (each.f === 'fire') expect(sortedTriggers(fired(watches, each))).toEqual(model.fire(each))
@@ -196,7 +199,7 @@ test('random walks: the table tells what the plain list tells', () => {
 
 function take(
   { f, path: at, connection: who }: { f: string; path: string; connection: number },
-  watches: WatchTable,
+  watches: ConnectionWatchRegistry,
   model: WatchList,
 ): void {
   switch (f) {

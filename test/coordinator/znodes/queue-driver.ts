@@ -4,7 +4,7 @@ import { identitiesOfIpAddress } from '../../../coordinator/znodes/identities.ts
 import type { RequestQueueEvent, RequestQueueOutbox } from '../../../coordinator/znodes/queue-events.ts'
 import { RequestQueue } from '../../../coordinator/znodes/request-queue.ts'
 import { newTreeWithBuiltInZnodes } from '../../../coordinator/znodes/tree.ts'
-import type { WatchTable } from '../../../coordinator/znodes/watches.ts'
+import type { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
 import { zkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import type { ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 
@@ -26,7 +26,7 @@ export class MemberDriver {
   forwarded: ZnodeCommand[] = []
   readonly replies: { connection: number; xid: number; err: number; response: ZkResponse | null }[] = []
 
-  constructor(log: Log, member = 1, watches?: WatchTable) {
+  constructor(log: Log, member = 1, watches?: ConnectionWatchRegistry) {
     this.#log = log
     this.queue = new RequestQueue({
       member,

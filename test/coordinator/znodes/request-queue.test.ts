@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { ZNODE_LIMITS } from '../../../coordinator/znodes/limits.ts'
+import { TREE_AND_CONNECTION_LIMITS } from '../../../coordinator/znodes/limits.ts'
 import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
-import { WatchTable } from '../../../coordinator/znodes/watches.ts'
+import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { type Log, MemberDriver } from './queue-driver.ts'
@@ -292,7 +292,7 @@ describe('watches', () => {
 
   test('one watch too many ends the connection, set alone or by setWatches', () => {
     const log: Log = []
-    const member = new MemberDriver(log, 1, new WatchTable(1))
+    const member = new MemberDriver(log, 1, new ConnectionWatchRegistry(1))
     member.open(1)
     expect(member.request(1, 1, exists('/a', true))).toEqual(['reply 1 xid=1 zxid=1 NoNode'])
     expect(member.request(1, 2, exists('/b', true))).toEqual(['reply 1 xid=2 zxid=1 ThrottledOp', 'close 1'])
@@ -305,7 +305,7 @@ describe('watches', () => {
   })
 
   test('where all watches together take too much memory, the connection with most of them is closed', () => {
-    const member = new MemberDriver([], 1, new WatchTable(100, 10_000, 1_000))
+    const member = new MemberDriver([], 1, new ConnectionWatchRegistry(100, 10_000, 1_000))
     member.open(1)
     member.open(2)
     member.request(1, 1, exists('/a', true))
@@ -486,20 +486,22 @@ describe('commands that get lost or come twice', () => {
 describe('bounds', () => {
   test('reading pauses while too many requests wait, and goes on at half', () => {
     const { member } = openMember()
-    for (let xid = 1; xid < ZNODE_LIMITS.pendingRequestsPause; xid += 1)
+    for (let xid = 1; xid < TREE_AND_CONNECTION_LIMITS.pendingRequestsPause; xid += 1)
       member.request(1, xid, create('/s', 2))
     member.take()
     expect(member.request(1, 0, ping)).toEqual(['pause 1'])
     member.commit()
     const effects = member.applyAll()
     const resumedAt = effects.indexOf('resume 1')
-    expect(effects.slice(0, resumedAt).length).toBeGreaterThan(ZNODE_LIMITS.pendingRequestsPause / 2)
+    expect(effects.slice(0, resumedAt).length).toBeGreaterThan(
+      TREE_AND_CONNECTION_LIMITS.pendingRequestsPause / 2,
+    )
     expect(effects.filter((effect) => !effect.startsWith('reply'))).toEqual(['resume 1'])
   })
 
   test('so do too many bytes', () => {
     const { member } = openMember()
-    member.request(1, 1, create('/a'), ZNODE_LIMITS.pendingBytesPause)
+    member.request(1, 1, create('/a'), TREE_AND_CONNECTION_LIMITS.pendingBytesPause)
     member.commit()
     expect(member.take()).toEqual([])
     expect(member.applyAll()).toEqual(['reply 1 xid=1 zxid=2 create /a', 'resume 1'])
@@ -507,7 +509,8 @@ describe('bounds', () => {
 
   test('who goes on regardless is closed', () => {
     const { member } = openMember()
-    for (let xid = 0; xid < ZNODE_LIMITS.pendingRequestsMax; xid += 1) member.request(1, xid, sync)
+    for (let xid = 0; xid < TREE_AND_CONNECTION_LIMITS.pendingRequestsMax; xid += 1)
+      member.request(1, xid, sync)
     member.take()
     expect(member.request(1, 0, ping)).toEqual(['close 1'])
   })

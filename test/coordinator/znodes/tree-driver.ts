@@ -3,9 +3,9 @@ import type { ZnodeCommand, ZnodeCommandOp } from '../../../coordinator/znodes/c
 import { identitiesOfIpAddress } from '../../../coordinator/znodes/identities.ts'
 import {
   newTreeWithBuiltInZnodes,
-  nodeAt,
   type SessionOwnerConnection,
   type ZnodeTree,
+  znodeAt,
   znodeStat,
 } from '../../../coordinator/znodes/tree.ts'
 import type { ZkWriteRequest } from '../../../protocol/zookeeper/ops.ts'
@@ -82,7 +82,7 @@ export class TreeDriver {
   }
 
   stat(path: string): Stat | undefined {
-    const node = nodeAt(this.tree, path)
+    const node = znodeAt(this.tree, path)
     return node === undefined ? undefined : znodeStat(node)
   }
 }

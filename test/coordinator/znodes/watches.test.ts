@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import type { ZnodeChange } from '../../../coordinator/znodes/tree.ts'
-import { WatchTable } from '../../../coordinator/znodes/watches.ts'
+import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
 const NAMES = ['', 'created', 'deleted', 'data', 'children']
 
 /** Returns the events that one change triggers, as `connection:event path`. */
-function fired(watches: WatchTable, type: ZnodeChange['type'], path: string): string[] {
+function fired(watches: ConnectionWatchRegistry, type: ZnodeChange['type'], path: string): string[] {
   const events: string[] = []
   watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (n) =>
     events.push(`${n.connection}:${NAMES[n.type]} ${n.path}`),
@@ -40,7 +40,7 @@ describe('what fires what', () => {
         ['data', '/p/n/below', []],
       ] as const
       for (const [kind, path, expected] of rows) {
-        const watches = new WatchTable()
+        const watches = new ConnectionWatchRegistry()
         watches.add(kind, path, 1)
         expect(fired(watches, type, '/p/n')).toEqual(expected)
         expect(fired(watches, type, '/p/n')).toEqual([]) // a watch fires only once
@@ -50,7 +50,7 @@ describe('what fires what', () => {
   }
 
   test('in order: data of the node, child of the node, child of the parent', () => {
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     watches.add('child', '/p', 1)
     watches.add('child', '/p/n', 2)
     watches.add('data', '/p/n', 3)
@@ -58,7 +58,7 @@ describe('what fires what', () => {
   })
 
   test('one NodeDeleted for a connection with both watches; both are gone', () => {
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     watches.add('data', '/n', 1)
     watches.add('child', '/n', 1)
     expect(fired(watches, 'deleted', '/n')).toEqual(['1:deleted /n'])
@@ -66,19 +66,19 @@ describe('what fires what', () => {
   })
 
   test('children of the root', () => {
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     watches.add('child', '/', 1)
     expect(fired(watches, 'created', '/n')).toEqual(['1:children /'])
   })
 
   test('registered twice is one watch; every connection has its own', () => {
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     for (const connection of [1, 1, 2]) watches.add('data', '/n', connection)
     expect(fired(watches, 'data-changed', '/n')).toEqual(['1:data /n', '2:data /n'])
   })
 
   test('gone with the connection', () => {
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     watches.add('data', '/n', 1)
     watches.add('child', '/', 1)
     watches.add('data', '/n', 2)
@@ -87,7 +87,7 @@ describe('what fires what', () => {
   })
 
   test('bounded for each connection; what is there already may be set again', () => {
-    const watches = new WatchTable(2)
+    const watches = new ConnectionWatchRegistry(2)
     expect(watches.add('data', '/a', 1)).toBe(true)
     expect(watches.add('child', '/a', 1)).toBe(true)
     expect(watches.add('data', '/b', 1)).toBe(false)
@@ -109,7 +109,7 @@ describe('setWatches after a reconnect', () => {
     write(create('/grown/child'))
     write(remove('/gone'))
 
-    const watches = new WatchTable()
+    const watches = new ConnectionWatchRegistry()
     const events: string[] = []
     const paths = ['/same', '/changed', '/grown', '/gone']
     const request = { type: 'setWatches', relativeZxid, data: paths, exist: paths, child: paths } as const
@@ -144,6 +144,6 @@ describe('setWatches after a reconnect', () => {
       exist: ['/a', '/b'],
       child: [],
     } as const
-    expect(new WatchTable(1).restore(driver.tree, 1, request, () => {})).toBe(false)
+    expect(new ConnectionWatchRegistry(1).restore(driver.tree, 1, request, () => {})).toBe(false)
   })
 })

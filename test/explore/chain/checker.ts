@@ -4,7 +4,7 @@ import type { Entry } from '../../../protocol/entry.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { RequestId } from '../../../protocol/ids.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import { MemoByIdAndObject, StringInterner } from '../../../sim/interner.ts'
+import { NumberAndObjectKeyedMemo, StringInterner } from '../../../sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { GuaranteeViolationError } from '../search.ts'
 
@@ -47,13 +47,16 @@ const writeOf = (entry: Entry): number => entry.writes[0]?.value?.[0] ?? 0
  */
 export class ClientHistoryChecker {
   readonly #records = new StringInterner<ClientHistoryState>()
-  readonly #committed = new MemoByIdAndObject<Entry, { readonly id: number; readonly isNew: boolean }>()
-  readonly #replied = new MemoByIdAndObject<object, number>()
-  readonly #writeSent = new MemoByIdAndObject<
+  readonly #committed = new NumberAndObjectKeyedMemo<
+    Entry,
+    { readonly id: number; readonly isNew: boolean }
+  >()
+  readonly #replied = new NumberAndObjectKeyedMemo<object, number>()
+  readonly #writeSent = new NumberAndObjectKeyedMemo<
     ClientHistoryState,
     { readonly id: number; readonly write: number }
   >()
-  readonly #readSent = new MemoByIdAndObject<
+  readonly #readSent = new NumberAndObjectKeyedMemo<
     ClientHistoryState,
     { readonly id: number; readonly request: number }
   >()

@@ -5,8 +5,8 @@
 
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import {
+  type ChainConfigProposal,
   type ChainView,
-  type ConfigProposal,
   currentReplicaReport,
   type LeaseFenceView,
   type ManagerClusterView,
@@ -19,7 +19,7 @@ import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluste
 import { asEpoch, asIncarnation, asMillis, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import type { BrokenChainManagerBehaviour } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import { MemoByIdAndObject, StringInterner } from '../../../sim/interner.ts'
+import { NumberAndObjectKeyedMemo, StringInterner } from '../../../sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import type { ServerSummary } from './server.ts'
 
@@ -44,7 +44,7 @@ export interface CoordinatorModelState {
  * The configuration that the manager would write now, or null if there is none. A string names an invariant
  * that the manager has violated.
  */
-type Planned = ConfigProposal | string | null
+type Planned = ChainConfigProposal | string | null
 
 /**
  * Models the coordinators. Each distinct state is stored once and named by a number.
@@ -57,8 +57,8 @@ type Planned = ConfigProposal | string | null
 export class CoordinatorModel {
   readonly #trees = new StringInterner<CoordinatorModelState>()
   readonly #planned: (Planned | undefined)[] = []
-  readonly #reported = new MemoByIdAndObject<ReplicaReport, number>()
-  readonly #written = new MemoByIdAndObject<ChainConfig, number>()
+  readonly #reported = new NumberAndObjectKeyedMemo<ReplicaReport, number>()
+  readonly #written = new NumberAndObjectKeyedMemo<ChainConfig, number>()
   readonly #expired = new Map<string, number>()
   readonly #replication: number
   readonly #broken: BrokenChainManagerBehaviour

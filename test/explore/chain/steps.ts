@@ -1,5 +1,5 @@
 import type { ReplicaEvent } from '../../../chain/events.ts'
-import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import {
@@ -247,7 +247,7 @@ export class ChainActionExecutor {
     this.#step(server, `write ${write}`, {
       type: 'write',
       request: asRequestId(write),
-      owner: OPERATOR_SESSION_OWNER,
+      owner: NON_USER_SESSION_OWNER,
       identity: null,
       command: { type: 'put', key: MODEL_KEY, value, expiry: { type: 'keep' }, condition: null },
     })

@@ -2,7 +2,7 @@
 import type { ReplicaEvent } from '../../../chain/events.ts'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { planSlotMoves } from '../../../coordinator/manager/slot-moves.ts'
-import type { ConfigProposal } from '../../../coordinator/manager/view.ts'
+import type { ChainConfigProposal } from '../../../coordinator/manager/view.ts'
 import {
   type ChainConfig,
   type CrossChainRecipient,
@@ -11,7 +11,7 @@ import {
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
-import { MemoByIdAndObject, StringInterner } from '../../../sim/interner.ts'
+import { NumberAndObjectKeyedMemo, StringInterner } from '../../../sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { CoordinatorModel, toManagerView } from '../chain/coordinator.ts'
 import { printEffects, printEvent } from '../chain/describe.ts'
@@ -97,10 +97,10 @@ export class ModelChains {
   readonly #isCut: StateVariable
   readonly #packets = new StringInterner<ChainMessage | null>()
   readonly #queues = new LinkQueueInterner()
-  readonly #tellings = new MemoByIdAndObject<ChainConfig, number>()
+  readonly #tellings = new NumberAndObjectKeyedMemo<ChainConfig, number>()
   readonly #moves = {
-    inTime: new MemoByIdAndObject<object, ConfigProposal | null>(),
-    overdue: new MemoByIdAndObject<object, ConfigProposal | null>(),
+    inTime: new NumberAndObjectKeyedMemo<object, ChainConfigProposal | null>(),
+    overdue: new NumberAndObjectKeyedMemo<object, ChainConfigProposal | null>(),
   }
 
   constructor(scope: MoveScope, cells: StateVector) {
@@ -439,7 +439,7 @@ export class ModelChains {
     )
   }
 
-  #nextMove(when: 'inTime' | 'overdue'): ConfigProposal | null {
+  #nextMove(when: 'inTime' | 'overdue'): ChainConfigProposal | null {
     if (this.witness === null || this.movesDone === this.#scope.moves) return null
     const [first, second] = this.pair
     return this.#moves[when].get(first.tree.value, second.coordinator.tree(second.tree.value), () => {
@@ -467,7 +467,7 @@ export class ModelChains {
     this.witness?.onMoved()
   }
 
-  #write(proposal: ConfigProposal): void {
+  #write(proposal: ChainConfigProposal): void {
     this.lines?.push(`manager: ${proposal.reason}`)
     for (const { id, coordinator, tree } of this.pair) {
       const written = [proposal, proposal.pair].find((one) => one?.chain === id)

@@ -1,6 +1,6 @@
 /** One client in the exhaustive search. It runs the real client code, and increments a key once. */
 import type { ClientOutbox, ClientStateMachineEvent, OperationResult } from '../../../client/core/events.ts'
-import { CLIENT_LIMITS } from '../../../client/core/limits.ts'
+import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { RequestRouter } from '../../../client/core/routing.ts'
 import { type ClientState, createClientState, getChainWriteSession } from '../../../client/core/state.ts'
 import { step } from '../../../client/core/step.ts'
@@ -62,7 +62,7 @@ export const CLIENT_STATE_MACHINE: ProcessStateMachine<
 > = {
   create(session) {
     const options = { bootstrap: [], rng: { next: () => 0 }, zone: null, exactlyOnce: true }
-    const state = createClientState({ ...options, limits: CLIENT_LIMITS })
+    const state = createClientState({ ...options, limits: DEFAULT_CLIENT_LIMITS })
     for (const chain of MODEL_CHAIN_IDS) getChainWriteSession(state, chain).open(asSessionId(session))
     return { state, fault: { sent: null, result: null } }
   },
@@ -124,7 +124,7 @@ function eventOf(
     return { type: 'submit', nowMs, operation }
   }
   if (cause.type === 'woken' || sent === null)
-    return { type: 'tick', nowMs: asMillis(nowMs + CLIENT_LIMITS.backoffMaxMs) }
+    return { type: 'tick', nowMs: asMillis(nowMs + DEFAULT_CLIENT_LIMITS.backoffMaxMs) }
   if (cause.type === 'lost') return { type: 'down', nowMs, peer: sent.to, reason: 'explored' }
   const { call } = sent.message
   const { result } = cause

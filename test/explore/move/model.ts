@@ -6,7 +6,7 @@
  * It leaves out what the model of one chain covers (`../chain/model.ts`): slow disks, joins, and leases that
  * expire. As in that model, time stands still while any server can take a step without it.
  */
-import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asRequestId } from '../../../protocol/ids.ts'
 import { identityWrapper, type MachineWrapper, type ProcessStateCounts } from '../process-states.ts'
@@ -70,7 +70,7 @@ export class MoveModel implements ExplorableModel {
       const write = {
         type: 'write',
         request: asRequestId(0),
-        owner: OPERATOR_SESSION_OWNER,
+        owner: NON_USER_SESSION_OWNER,
         identity: null,
       } as const
       for (const command of commands) chains.give(head, chains.step({ ...write, command }))

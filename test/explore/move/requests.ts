@@ -1,8 +1,8 @@
 /** The clients' writes and reads in the exhaustive search of a slot move, and the checks of their answers. */
-import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asRequestId, NO_SEQ } from '../../../protocol/ids.ts'
-import { MemoByIdAndObject, StringInterner } from '../../../sim/interner.ts'
+import { NumberAndObjectKeyedMemo, StringInterner } from '../../../sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { type MachineWrapper, ProcessStateCache } from '../process-states.ts'
 import { LinkQueueInterner } from '../queues.ts'
@@ -61,7 +61,7 @@ export class ModelClientRequests implements ChainEventCallbacks {
   readonly #tries = new StringInterner<WriteAttempt['message']>()
   readonly #configs = new StringInterner<ChainConfig>()
   /** Caches the numbers of recurring objects, so that each is serialized only once. */
-  readonly #numbers = new MemoByIdAndObject<object, number>()
+  readonly #numbers = new NumberAndObjectKeyedMemo<object, number>()
   readonly #readEvents: readonly number[]
   /**
    * A cache. For each state of a server, it holds the value of each counter key that the server would return
@@ -188,7 +188,7 @@ export class ModelClientRequests implements ChainEventCallbacks {
     const write = {
       type: 'write',
       request: asRequestId(id),
-      owner: OPERATOR_SESSION_OWNER,
+      owner: NON_USER_SESSION_OWNER,
       identity,
       command,
     } as const

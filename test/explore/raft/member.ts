@@ -2,7 +2,7 @@
 
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
-import { asProposalId, type MemberId } from '../../../coordinator/raft/ids.ts'
+import { asProposalId, type RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
@@ -51,7 +51,7 @@ export interface MemberSummary {
 }
 
 export interface MemberOptions {
-  readonly ids: readonly MemberId[]
+  readonly ids: readonly RaftMemberId[]
   /** A Raft rule that is disabled in every member. */
   readonly broken: BrokenRaftBehaviour | undefined
   readonly packets: StringInterner<RaftMessage>
@@ -133,7 +133,7 @@ export function memberMachine(
 function createMember({ ids, broken, packets }: MemberOptions, root: number): ExploredMember {
   const id = ids[root]
   if (id === undefined) throw new RangeError(`there is no member ${root}`)
-  const send = (to: MemberId, message: RaftMessage) => {
+  const send = (to: RaftMemberId, message: RaftMessage) => {
     const packet = packets.id(serializePlainData(message), deepFreeze(message))
     member.effects.sends.push({ to: ids.indexOf(to), packet })
   }

@@ -13,18 +13,18 @@
 
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
-import { asMemberId, type MemberId } from '../../../coordinator/raft/ids.ts'
+import { asRaftMemberId, type RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import type { BreakableRule } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import { StringInterner } from '../../../sim/interner.ts'
 import {
-  type CommittedEntry,
   checkDurableOnMajority,
   checkElectionSafety,
   checkLeaderCompleteness,
   checkLogMatching,
-  isSameEntry,
+  isSameRaftEntry,
+  type RaftEntryWithCommitTerm,
 } from '../../../sim/rules/raft.ts'
 import { serializePlainData } from '../canonical.ts'
 import {
@@ -73,7 +73,7 @@ export const DEFAULT_RAFT_SCOPE: RaftScope = {
 interface History {
   /** The leader of each term. */
   readonly leaders: Readonly<Record<number, string>>
-  readonly committed: readonly CommittedEntry[]
+  readonly committed: readonly RaftEntryWithCommitTerm[]
   readonly proposed: number
 }
 
@@ -98,7 +98,7 @@ const HEAL_STEPS_MAX = 3000
 export class RaftModel implements ExplorableModel {
   readonly width: number
   readonly #scope: RaftScope
-  readonly #ids: readonly MemberId[]
+  readonly #ids: readonly RaftMemberId[]
   readonly #packets = new StringInterner<RaftMessage>()
   readonly #queues = new LinkQueueInterner()
   readonly #locals: ProcessStateCache<ExploredMember, MemberEvent, MemberEffects, MemberSummary>
@@ -112,7 +112,7 @@ export class RaftModel implements ExplorableModel {
     wrap: MachineWrapper = identityWrapper,
   ) {
     this.#scope = { ...DEFAULT_RAFT_SCOPE, ...scope }
-    this.#ids = Array.from({ length: this.#scope.members }, (_, i) => asMemberId(`m${i + 1}`))
+    this.#ids = Array.from({ length: this.#scope.members }, (_, i) => asRaftMemberId(`m${i + 1}`))
     this.#locals = new ProcessStateCache(
       wrap(memberMachine({ ids: this.#ids, broken: broken?.raft, packets: this.#packets })),
     )
@@ -250,7 +250,7 @@ export class RaftModel implements ExplorableModel {
     this.after[link] = this.#queues.of(list.toSpliced(position, 1))
     const arrival = this.#locals.arrival(from, packet, () => {
       const message = this.#packets.value(packet)
-      const event: RaftEvent = { type: 'message', from: this.#ids[from] ?? asMemberId('nobody'), message }
+      const event: RaftEvent = { type: 'message', from: this.#ids[from] ?? asRaftMemberId('nobody'), message }
       return { type: 'step', event: deepFreeze(event) }
     })
     this.#move(to, arrival)
@@ -291,7 +291,7 @@ export class RaftModel implements ExplorableModel {
     checkElectionSafety(who, term, history.leaders[term])
     if (term in history.leaders) return
     checkLeaderCompleteness(who, term, history.committed, (entry) =>
-      isSameEntry(entry, log[entry.index - 1]?.entry),
+      isSameRaftEntry(entry, log[entry.index - 1]?.entry),
     )
     this.after[this.#historyAt] = this.#intern({ ...history, leaders: { ...history.leaders, [term]: who } })
   }
@@ -302,7 +302,7 @@ export class RaftModel implements ExplorableModel {
    */
   #checkApplied(who: string, { term }: MemberSummary, entry: LogEntry): void {
     const history = this.#histories.value(at(this.after, this.#historyAt))
-    if (isSameEntry(entry, history.committed[entry.index - 1]?.entry)) return
+    if (isSameRaftEntry(entry, history.committed[entry.index - 1]?.entry)) return
     if (entry.index !== history.committed.length + 1) {
       const applied = history.committed.map((one) => describeRaftEntry(one.entry)).join(' ')
       throw new GuaranteeViolationError(
@@ -310,7 +310,7 @@ export class RaftModel implements ExplorableModel {
       )
     }
     checkDurableOnMajority(who, entry, this.#ids, (_, i) =>
-      this.#member(this.after, i).disk.some((stored) => isSameEntry(entry, stored)),
+      this.#member(this.after, i).disk.some((stored) => isSameRaftEntry(entry, stored)),
     )
     const committed = [...history.committed, { entry, inTerm: term }]
     this.after[this.#historyAt] = this.#intern({ ...history, committed })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Out } from '../../../learn/grade/contract.ts'
-import { formatGrade, type Grade, gradeStudent, violatedProperties } from '../../../learn/grade/grade.ts'
+import { formatGrade, type Grade, gradeSubmission, violatedProperties } from '../../../learn/grade/grade.ts'
 import type { StudentModuleExports } from '../../../learn/grade/module-replica.ts'
 import type { GradedPropertyId } from '../../../learn/grade/properties.ts'
 import { LabPageBackend, type LabPageState } from '../../../learn/grade/student-board.ts'
@@ -12,7 +12,7 @@ import { inProcess } from './students.ts'
  * here.
  */
 const grade = async (exports: StudentModuleExports, seeds = 4) =>
-  (await gradeStudent(inProcess(exports), seeds)).grade
+  (await gradeSubmission(inProcess(exports), seeds)).grade
 const violated = (found: Grade) => violatedProperties(found).map(({ id }) => id)
 
 test.each([1, 2, 3, 4])('a right solution of lab %i gets all points', async (lab) => {

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { extname, join } from 'node:path'
 import { onTestFinished } from 'vitest'
-import { gradeStudent } from '../../../learn/grade/grade.ts'
+import { gradeSubmission } from '../../../learn/grade/grade.ts'
 import type { LoadedSubmission } from '../../../learn/grade/load-student.ts'
 import { loadSubmission } from '../../../learn/grade/load-student.ts'
 import {
@@ -59,5 +59,5 @@ export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
 /** Grades a file as the command does, with this many seeds. */
 export async function gradeFile(file: string, seeds?: number, timeoutMs = PATIENCE_MS) {
   const student = await loadSubmission(file, timeoutMs)
-  return (await gradeStudent(student, seeds).finally(student.close)).grade
+  return (await gradeSubmission(student, seeds).finally(student.close)).grade
 }

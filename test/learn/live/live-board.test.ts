@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { parseProcessStatus } from '../../../learn/live/read-status.ts'
 import type { LiveClusterSnapshot } from '../../../learn/live/snapshot.ts'
-import { computeLinkTraffic, counterRatePerSecond } from '../../../learn/page/ui/live/flow.ts'
+import { computeLinkTraffic, replicaCounterRatePerSecond } from '../../../learn/page/ui/live/flow.ts'
 import { liveSnapshotToClusterView, missingStatusReason } from '../../../learn/page/ui/live/live-board.ts'
 import { formatCompactNumber } from '../../../learn/page/ui/live/short-number.ts'
 import { coordinatorStatus, serverStatus } from './fake-cluster.ts'
@@ -110,7 +110,12 @@ test('what travels on links, of two looks', () => {
   ])
   expect(computeLinkTraffic(null, now, chain)[0]?.entriesPerSecond).toBeNull()
   const queries = (later: LiveClusterSnapshot) =>
-    counterRatePerSecond(before, later, { server: 'n1', chain }, ({ versionQueries }) => versionQueries)
+    replicaCounterRatePerSecond(
+      before,
+      later,
+      { server: 'n1', chain },
+      ({ versionQueries }) => versionQueries,
+    )
   expect([queries(now), queries(snapshot(3000, 50, 2))], 'another incarnation counts anew').toEqual([
     50,
     null,

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { describeClusterChanges } from '../../../learn/live/cluster-changes.ts'
 import { parseProcessStatus } from '../../../learn/live/read-status.ts'
 import {
-  computeLiveRates,
+  computeLiveRatesAndLatencies,
   extractRequestHistograms,
   subtractRequestHistograms,
 } from '../../../learn/live/request-times.ts'
@@ -116,7 +116,7 @@ test('rates and latencies are those of the time between two readings', () => {
     requests: [requestTimes('get', 1090, 10), requestTimes('put', 7, 0)],
   })
   const between = subtractRequestHistograms(before, after)
-  const rates = between && computeLiveRates([between], 2)
+  const rates = between && computeLiveRatesAndLatencies([between], 2)
   expect(rates).toMatchObject({ readsPerSecond: 50, writesPerSecond: 0, writeP50Ms: null })
   expect(rates?.readP50Ms).toBeLessThanOrEqual(1)
   expect(rates?.readP99Ms).toBeGreaterThan(1)

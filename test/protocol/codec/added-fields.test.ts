@@ -6,8 +6,8 @@ import {
   writeAddedField,
 } from '../../../protocol/codec/added-fields.ts'
 import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
-import { encodeChainBatch } from '../../../protocol/codec/chain-codec.ts'
-import { encodeClientBatch, encodeServerBatch } from '../../../protocol/codec/client-codec.ts'
+import { encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
+import { encodeClientBatch, encodeServerToClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import { asChainId, asEpoch } from '../../../protocol/ids.ts'
@@ -35,8 +35,8 @@ const chain = asChainId('c0')
 
 describe.each([
   ['a client', encodeClientBatch([{ type: 'map-request', call: 255 }])],
-  ['a server', encodeServerBatch([{ type: 'status-reply', call: 255, json: '{}' }])],
-  ['a chain', encodeChainBatch([{ chain, message: { type: 'config-request', epoch: asEpoch(255) } }])],
+  ['a server', encodeServerToClientBatch([{ type: 'status-reply', call: 255, json: '{}' }])],
+  ['a chain', encodePeerBatch([{ chain, message: { type: 'config-request', epoch: asEpoch(255) } }])],
 ])('messages of %s from a newer release', (_, payload) => {
   /** Decodes the message twice in a row, each time with these bytes after it. */
   const decodeWith = (more: Uint8Array) =>

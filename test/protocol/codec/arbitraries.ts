@@ -14,7 +14,7 @@ import type {
   WriteCondition,
   WriteResult,
 } from '../../../protocol/commands.ts'
-import type { Entry, EntryOriginRequest, SessionChange } from '../../../protocol/entry.ts'
+import type { Entry, EntryOriginRequest, SessionTableChange } from '../../../protocol/entry.ts'
 import { ERRORS, type ErrorCode } from '../../../protocol/errors.ts'
 import {
   asChainId,
@@ -271,7 +271,7 @@ const origin: Arbitrary<EntryOriginRequest> = fc.record({
   answeredBelow: requestNumber,
   result: writeResult,
 })
-const sessionChange: Arbitrary<SessionChange> = one<SessionChange>(
+const sessionChange: Arbitrary<SessionTableChange> = one<SessionTableChange>(
   fc.record({ opens: fc.constant(true) }),
   fc.record({ opens: fc.constant(true), owner: text }),
   fc.record({ expired: listOf(session) }),

@@ -2,12 +2,12 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
-import { decodeChainBatch, encodeChainBatch } from '../../../protocol/codec/chain-codec.ts'
+import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
-  decodeServerBatch,
+  decodeServerToClientBatch,
   encodeClientBatch,
-  encodeServerBatch,
+  encodeServerToClientBatch,
 } from '../../../protocol/codec/client-codec.ts'
 import { decodeEntries, encodeEntries } from '../../../protocol/codec/entry-codec.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
@@ -34,7 +34,7 @@ describe('round trip', () => {
   test('server messages', () => {
     fc.assert(
       fc.property(batchOf(serverMessage), (messages) => {
-        expect(decodeServerBatch(encodeServerBatch(messages))).toEqual(messages)
+        expect(decodeServerToClientBatch(encodeServerToClientBatch(messages))).toEqual(messages)
       }),
       runs,
     )
@@ -43,7 +43,7 @@ describe('round trip', () => {
   test('chain messages', () => {
     fc.assert(
       fc.property(batchOf(chainItem), (items) => {
-        expect(decodeChainBatch(encodeChainBatch(items))).toEqual(items)
+        expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
       }),
       runs,
     )
@@ -164,10 +164,13 @@ describe('families', () => {
     const request: ClientToServerMessage = { type: 'map-request', call: 1 }
     const reply: ServerToClientMessage = { type: 'status-reply', call: 1, json: '{}' }
     expect(decodeMessageBatch(encodeClientBatch([request]))).toEqual({ type: 'client', messages: [request] })
-    expect(decodeMessageBatch(encodeServerBatch([reply]))).toEqual({ type: 'server', messages: [reply] })
-    expect(decodeMessageBatch(encodeChainBatch(items))).toEqual({ type: 'chain', items })
-    expect(() => decodeServerBatch(encodeClientBatch([request]))).toThrow(CodecError)
-    expect(() => decodeClientBatch(encodeServerBatch([reply]))).toThrow(CodecError)
+    expect(decodeMessageBatch(encodeServerToClientBatch([reply]))).toEqual({
+      type: 'server',
+      messages: [reply],
+    })
+    expect(decodeMessageBatch(encodePeerBatch(items))).toEqual({ type: 'chain', items })
+    expect(() => decodeServerToClientBatch(encodeClientBatch([request]))).toThrow(CodecError)
+    expect(() => decodeClientBatch(encodeServerToClientBatch([reply]))).toThrow(CodecError)
   })
 })
 
@@ -213,11 +216,11 @@ describe('garbage', () => {
       few,
     )
     fc.assert(
-      fc.property(serverMessage, (message) => cut(encodeServerBatch([message]))),
+      fc.property(serverMessage, (message) => cut(encodeServerToClientBatch([message]))),
       few,
     )
     fc.assert(
-      fc.property(chainItem, (item) => cut(encodeChainBatch([item]))),
+      fc.property(chainItem, (item) => cut(encodePeerBatch([item]))),
       few,
     )
   })
@@ -235,8 +238,8 @@ describe('garbage', () => {
   test('100,000 mutated payloads throw nothing but CodecError', () => {
     const pool = [
       ...fc.sample(batchOf(clientMessage), { numRuns: 60, seed: 1 }).map(encodeClientBatch),
-      ...fc.sample(batchOf(serverMessage), { numRuns: 60, seed: 2 }).map(encodeServerBatch),
-      ...fc.sample(batchOf(chainItem), { numRuns: 60, seed: 3 }).map(encodeChainBatch),
+      ...fc.sample(batchOf(serverMessage), { numRuns: 60, seed: 2 }).map(encodeServerToClientBatch),
+      ...fc.sample(batchOf(chainItem), { numRuns: 60, seed: 3 }).map(encodePeerBatch),
     ]
     const draw = rng(20_240_229)
     let refusals = 0

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
-import { decodeChainBatch, encodeChainPayloads } from '../../../protocol/codec/chain-codec.ts'
+import { decodePeerBatch, encodePeerPayloads } from '../../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
-  decodeServerBatch,
+  decodeServerToClientBatch,
   encodeClientPayloads,
-  encodeServerPayloads,
+  encodeServerToClientPayloads,
 } from '../../../protocol/codec/client-codec.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import {
-  CHAIN_MESSAGES_PER_PAYLOAD_MAX,
   CLIENT_MESSAGES_PER_PAYLOAD_MAX,
+  PEER_MESSAGES_PER_PAYLOAD_MAX,
   VALUE_BYTES_MAX,
 } from '../../../protocol/limits.ts'
 import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
@@ -38,9 +38,9 @@ test('so do their answers', () => {
     { length: 1030 },
     (_, call): ServerToClientMessage => ({ type: 'write-reply', call, result }),
   )
-  const payloads = encodeServerPayloads(replies)
+  const payloads = encodeServerToClientPayloads(replies)
   expect(payloads.length).toBeGreaterThan(1)
-  expect(payloads.flatMap(decodeServerBatch)).toEqual(replies)
+  expect(payloads.flatMap(decodeServerToClientBatch)).toEqual(replies)
 })
 
 test('messages beyond the number that one payload may have go into the next', () => {
@@ -54,9 +54,9 @@ test('messages beyond the number that one payload may have go into the next', ()
     1,
   ])
   const message = { type: 'version-query', epoch: asEpoch(1), query: 1 } as const
-  const items = Array.from({ length: CHAIN_MESSAGES_PER_PAYLOAD_MAX + 1 }, () => ({ chain, message }))
-  expect(encodeChainPayloads(items).map((payload) => decodeChainBatch(payload).length)).toEqual([
-    CHAIN_MESSAGES_PER_PAYLOAD_MAX,
+  const items = Array.from({ length: PEER_MESSAGES_PER_PAYLOAD_MAX + 1 }, () => ({ chain, message }))
+  expect(encodePeerPayloads(items).map((payload) => decodePeerBatch(payload).length)).toEqual([
+    PEER_MESSAGES_PER_PAYLOAD_MAX,
     1,
   ])
 })
@@ -68,7 +68,9 @@ test('each payload fits into a frame, whatever its messages hold', () => {
     { length: 12 },
     (_, call): ServerToClientMessage => ({ type: 'read-reply', call, result }),
   )
-  const payloads = encodeServerPayloads(replies)
+  const payloads = encodeServerToClientPayloads(replies)
   expect(Math.max(...payloads.map(({ length }) => length))).toBeLessThan(TRANSPORT_LIMITS.frameBytesMax)
-  expect(payloads.flatMap(decodeServerBatch).map(({ call }) => call)).toEqual(replies.map(({ call }) => call))
+  expect(payloads.flatMap(decodeServerToClientBatch).map(({ call }) => call)).toEqual(
+    replies.map(({ call }) => call),
+  )
 })

@@ -7,7 +7,7 @@ import {
   type AbdEvent,
   type AbdOptions,
   type AbdState,
-  createAbd,
+  createAbdState,
 } from '../../../replication/abd/core/state.ts'
 import { step } from '../../../replication/abd/core/step.ts'
 import { decodeAbdMessage, encodeAbdMessage } from '../../../replication/abd/wire.ts'
@@ -112,7 +112,7 @@ export class AbdGroup extends Stage<number, AbdMessage> {
     const disk = this.#disks[self] ?? new MemoryStore()
     this.#disks[self] = disk
     const [registers, incarnation] = [new RegisterStore(disk), ++this.#incarnations]
-    this.#cores[self] = createAbd({ ...this.#options, self, incarnation, isFounder, registers })
+    this.#cores[self] = createAbdState({ ...this.#options, self, incarnation, isFounder, registers })
   }
 
   // Longer steps.

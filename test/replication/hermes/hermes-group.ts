@@ -15,7 +15,7 @@ import {
   type RequestId,
 } from '../../../protocol/ids.ts'
 import type { HermesMessage } from '../../../replication/hermes/core/messages.ts'
-import { createHermes, type HermesState } from '../../../replication/hermes/core/state.ts'
+import { createHermesState, type HermesState } from '../../../replication/hermes/core/state.ts'
 import { type HermesEvent, step } from '../../../replication/hermes/core/step.ts'
 import { HERMES_CODEC } from '../../../replication/hermes/wire.ts'
 import { RegisterStore } from '../../../replication/leaderless/registers.ts'
@@ -81,7 +81,7 @@ export class HermesGroup extends Stage<string, HermesMessage> {
   restart(name: string): void {
     const old = this.#servers.get(name)
     const disk = old?.disk ?? new MemoryStore()
-    const core = createHermes({
+    const core = createHermesState({
       chain: CHAIN,
       self: asServerId(name),
       incarnation: asIncarnation((old?.core.incarnation ?? 0) + 1),

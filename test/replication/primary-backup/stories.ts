@@ -1,7 +1,7 @@
 /** The cores of primary/backup for tests, and its scenarios as stories that the mutants must fail. */
 import assert from 'node:assert/strict'
 import type { ReplicaOptions } from '../../../chain/extensions.ts'
-import { createPrimaryBackup } from '../../../replication/primary-backup/state.ts'
+import { createPrimaryBackupState } from '../../../replication/primary-backup/state.ts'
 import { step } from '../../../replication/primary-backup/step.ts'
 import type { ProtocolCore } from '../../support/bare-replica.ts'
 import { replayScenario, scenarioFiles } from '../../support/scenario-file.ts'
@@ -10,7 +10,7 @@ import { ScenarioWorld } from '../../support/scenario-world.ts'
 export const primaryBackup = (localReads: boolean) => ({
   siblings: true,
   core: (options: ReplicaOptions): ProtocolCore => {
-    const state = createPrimaryBackup({ ...options, localReads })
+    const state = createPrimaryBackupState({ ...options, localReads })
     return { replica: state.replica, step: (event, out) => step(state, event, out) }
   },
 })

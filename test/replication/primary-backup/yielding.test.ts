@@ -2,13 +2,13 @@ import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { asIncarnation, asKey, asMillis, asServerId, type RequestId } from '../../../protocol/ids.ts'
-import { createPrimaryBackup } from '../../../replication/primary-backup/state.ts'
+import { createPrimaryBackupState } from '../../../replication/primary-backup/state.ts'
 import { step } from '../../../replication/primary-backup/step.ts'
 import { C0, config } from '../../coordinator/manager/sketch.ts'
 
 test('a primary that has yielded in vain carries out the writes that it held, before a newer one', () => {
   const self = { self: asServerId('n1'), incarnation: asIncarnation(1) }
-  const state = createPrimaryBackup({ chain: C0, ...self, store: new MemoryStore() })
+  const state = createPrimaryBackupState({ chain: C0, ...self, store: new MemoryStore() })
   const written: string[] = []
   const out = new Proxy({} as ReplicaOutbox, { get: (_, name) => (name === 'defer' ? undefined : () => {}) })
   const tell = (event: ReplicaEvent) => step(state, event, out)

@@ -3,7 +3,7 @@ import { CHAIN_LIMITS } from '../../../chain/limits.ts'
 import { runReadOnlyProgram } from '../../../chain/programs/programs.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { packRedisArguments } from '../../../client/arguments.ts'
-import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { encodeProgram, programAnswerFromResult } from '../../../protocol/programs.ts'
@@ -28,7 +28,7 @@ function memberAfter(...programs: readonly Requests[]) {
   const store = new MemoryStore()
   const outcomes = programs.map((requests, index) => {
     const command = programOf(requests)
-    const write = { type: 'write', wallMs, owner: OPERATOR_SESSION_OWNER, identity: null, command } as const
+    const write = { type: 'write', wallMs, owner: NON_USER_SESSION_OWNER, identity: null, command } as const
     const outcome = raftCommandToStoreEntry(store, { epoch: asEpoch(1), seq: asSeq(index + 1) }, write, RULES)
     store.apply(outcome.entry)
     return outcome

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { packRedisArguments } from '../../../client/arguments.ts'
-import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import { encodeProgram } from '../../../protocol/programs.ts'
@@ -46,7 +46,7 @@ describe('a member of a quorum', () => {
     const call = async (...parts: string[]) => {
       const options = { keys: [asKey('h')], protocol: 3, watched: new Map() } as const
       const command = encodeProgram([packRedisArguments(parts)], options)
-      const write = { type: 'write', owner: OPERATOR_SESSION_OWNER, identity: null, command } as const
+      const write = { type: 'write', owner: NON_USER_SESSION_OWNER, identity: null, command } as const
       expect(await world.ask(leader, (request) => ({ ...write, request }))).toMatchObject({
         type: 'read-back',
       })

@@ -1,4 +1,4 @@
-import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import {
   asChainId,
   asKey,
@@ -126,7 +126,7 @@ export function put(world: QuorumWorld, node: Node, key: string, value: string):
   return world.ask(node, (request) => ({
     type: 'write',
     request,
-    owner: OPERATOR_SESSION_OWNER,
+    owner: NON_USER_SESSION_OWNER,
     identity: null,
     command,
   }))

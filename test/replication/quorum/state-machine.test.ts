@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../../chain/limits.ts'
 import { noOpProgramRunner } from '../../../chain/programs/programs.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
-import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import {
   asEpoch,
@@ -51,7 +51,7 @@ class Machine {
     return this.apply({
       type: 'write',
       wallMs: asMillis(wallMs),
-      owner: OPERATOR_SESSION_OWNER,
+      owner: NON_USER_SESSION_OWNER,
       identity,
       command,
     })
@@ -114,7 +114,7 @@ describe('the state machine of a quorum', () => {
     const open: QuorumCommand = {
       type: 'write',
       wallMs: asMillis(0),
-      owner: OPERATOR_SESSION_OWNER,
+      owner: NON_USER_SESSION_OWNER,
       identity: null,
       command: { type: 'open-session' },
     }

@@ -11,8 +11,8 @@ import {
 } from '../../../protocol/ids.ts'
 import {
   encodeStoreSnapshot,
+  QuorumSnapshotStore,
   replaceStoreFromSnapshot,
-  StoreSnapshots,
   storeSnapshotMeta,
 } from '../../../replication/quorum/store-snapshot.ts'
 
@@ -66,7 +66,7 @@ describe('a store as bytes', () => {
   test('parts of one snapshot make the whole, although the store has moved on', () => {
     const store = filled(100)
     const whole = encodeStoreSnapshot(store)
-    const snapshots = new StoreSnapshots(store, () => 0)
+    const snapshots = new QuorumSnapshotStore(store, () => 0)
     const parts: Uint8Array[] = []
     let part = snapshots.read({ meta: null, offset: 0, bytesMax: 1_000 })
     store.apply({ epoch: asEpoch(2), seq: asSeq(102), origin: null, writes: [], sessions: null })
@@ -80,7 +80,7 @@ describe('a store as bytes', () => {
   test('one that the log does not go on from is made anew, from its start', () => {
     const store = filled(100)
     let logBegins = 0
-    const snapshots = new StoreSnapshots(store, () => logBegins)
+    const snapshots = new QuorumSnapshotStore(store, () => logBegins)
     const { meta } = snapshots.read({ meta: null, offset: 0, bytesMax: 1_000 })
     store.apply({ epoch: asEpoch(2), seq: asSeq(102), origin: null, writes: [], sessions: null })
     const other = { lastIndex: asLogIndex(5), lastTerm: asTerm(2) }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import { CodecError } from '../../../protocol/codec/fields.ts'
 import { asKey, asMillis, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
 import {
@@ -79,7 +79,7 @@ describe('commands', () => {
     {
       type: 'write',
       wallMs: asMillis(1),
-      owner: OPERATOR_SESSION_OWNER,
+      owner: NON_USER_SESSION_OWNER,
       identity: {
         session: asSessionId(8),
         requestNumber: asSessionRequestNumber(300),
@@ -91,7 +91,7 @@ describe('commands', () => {
     {
       type: 'write',
       wallMs: asMillis(1_700_000_000_000.5),
-      owner: OPERATOR_SESSION_OWNER,
+      owner: NON_USER_SESSION_OWNER,
       identity: {
         session: asSessionId(8),
         requestNumber: asSessionRequestNumber(3),
@@ -108,7 +108,7 @@ describe('commands', () => {
     {
       type: 'write',
       wallMs: asMillis(0),
-      owner: OPERATOR_SESSION_OWNER,
+      owner: NON_USER_SESSION_OWNER,
       identity: null,
       command: { type: 'open-session' },
     },

@@ -9,10 +9,10 @@ import type { DataServerStatus } from '../../../protocol/status.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import {
-  ListenerLatencies,
+  collectLatenciesAndFailures,
+  ListenerLatenciesAndFailures,
   latencyCategoryOfRead,
   latencyCategoryOfWrite,
-  requestStatistics,
 } from '../../../server/clients/listener-times.ts'
 import { createServerMetricsPage } from '../../../server/status/metrics.ts'
 import { whyServerNotReady } from '../../../server/status/readiness.ts'
@@ -65,8 +65,8 @@ const status = (of: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
     ...more,
   })
 
-function timesOfTwoIterations(): ListenerLatencies {
-  const listener = new ListenerLatencies()
+function timesOfTwoIterations(): ListenerLatenciesAndFailures {
+  const listener = new ListenerLatenciesAndFailures()
   const read = latencyCategoryOfRead({ type: 'get', keys: [asKey('k')] }, { type: 'strong' })
   const write = latencyCategoryOfWrite({ type: 'append', key: asKey('k'), value: new Uint8Array() })
   listener.arrived(1_000_000)
@@ -83,7 +83,10 @@ function timesOfTwoIterations(): ListenerLatencies {
 
 const pageOfServer = () =>
   createServerMetricsPage(() => ({
-    status: status({ adoptedConfigurations: 4 }, requestStatistics({ native: timesOfTwoIterations() })),
+    status: status(
+      { adoptedConfigurations: 4 },
+      collectLatenciesAndFailures({ native: timesOfTwoIterations() }),
+    ),
     syncTimes: new LatencyHistogram(),
     certificateSeconds: 86_400,
   }))

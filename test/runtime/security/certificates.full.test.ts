@@ -13,7 +13,7 @@ import { LOOPBACK_ADDRESS } from '../../../launcher/forwarder.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import { createAccessControl } from '../../../runtime/security/access-control.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
-import { NodeTls } from '../../../runtime/security/tls.ts'
+import { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
 import { userToJson } from '../../../runtime/security/user-znode.ts'
 import { CERTIFICATE_AUTH_AND_ACL } from '../../../runtime/security/znode-access.ts'
 import { httpGet } from '../../../transport/http-get.ts'
@@ -141,7 +141,7 @@ test('who is asked for a member’s certificate and has a user’s hears nothing
 })
 
 test('a process whose certificate is not a member’s does not start', () => {
-  const tls = new NodeTls(files(ANN), silent)
+  const tls = new ProcessTlsCertificates(files(ANN), silent)
   expect(() => createAccessControl({ secret: null, tls, logger: silent })).toThrow(/must have OU=member/)
   tls.close()
 })

@@ -10,7 +10,7 @@ import { openNatsGateway } from '../../../cli/nats-gateway/gateway.ts'
 import { type Client, connect } from '../../../client/index.ts'
 import { grantFromText, type Principal } from '../../../protocol/access.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
-import { decodeServerBatch, encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
+import { decodeServerToClientBatch, encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asChainId, asKey, asServerId, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
 import type { Transport } from '../../../protocol/transport.ts'
@@ -84,7 +84,7 @@ class Intruder {
       credentials: { user, password },
       events: {
         onPayload: (_, payload) => {
-          for (const reply of decodeServerBatch(payload)) intruder.#waiting.get(reply.call)?.(reply)
+          for (const reply of decodeServerToClientBatch(payload)) intruder.#waiting.get(reply.call)?.(reply)
         },
         onDown: () => {},
       },

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { CLUSTER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import type { LoginAttempt } from '../../../runtime/security/logins.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../../transport/basic-authorization.ts'
@@ -21,8 +21,8 @@ beforeAll(async () => {
       check: async (claim) => {
         asked.push(claim)
         if (claim.password === 'many') return 'busy'
-        if (claim.name === CLUSTER_PRINCIPAL.name)
-          return claim.password === 'derived' ? CLUSTER_PRINCIPAL : 'refused'
+        if (claim.name === CLUSTER_MEMBER_PRINCIPAL.name)
+          return claim.password === 'derived' ? CLUSTER_MEMBER_PRINCIPAL : 'refused'
         return claim.password === 'ge:heim ü' ? ANN : 'refused'
       },
     },

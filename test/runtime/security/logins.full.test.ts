@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest'
-import { CLUSTER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
 import type { ScramPasswordRecord } from '../../../protocol/scram.ts'
 import { LoginChecker } from '../../../runtime/security/logins.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
@@ -49,7 +49,7 @@ describe('logins in plain words', () => {
   })
 
   test('processes of the cluster say what comes from the secret', async () => {
-    expect(await newLogins().check(claim('member', 'derived'))).toBe(CLUSTER_PRINCIPAL)
+    expect(await newLogins().check(claim('member', 'derived'))).toBe(CLUSTER_MEMBER_PRINCIPAL)
   })
 
   test('who waits keeps nobody waiting, and an address that tries too many is not heard', async () => {

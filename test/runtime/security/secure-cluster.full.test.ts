@@ -11,7 +11,7 @@ import { inspect, promisify } from 'node:util'
 import { Redis } from 'ioredis'
 import { pino } from 'pino'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { collectHealthFindings } from '../../../cli/health/collect-findings.ts'
+import { collectClusterState } from '../../../cli/health/collect-findings.ts'
 import { resolveClusterTarget } from '../../../cli/target/target.ts'
 import { connect } from '../../../client/connect.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
@@ -168,7 +168,7 @@ test('catenary health sees every process, and how long its certificate lasts', a
     'tls-cert': member.cert,
     'tls-key': member.key,
   }
-  const { certificates, coordinators } = await collectHealthFindings(resolveClusterTarget(args))
+  const { certificates, coordinators } = await collectClusterState(resolveClusterTarget(args))
   expect(coordinators).toMatchObject([{ serves: true, version: packageVersion() }])
   expect([...certificates.keys()]).toEqual([`coordinator ${LOOPBACK_ADDRESS}:${ports.coordinator}`, 'n1'])
   for (const days of certificates.values()) expect(days).toBeGreaterThanOrEqual(0)

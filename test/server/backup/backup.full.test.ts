@@ -19,7 +19,7 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import {
   collectionPartKeyPrefix,
   MEMBER_KEY_TYPE_TAGS,
-  TRIM_RECORD_KEYS_START,
+  TRIM_RECORD_KEY_PREFIX,
   tombstoneKey,
 } from '../../../protocol/collections.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
@@ -431,7 +431,7 @@ test.each(['list', 'zset'] as const)(
         {},
       )
       // The background work takes several iterations, so this loop cannot miss its record.
-      while (store.scan({ prefix: TRIM_RECORD_KEYS_START, after: null, limit: 1 }).length === 0)
+      while (store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 }).length === 0)
         await nextIteration()
       const snapshot = store.openSnapshot()
       if (snapshot === null) throw new Error('c0 has no snapshot')

@@ -1,6 +1,6 @@
 /** Payloads that lie about their size, or would take a server too long. */
 import { describe, expect, test } from 'vitest'
-import { decodeMessageBatch, decodeRequestBatch } from '../../../protocol/codec/batch.ts'
+import { decodeClientOrPeerBatch, decodeMessageBatch } from '../../../protocol/codec/batch.ts'
 import { encodeClientBatch, encodeClientPayloads } from '../../../protocol/codec/client-codec.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
@@ -91,7 +91,7 @@ test.each([
 
 test('a data server does not look at replies, nor at a long text that claims to be a configuration', () => {
   const reply = rawPayload(2, 6, 1, '[[[[')
-  expect(() => decodeRequestBatch(reply)).toThrow(/replies, where only requests are heard/)
+  expect(() => decodeClientOrPeerBatch(reply)).toThrow(/replies, where only requests are heard/)
   const length = Uint8Array.of(0x81, 0x80, 0x20) // CHAIN_CONFIG_JSON_BYTES_MAX + 1
   const config = rawPayload(
     3,
@@ -101,5 +101,5 @@ test('a data server does not look at replies, nor at a long text that claims to 
     length,
     new Uint8Array(CHAIN_CONFIG_JSON_BYTES_MAX + 1).fill(0x5b),
   )
-  expect(() => decodeRequestBatch(config)).toThrow(/at most 524288 bytes/)
+  expect(() => decodeClientOrPeerBatch(config)).toThrow(/at most 524288 bytes/)
 })

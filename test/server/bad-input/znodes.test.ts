@@ -3,14 +3,14 @@ import { asChainId } from '../../../protocol/ids.ts'
 import {
   chainConfigFromJson,
   clusterOptionsFromJson,
-  registrationFromJson,
+  serverRegistrationFromJson,
 } from '../../../runtime/cluster-znodes.ts'
 
 const DEEP = '['.repeat(900_000)
 const GARBAGE = ['', '{', 'null', '7', '[]', '"text"', '{}', DEEP, `{"a":${DEEP}`, '\0\xff']
 
 test.each(GARBAGE.map((text) => [text.slice(0, 10), text]))('garbage is nothing: %s', (_, text) => {
-  expect(registrationFromJson(text)).toBeNull()
+  expect(serverRegistrationFromJson(text)).toBeNull()
   expect(clusterOptionsFromJson(text)).toBeNull()
   expect(chainConfigFromJson(asChainId('c0'), text)).toBeNull()
 })
@@ -25,7 +25,7 @@ describe('a registration', () => {
     zone: '',
     dataId: 'd',
   }
-  const read = (wrong: object) => registrationFromJson(JSON.stringify({ ...good, ...wrong }))
+  const read = (wrong: object) => serverRegistrationFromJson(JSON.stringify({ ...good, ...wrong }))
 
   test('names somebody who can be dialled', () => {
     expect(read({})).toMatchObject({ ...good, holds: {}, draining: false })

@@ -1,14 +1,14 @@
 import type {
   CleanStore,
-  ExpiringKey,
+  ClientSessionRecord,
+  ExpiryIndexEntry,
   SessionQuotaUsage,
-  SessionRecord,
   SessionWriteResults,
   StoredItem,
   StoreMeta,
 } from '../../../chain/store/clean-store.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
-import { type Entry, writeResultBytes } from '../../../protocol/entry.ts'
+import { bytesOfWriteResult, type Entry } from '../../../protocol/entry.ts'
 import {
   asSessionId,
   type Key,
@@ -21,7 +21,7 @@ import {
 /** A slow, obvious model of the clean store: plain arrays that are searched and sorted for every query. */
 export class StoreModel implements CleanStore {
   #items: StoredItem[] = []
-  #sessions: SessionRecord[] = []
+  #sessions: ClientSessionRecord[] = []
   meta: StoreMeta = {
     applied: { epoch: NO_EPOCH, seq: NO_SEQ },
     memberEpoch: NO_EPOCH,
@@ -72,7 +72,7 @@ export class StoreModel implements CleanStore {
     this.#items.push(item)
   }
 
-  putSnapshotSession(record: SessionRecord): void {
+  putSnapshotSession(record: ClientSessionRecord): void {
     if ((this.session(record.session)?.lastSeq ?? 0) <= record.lastSeq) this.#store(record)
   }
 
@@ -87,7 +87,7 @@ export class StoreModel implements CleanStore {
     this.meta = { ...this.meta, ...meta }
   }
 
-  expired(wallMs: Millis, limit: number, from?: ExpiringKey): ExpiringKey[] {
+  expired(wallMs: Millis, limit: number, from?: ExpiryIndexEntry): ExpiryIndexEntry[] {
     return this.items()
       .map(({ key, expiresAtWallMs: at }) => ({ key, at }))
       .filter(({ at }) => at > 0 && at <= wallMs)
@@ -96,7 +96,7 @@ export class StoreModel implements CleanStore {
       .slice(0, limit)
   }
 
-  session(session: SessionId): SessionRecord | null {
+  session(session: SessionId): ClientSessionRecord | null {
     return this.#sessions.find((record) => record.session === session) ?? null
   }
 
@@ -107,13 +107,13 @@ export class StoreModel implements CleanStore {
     return {
       owner: record.owner,
       count: origins.length,
-      bytes: origins.reduce((sum, { result }) => sum + writeResultBytes(result), 0),
+      bytes: origins.reduce((sum, { result }) => sum + bytesOfWriteResult(result), 0),
       answeredBelow: Math.max(0, ...origins.map(({ answeredBelow }) => answeredBelow)),
       result: (request) => origins.find(({ requestNumber }) => requestNumber === request)?.result ?? null,
     }
   }
 
-  sessionsAfter(after: SessionId, limit: number): SessionRecord[] {
+  sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[] {
     const found = this.#sessions.filter(({ session }) => session > after)
     return found.sort((a, b) => a.session - b.session).slice(0, limit)
   }
@@ -135,11 +135,11 @@ export class StoreModel implements CleanStore {
     const results = used.flatMap(({ origins }) => origins.map(({ origin }) => origin.result))
     return {
       count: used.length,
-      bytes: results.reduce((sum, result) => sum + 200 + writeResultBytes(result), 0),
+      bytes: results.reduce((sum, result) => sum + 200 + bytesOfWriteResult(result), 0),
     }
   }
 
-  #store(record: SessionRecord): void {
+  #store(record: ClientSessionRecord): void {
     this.#sessions = this.#sessions.filter(({ session }) => session !== record.session)
     this.#sessions.push(record)
   }

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
-import { WriteDependencies } from '../../../sim/checker/explain/dependence.ts'
-import { extractKeyFactsFromOperation } from '../../../sim/checker/explain/facts.ts'
+import { WriteDependentsFinder } from '../../../sim/checker/explain/dependence.ts'
+import { extractKeyObservations } from '../../../sim/checker/explain/facts.ts'
 import type { HistoryOperation, KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import { isLinearizable } from './brute-force.ts'
 import { type Call, callsOf, record } from './workload.ts'
@@ -98,7 +98,7 @@ describe('explanations', () => {
         fc.array(fc.nat(8), { minLength: 1, maxLength: 3 }),
         (calls, isVersioned, seeds) => {
           const operations = record(isVersioned ? calls : withoutVersions(calls), { isVersioned })
-          const dependence = new WriteDependencies(operations.map(extractKeyFactsFromOperation))
+          const dependence = new WriteDependentsFinder(operations.map(extractKeyObservations))
           const dropped = dependence.closure(seeds, () => true)
           const rest = operations.filter((_, i) => !dropped.has(i))
           expect(examine(rest, true)).toBe('linearizable')

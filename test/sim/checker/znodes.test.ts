@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
 import type { HistoryOperation, ZnodeInput, ZnodeOutput } from '../../../sim/checker/operations.ts'
 import {
-  applyZnodeOperation,
+  applyToZnodeModel,
   INITIAL_MODEL_ZNODE_TREE,
   type ModelZnodeTree,
   modelOutcomeMatchesResponse,
@@ -219,7 +219,7 @@ test('whatever a right ensemble does, with replicas that lag and answers that ge
         const newest = trees.length - 1
         if (isLost && !happens) return op(`${session}-${i}`, 2 * i, 0, asked)
         const at = isWrite || asked.f === 'sync' ? newest : Math.max(seen.get(session) ?? 0, newest - lag)
-        const { tree, errors, answer } = applyZnodeOperation(trees[at] ?? INITIAL_MODEL_ZNODE_TREE, asked)
+        const { tree, errors, answer } = applyToZnodeModel(trees[at] ?? INITIAL_MODEL_ZNODE_TREE, asked)
         if (isWrite) trees.push(tree)
         const zxid = isWrite ? newest + 1 : at
         if (isLost) return op(`${session}-${i}`, 2 * i, 0, asked)
@@ -242,7 +242,7 @@ test('whatever a right ensemble does, with replicas that lag and answers that ge
 test('an unknown error is believed', () => {
   expect(
     modelOutcomeMatchesResponse(
-      applyZnodeOperation(INITIAL_MODEL_ZNODE_TREE, create('/a')),
+      applyToZnodeModel(INITIAL_MODEL_ZNODE_TREE, create('/a')),
       failed(3, 'NO_AUTH'),
     ),
   ).toBe(true)

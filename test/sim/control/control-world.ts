@@ -2,9 +2,9 @@ import { type ChainConfig, parseChainConfigJson } from '../../../protocol/chain-
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asIncarnation, asServerId, type Incarnation } from '../../../protocol/ids.ts'
 import type { DataServerForMembership } from '../../../server/membership/membership-ports.ts'
-import type { SimProcessContext } from '../../../sim/control/session-platform.ts'
+import type { SimProcessAndNetwork } from '../../../sim/control/session-platform.ts'
 import { SimChainManager } from '../../../sim/control/sim-manager.ts'
-import { SimServerMembership } from '../../../sim/control/sim-membership.ts'
+import { SimMembershipAgent } from '../../../sim/control/sim-membership.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import { Ensemble } from '../ensemble.ts'
@@ -75,12 +75,12 @@ export interface ManagerProcess {
  */
 export class PretendServer implements DataServerForMembership {
   readonly process: SimProcess
-  readonly #site: SimProcessContext
+  readonly #site: SimProcessAndNetwork
   readonly #coordinators: readonly string[]
   readonly id
   readonly clock
   readonly storageError = null
-  membership: SimServerMembership | null = null
+  membership: SimMembershipAgent | null = null
   incarnation: Incarnation = asIncarnation(0)
   holds: DataServerForMembership['holds'] = {}
   /** End of the lease on the server's clock. */
@@ -105,7 +105,7 @@ export class PretendServer implements DataServerForMembership {
   onConfig: (config: ChainConfig) => void = () => {}
   onServer: () => void = () => {}
 
-  constructor(site: SimProcessContext, coordinators: readonly string[]) {
+  constructor(site: SimProcessAndNetwork, coordinators: readonly string[]) {
     const { process } = site
     this.process = process
     this.#site = site
@@ -120,7 +120,7 @@ export class PretendServer implements DataServerForMembership {
     this.isMember = false
     this.incarnation = asIncarnation(this.incarnation + 1)
     this.process.start(() => {
-      this.membership = new SimServerMembership(this.#site, {
+      this.membership = new SimMembershipAgent(this.#site, {
         server: this,
         clusterId: CLUSTER.clusterId,
         coordinators: this.#coordinators,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { asChainId, asEpoch } from '../../../protocol/ids.ts'
-import { registrationFromJson } from '../../../runtime/cluster-znodes.ts'
+import { serverRegistrationFromJson } from '../../../runtime/cluster-znodes.ts'
 import { ControlWorld } from './control-world.ts'
 
 const SEEDS = 40
@@ -8,7 +8,7 @@ const SEEDS = 40
 /** Returns the incarnation in the registration of n1. */
 const incarnationIn = (world: ControlWorld): number => {
   const text = world.text('/catenary/servers/n1')
-  return text === null ? 0 : (registrationFromJson(text)?.incarnation ?? 0)
+  return text === null ? 0 : (serverRegistrationFromJson(text)?.incarnation ?? 0)
 }
 
 describe('a write of a registration that arrives late', () => {

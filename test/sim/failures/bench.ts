@@ -15,12 +15,12 @@ import { expect } from 'vitest'
 import type { KvInput } from '../../../sim/checker/operations.ts'
 import { eventsToOperations } from '../../../sim/client/history.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
-import { createClusterFaultControls } from '../../../sim/cluster-faults.ts'
-import { FAULT_FREE_ENVIRONMENT, type SimClusterSpec } from '../../../sim/cluster-shape.ts'
+import { createFaultInjectorClusterAccess } from '../../../sim/cluster-faults.ts'
+import { FAULT_FREE_ENVIRONMENT, type SimClusterAndWorkloadSpec } from '../../../sim/cluster-shape.ts'
 import { NemesisFaultInjector } from '../../../sim/faults/nemesis.ts'
 import type { Fault } from '../../../sim/faults/plan.ts'
 import { resolveFaultTarget } from '../../../sim/faults/targets.ts'
-import { checkKvClientHistory, finishSimulation } from '../../../sim/finish.ts'
+import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../sim/finish.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { HashedEventTrace, type TraceLineCallback } from '../../../sim/kernel/trace.ts'
 
@@ -29,14 +29,19 @@ export const POSITIONS = ['head', 'middle', 'tail'] as const
 export type Position = (typeof POSITIONS)[number]
 
 /** A chain of three and an idle spare. */
-const SHAPE: Partial<SimClusterSpec> = { coordinators: 3, servers: 4, rests: true, thinkMs: [20, 100] }
+const SHAPE: Partial<SimClusterAndWorkloadSpec> = {
+  coordinators: 3,
+  servers: 4,
+  rests: true,
+  thinkMs: [20, 100],
+}
 /** How long the clients work before the first fault. */
 const WARM_UP_S = 2
 const READS = ['get', 'multi-get']
 
 interface BenchOptions {
   readonly seed?: number
-  readonly shape?: Partial<SimClusterSpec>
+  readonly shape?: Partial<SimClusterAndWorkloadSpec>
   readonly trace?: TraceLineCallback
 }
 
@@ -77,7 +82,7 @@ export class Bench {
       environment: FAULT_FREE_ENVIRONMENT,
       actions: [],
     }
-    this.#nemesis = new NemesisFaultInjector(createClusterFaultControls(cluster), plan)
+    this.#nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
     const { chains } = cluster.observer
     const onConfig = chains.onConfig.bind(chains)
     chains.onConfig = (before, config) => {
@@ -90,7 +95,7 @@ export class Bench {
 
   /** The server that has this position now, as the target of a fault. */
   at(role: Position): { readonly role: 'process'; readonly name: string } {
-    const name = resolveFaultTarget(createClusterFaultControls(this.cluster), { role, chain: 'c0' })
+    const name = resolveFaultTarget(createFaultInjectorClusterAccess(this.cluster), { role, chain: 'c0' })
     return { role: 'process', name: name ?? expect.fail(`the chain has no ${role}`) }
   }
 
@@ -130,7 +135,7 @@ export class Bench {
 
   /** Checks, while the faults last, that all keys can be read, and that the history is linearizable. */
   async check(): Promise<void> {
-    await finishSimulation(this.cluster)
+    await stopClientsAndRunFinalChecks(this.cluster)
     checkKvClientHistory(this.cluster)
     expect(this.cluster.failure).toBeNull()
   }

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
-import { checkKvClientHistory, finishSimulation } from '../../../sim/finish.ts'
+import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../sim/finish.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 /** Starts a chain without a spare, and lets its clients work for a second. */
@@ -28,7 +28,7 @@ async function mustCarry(cluster: SimCluster, server: string): Promise<void> {
   const log = cluster.observer.chains.committed('c0')
   const { last } = log
   assert.ok(await cluster.until(() => log.last > last, 5), cluster.failure?.what ?? 'no write commits')
-  await finishSimulation(cluster)
+  await stopClientsAndRunFinalChecks(cluster)
   checkKvClientHistory(cluster)
   assert.equal(cluster.failure?.what, undefined)
 }
@@ -98,7 +98,7 @@ export const CARRIER_STORIES = {
     operator.recover(cluster.servers)
     assert.ok(await cluster.until(isChanged, 40), cluster.failure?.what ?? 'the operator recovers nothing')
     for (const { name } of [tail, spare]) operator.undrain(name)
-    await finishSimulation(cluster)
+    await stopClientsAndRunFinalChecks(cluster)
     checkKvClientHistory(cluster)
     assert.equal(cluster.failure?.what, undefined)
   },

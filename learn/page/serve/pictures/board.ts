@@ -14,10 +14,10 @@ import {
 import {
   type CaptionedPicture,
   htmlSpan,
-  type MachineCard,
-  type MessageArrow,
   renderCheckerVerdict,
-  renderMachineCards,
+  renderProcessCardsAndArrows,
+  type StaticPictureMessageArrow,
+  type StaticPictureProcessCard,
 } from './parts.ts'
 
 const OPERATIONS_MAX = 3
@@ -60,12 +60,15 @@ function drawMoment(
     hasCoordinators ? view.coordinators.map(coordinatorOf) : [],
   ]
   const marked = rows.map((row) => row.map((machine) => withCutLinks(machine, view)))
-  const picture = renderMachineCards(marked, arrowsOf(view, hasCoordinators), stop.look)
+  const picture = renderProcessCardsAndArrows(marked, arrowsOf(view, hasCoordinators), stop.look)
   return picture + (verdict.conclusion === 'not-linearizable' ? renderCheckerVerdict(false) : '')
 }
 
 /** Adds to a card whom the machine cannot reach. The coordinators are left out: they may not be drawn. */
-function withCutLinks(machine: MachineCard, { links, coordinators }: SimulatedClusterView): MachineCard {
+function withCutLinks(
+  machine: StaticPictureProcessCard,
+  { links, coordinators }: SimulatedClusterView,
+): StaticPictureProcessCard {
   const isCoordinator = (name: string) => coordinators.some((each) => each.name === name)
   const unreached = links
     .filter(({ from, to, cut }) => cut && from === machine.name && isCoordinator(from) === isCoordinator(to))
@@ -78,7 +81,7 @@ function withCutLinks(machine: MachineCard, { links, coordinators }: SimulatedCl
 }
 
 /** Returns one arrow for each direction that has messages. Its label names the oldest of them. */
-function arrowsOf({ messages }: SimulatedClusterView, hasCoordinators: boolean): MessageArrow[] {
+function arrowsOf({ messages }: SimulatedClusterView, hasCoordinators: boolean): StaticPictureMessageArrow[] {
   const shown = messages.filter((each) => !each.routine && (hasCoordinators || !isCoordinatorMessage(each)))
   return shown.flatMap((message) => {
     const { from, to, held } = message
@@ -91,7 +94,10 @@ function arrowsOf({ messages }: SimulatedClusterView, hasCoordinators: boolean):
 }
 
 /** Returns the servers. The members of a single chain are in its order, and the others keep their columns. */
-function serversOf({ servers, configs, atMs }: SimulatedClusterView, details: Details): MachineCard[] {
+function serversOf(
+  { servers, configs, atMs }: SimulatedClusterView,
+  details: Details,
+): StaticPictureProcessCard[] {
   const members = configs.length === 1 ? (configs[0]?.members.map(({ server }) => server) ?? []) : []
   const ordered = members.flatMap((member) => servers.find(({ name }) => name === member) ?? [])
   return servers
@@ -128,7 +134,7 @@ function linesOf(replica: ReplicaView, details: Details, chainCount: number): st
 const clientOf = (
   { name, state, operations }: ClientView,
   { culprits }: SimulationCheckerVerdict,
-): MachineCard => ({
+): StaticPictureProcessCard => ({
   name,
   state,
   lines: operations
@@ -141,7 +147,7 @@ const clientOf = (
     ),
 })
 
-function coordinatorOf({ name, state, raft }: CoordinatorView): MachineCard {
+function coordinatorOf({ name, state, raft }: CoordinatorView): StaticPictureProcessCard {
   if (raft === null) return { name, state, lines: [] }
   const slots = raft.log
     .slice(-SLOTS_MAX)

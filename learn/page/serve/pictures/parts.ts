@@ -8,7 +8,7 @@ export interface CaptionedPicture {
 }
 
 /** A process, which is drawn as a card. */
-export interface MachineCard {
+export interface StaticPictureProcessCard {
   readonly name: string
   /** `down`, `cut-off` and the like are written on the card. `up` is not. */
   readonly state: string
@@ -18,7 +18,7 @@ export interface MachineCard {
   readonly successor?: string | undefined
 }
 
-export interface MessageArrow {
+export interface StaticPictureMessageArrow {
   readonly from: string
   readonly to: string
   readonly label: string
@@ -37,12 +37,12 @@ export const cssPercent = (share: number): string => `${Math.round(1000 * Math.m
  *
  * @param look - the machines (`n1`) and directions (`n2>n1`) that get a yellow frame.
  */
-export function renderMachineCards(
-  rows: readonly (readonly MachineCard[])[],
-  arrows: readonly MessageArrow[],
+export function renderProcessCardsAndArrows(
+  rows: readonly (readonly StaticPictureProcessCard[])[],
+  arrows: readonly StaticPictureMessageArrow[],
   look: readonly string[],
 ): string {
-  const rowOf = ({ from, to }: MessageArrow) =>
+  const rowOf = ({ from, to }: StaticPictureMessageArrow) =>
     rows.find((row) => row.some(({ name }) => [from, to].includes(name)))
   const drawn = rows.map((row) => {
     if (row.length === 0) return ''
@@ -54,7 +54,11 @@ export function renderMachineCards(
   return drawn.join('')
 }
 
-function drawCard(machine: MachineCard, neighbour: string | undefined, look: readonly string[]): string {
+function drawCard(
+  machine: StaticPictureProcessCard,
+  neighbour: string | undefined,
+  look: readonly string[],
+): string {
   const { name, state, lines, successor } = machine
   const classes = [
     'card',
@@ -68,7 +72,11 @@ function drawCard(machine: MachineCard, neighbour: string | undefined, look: rea
 }
 
 /** Draws a message between two columns, or in one column if its other end is in a row further down. */
-function drawArrow(arrow: MessageArrow, names: readonly string[], look: readonly string[]): string {
+function drawArrow(
+  arrow: StaticPictureMessageArrow,
+  names: readonly string[],
+  look: readonly string[],
+): string {
   const { from, to, label, trouble } = arrow
   const [start, end] = [names.indexOf(from), names.indexOf(to)]
   const columns = [start, end].filter((column) => column >= 0)

@@ -1,7 +1,12 @@
 /** Draws the frames of a precomputed scenario, such as one with Raft's logs, for the exported guide. */
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
 import type { SlideshowFrame, SlideshowNode } from '../../stage/frame.ts'
-import { type CaptionedPicture, htmlSpan, type MachineCard, renderMachineCards } from './parts.ts'
+import {
+  type CaptionedPicture,
+  htmlSpan,
+  renderProcessCardsAndArrows,
+  type StaticPictureProcessCard,
+} from './parts.ts'
 
 export function renderSlideshowFramePicture({
   caption,
@@ -17,11 +22,19 @@ export function renderSlideshowFramePicture({
   }))
   return {
     say: cites === null ? caption : `${caption} (${cites})`,
-    picture: renderMachineCards([nodes.map(machineOf)], messages, []),
+    picture: renderProcessCardsAndArrows([nodes.map(machineOf)], messages, []),
   }
 }
 
-function machineOf({ id, role, state, term, slots, dropped, notes }: SlideshowNode): MachineCard {
+function machineOf({
+  id,
+  role,
+  state,
+  term,
+  slots,
+  dropped,
+  notes,
+}: SlideshowNode): StaticPictureProcessCard {
   const lines = [
     role === id || role === state ? '' : htmlSpan('soft', role),
     term === null ? '' : htmlSpan('soft', `term ${term}`),

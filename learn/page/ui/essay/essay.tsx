@@ -1,13 +1,13 @@
 /** The first screen, and below it the essay "CRAQ in five minutes". */
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
-import { BOTTLENECK_WORKLOAD_CHOICES, CRAQ_VERSUS_RAFT_WORKLOADS } from '../../essay/races.ts'
+import { CRAQ_VERSUS_RAFT_RACE_CHOICES, TAIL_BOTTLENECK_RACE_CHOICES } from '../../essay/races.ts'
 import {
-  CHAIN_SCENARIOS,
   CLEAN_AND_DIRTY_SCENARIOS,
   DEAD_MEMBER_SCENARIOS,
   INCORRECT_READ_SCENARIOS,
-  REMOVED_MEMBER_SCENARIOS,
+  PLAIN_CHAIN_REPLICATION_SCENARIOS,
+  REMOVED_MEMBER_LEASE_SCENARIOS,
 } from '../../essay/runs.ts'
 import { InteractiveChainFigure, OpeningFigure } from './chain-figure.tsx'
 import { WorkloadComparisonFigure } from './load-figure.tsx'
@@ -81,7 +81,7 @@ const Chain = () => (
         call it <em>committed</em>. An <Ack>acknowledgement</Ack> travels back to the writer. Each{' '}
         <Read>read</Read> goes to the tail, because the tail holds only committed values.
       </p>
-      <InteractiveChainFigure trials={CHAIN_SCENARIOS} />
+      <InteractiveChainFigure trials={PLAIN_CHAIN_REPLICATION_SCENARIOS} />
       <p class="aside">
         Our data is a single letter. Every figure runs the code of a real key-value store, on a simulated
         network and in slow motion.
@@ -93,7 +93,7 @@ const Chain = () => (
         Most applications <Read>read</Read> far more often than they write. We pay for three servers, but only
         one of them answers. Here, a server can answer about 300 reads a second.
       </p>
-      <WorkloadComparisonFigure loads={BOTTLENECK_WORKLOAD_CHOICES} />
+      <WorkloadComparisonFigure loads={TAIL_BOTTLENECK_RACE_CHOICES} />
     </section>
   </>
 )
@@ -165,7 +165,7 @@ const Failures = () => (
         it removes a server.
       </p>
       <InteractiveChainFigure
-        trials={REMOVED_MEMBER_SCENARIOS}
+        trials={REMOVED_MEMBER_LEASE_SCENARIOS}
         introduced={{ dirty: true, coordinator: true, lease: true }}
       />
     </section>
@@ -182,7 +182,7 @@ const Quorum = () => (
       majorities share a server. Usually the leader also answers all <Read>reads</Read>. Both protocols get
       the same requests here. Guess the winner first.
     </p>
-    <WorkloadComparisonFigure loads={CRAQ_VERSUS_RAFT_WORKLOADS} />
+    <WorkloadComparisonFigure loads={CRAQ_VERSUS_RAFT_RACE_CHOICES} />
     <p>
       So a chain suits many reads on healthy servers, and a quorum suits writes that must not wait. Raft can
       share its reads, too, but then its followers have to ask the leader before they answer.{' '}

@@ -1,6 +1,6 @@
 /** The figures of the essay that put one or two protocols under load. */
 import { useEffect, useState } from 'preact/hooks'
-import { SHOWN_TIME_RANGE_MS, type WorkloadChoice } from '../../essay/races.ts'
+import { ESSAY_RACE_TIME_RANGE_MS, type EssayRaceChoice } from '../../essay/races.ts'
 import { RACE_PROTOCOLS } from '../../race/conditions.ts'
 import { ProtocolRunSimulator } from '../../race/lane.ts'
 import {
@@ -20,8 +20,8 @@ const MEDIAN_EVERY_MS = 25
 const ROLES = { head: ['head', 'middle', 'tail'], leader: ['leader', 'follower', 'follower'] } as const
 
 /** Simulates the part of a race that the essay shows. Returns null until that is done. */
-function useLanes(load: WorkloadChoice | undefined): readonly ProtocolRunSimulator[] | null {
-  const [found, setFound] = useState<{ load: WorkloadChoice; lanes: ProtocolRunSimulator[] } | Error | null>(
+function useLanes(load: EssayRaceChoice | undefined): readonly ProtocolRunSimulator[] | null {
+  const [found, setFound] = useState<{ load: EssayRaceChoice; lanes: ProtocolRunSimulator[] } | Error | null>(
     null,
   )
   useEffect(() => {
@@ -33,7 +33,7 @@ function useLanes(load: WorkloadChoice | undefined): readonly ProtocolRunSimulat
     const record = async () => {
       for (const lane of lanes)
         for await (const _ of lane.run()) {
-          if (!isWanted || lane.recordedMs >= SHOWN_TIME_RANGE_MS.until) break
+          if (!isWanted || lane.recordedMs >= ESSAY_RACE_TIME_RANGE_MS.until) break
           await yieldToBrowser()
         }
       if (isWanted) setFound({ load, lanes })
@@ -47,17 +47,17 @@ function useLanes(load: WorkloadChoice | undefined): readonly ProtocolRunSimulat
   return found !== null && found.load === load ? found.lanes : null
 }
 
-export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly WorkloadChoice[] }) {
+export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly EssayRaceChoice[] }) {
   const { element, isInSight } = useIsNearViewport(0)
   const [{ chosen, nowMs }, setShown] = useState<{ chosen: number | null; nowMs: number }>({
     chosen: null,
-    nowMs: SHOWN_TIME_RANGE_MS.from,
+    nowMs: ESSAY_RACE_TIME_RANGE_MS.from,
   })
   const load = chosen === null ? undefined : loads[chosen]
   const lanes = useLanes(load)
-  const isOver = lanes !== null && nowMs === SHOWN_TIME_RANGE_MS.until
+  const isOver = lanes !== null && nowMs === ESSAY_RACE_TIME_RANGE_MS.until
   useAnimationFrames(lanes !== null && isInSight && !isOver, (realMs) =>
-    setShown({ chosen, nowMs: Math.min(SHOWN_TIME_RANGE_MS.until, nowMs + realMs * SPEED) }),
+    setShown({ chosen, nowMs: Math.min(ESSAY_RACE_TIME_RANGE_MS.until, nowMs + realMs * SPEED) }),
   )
   const { conditions, shows } = load ?? loads[0] ?? {}
   const caption = lanes === null ? 'The servers start…' : 'The requests arrive, in slow motion.'
@@ -67,7 +67,7 @@ export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly W
         choices={loads}
         chosen={chosen}
         onChoose={(chosen) =>
-          setShown({ chosen, nowMs: SHOWN_TIME_RANGE_MS[prefersReducedMotion() ? 'until' : 'from'] })
+          setShown({ chosen, nowMs: ESSAY_RACE_TIME_RANGE_MS[prefersReducedMotion() ? 'until' : 'from'] })
         }
       />
       {conditions?.protocols.map((protocol, i) => (
@@ -94,7 +94,7 @@ interface LaneDrawingProps {
   /** Whether the second server is slow. */
   readonly slow: boolean
   readonly lane: ProtocolRunSimulator | null
-  readonly shows: WorkloadChoice['shows']
+  readonly shows: EssayRaceChoice['shows']
   readonly nowMs: number
 }
 
@@ -102,11 +102,13 @@ interface LaneDrawingProps {
 const pointOf = (index: number) => (index < 3 ? { x: 44 + 136 * index, y: 62 } : { x: 180, y: 132 })
 
 function LaneDrawing({ title, roles, slow, lane, shows, nowMs }: LaneDrawingProps) {
-  const flying = nowMs < SHOWN_TIME_RANGE_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
+  const flying = nowMs < ESSAY_RACE_TIME_RANGE_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
   const median =
     lane && protocolStatisticsAtTime(lane.record, nowMs - (nowMs % MEDIAN_EVERY_MS))[shows].median
   const result =
-    median === null || nowMs === SHOWN_TIME_RANGE_MS.from ? '' : `a ${shows} takes ${Math.round(median)} ms`
+    median === null || nowMs === ESSAY_RACE_TIME_RANGE_MS.from
+      ? ''
+      : `a ${shows} takes ${Math.round(median)} ms`
   const wires =
     roles[0] === 'head' ? 'M84 62Q112 84 140 62M220 62Q248 84 276 62' : 'M84 62H140M44 36Q180 4 316 36'
   return (

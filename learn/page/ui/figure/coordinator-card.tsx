@@ -3,7 +3,7 @@ import type { CoordinatorView, RaftStateView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { ProcessCard, type ProcessCardBounds } from './card.tsx'
 import { CardSubcomponentsContext } from './card-parts.ts'
-import { ProcessFaultNote, shortProcessName } from './node-menu.tsx'
+import { abbreviateIfCoordinatorName, ProcessFaultNote } from './node-menu.tsx'
 
 const SLOTS_MAX = 9
 const SLOT_WIDTH = 19
@@ -34,8 +34,8 @@ function RaftLog({ raft, width }: { readonly raft: RaftStateView; readonly width
 
 function votes({ role, votes: granted, votedFor }: RaftStateView): string {
   if (role === 'candidate' || role === 'pre-candidate')
-    return `votes: ${granted.map(shortProcessName).join(', ') || 'none'}`
-  return votedFor === null ? 'has not voted' : `voted for ${shortProcessName(votedFor)}`
+    return `votes: ${granted.map(abbreviateIfCoordinatorName).join(', ') || 'none'}`
+  return votedFor === null ? 'has not voted' : `voted for ${abbreviateIfCoordinatorName(votedFor)}`
 }
 
 interface CoordinatorCardProps {

@@ -3,7 +3,7 @@ import type { MessageView } from '../../board/view.ts'
 /** Estimated text sizes in a label, in pixels. Measuring each label would cost more than drawing it. */
 export const LABEL_TEXT_METRICS_PX = { character: 6.6, line: 13, halo: 4 } as const
 
-export const DOT_SVG_PATHS_BY_PROTOCOL: Readonly<Record<MessageView['plane'], string>> = {
+export const DOT_SVG_PATHS_BY_MESSAGE_PLANE: Readonly<Record<MessageView['plane'], string>> = {
   chain: 'M-6 0A6 6 0 1 0 6 0A6 6 0 1 0 -6 0Z',
   client: 'M-5 -5H5V5H-5Z',
   raft: 'M0 -7L7 0L0 7L-7 0Z',
@@ -61,7 +61,7 @@ export function MessageDot(props: MessageDotProps) {
     >
       <g transform={`scale(${scale})`}>
         <circle class="reach" r={lookedAt ? 10 : 13} />
-        <path class="shape" d={DOT_SVG_PATHS_BY_PROTOCOL[plane]} />
+        <path class="shape" d={DOT_SVG_PATHS_BY_MESSAGE_PLANE[plane]} />
         {held !== null && held !== 'connecting' && <path class="bars" d="M-2 -3V3M2 -3V3" />}
       </g>
       {!routine && (

@@ -5,7 +5,7 @@ import { Menu, MenuItem } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page.ts'
 
-export type NodeKind = 'server' | 'coordinator'
+export type ProcessCardKind = 'server' | 'coordinator'
 
 const SLOW_MS = 50
 
@@ -17,7 +17,7 @@ const STATES: Readonly<Record<ProcessState, string>> = {
 }
 
 /** Shortens `coordinator-1` to `Z1`, as in the chapter on ZooKeeper. `c1` is the name of a chain. */
-export const shortProcessName = (name: string): string => name.replace('coordinator-', 'Z')
+export const abbreviateIfCoordinatorName = (name: string): string => name.replace('coordinator-', 'Z')
 
 /** Says in words what is wrong with a process. */
 export function ProcessFaultNote({ node }: { readonly node: ProcessView }) {
@@ -57,7 +57,7 @@ function CutLink({ name, act }: { readonly name: string; readonly act: (action: 
 
 interface NodeMenuProps {
   readonly node: ProcessView
-  readonly kind: NodeKind
+  readonly kind: ProcessCardKind
 }
 
 /** The menu of faults that the visitor can inject into one process, and of their repairs. */
@@ -69,7 +69,7 @@ export function FaultInjectionMenu({ node, kind }: NodeMenuProps) {
     <Menu
       label={
         <>
-          {shortProcessName(name)} <i aria-hidden="true">▾</i>
+          {abbreviateIfCoordinatorName(name)} <i aria-hidden="true">▾</i>
         </>
       }
       name={`${name}: faults`}

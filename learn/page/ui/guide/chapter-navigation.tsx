@@ -10,7 +10,7 @@ export function openAdjacentChapter(page: PageStore, by: -1 | 1): void {
 
 const indexOf = (id: string | null): number => CHAPTERS.findIndex((chapter) => chapter.id === id)
 
-export function ChapterNavigation({ by }: { readonly by: -1 | 1 }) {
+export function AdjacentChapterButton({ by }: { readonly by: -1 | 1 }) {
   const page = usePageStore()
   const index = indexOf(page.state.chapter)
   return (

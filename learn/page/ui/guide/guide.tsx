@@ -1,12 +1,12 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { chapterSlides, type Slide, slideTitle } from '../../chapters/position.ts'
+import { type ChapterSlide, chapterSlides, slideTitle } from '../../chapters/position.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { type PageState, usePageStore } from '../run/page.ts'
-import { ChapterNavigation } from './chapter-navigation.tsx'
+import { AdjacentChapterButton } from './chapter-navigation.tsx'
 import { findChapter, openChapter, openGuidePosition } from './open-scenario.ts'
-import { Welcome } from './welcome.tsx'
+import { GuideWelcomeArticle } from './welcome.tsx'
 
 const FOLDER = '../../../../docs/guide/'
 /** The texts of the chapters, which learn/page/guide-text.ts converts to HTML. */
@@ -17,7 +17,7 @@ const TEXTS: Readonly<Record<string, string>> = import.meta.glob('../../../../do
 
 const SIGNS = { question: '?', answer: '!' } as const
 
-function SlideCard({ chapter, slide }: { readonly chapter: Chapter; readonly slide: Slide }) {
+function SlideCard({ chapter, slide }: { readonly chapter: Chapter; readonly slide: ChapterSlide }) {
   const page = usePageStore()
   const { quiz, scenario, revealed, predictions } = page.state
   // The title of a run may give the answer away, so the runs are only numbered until the reader has chosen.
@@ -91,17 +91,17 @@ export const GuideSidebar = memo(({ state }: { readonly state: PageState }) => {
   return (
     <nav class={chapter === null ? 'guide' : 'guide in-chapter'} aria-label="guide">
       <div class="guide-top">
-        <ChapterNavigation by={-1} />
+        <AdjacentChapterButton by={-1} />
         <Select
           name="chapter"
           value={id ?? ''}
           options={CONTENTS}
           onChange={(to) => openChapter(page, to || null)}
         />
-        <ChapterNavigation by={1} />
+        <AdjacentChapterButton by={1} />
       </div>
       <div class="guide-text">
-        {chapter === null ? <Welcome /> : <ChapterPage key={id} chapter={chapter} />}
+        {chapter === null ? <GuideWelcomeArticle /> : <ChapterPage key={id} chapter={chapter} />}
       </div>
     </nav>
   )

@@ -2,7 +2,7 @@ import { chapterSlides, slideTitle } from '../../chapters/position.ts'
 import { setLectureMode } from '../panels/top-bar.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page.ts'
-import { ChapterNavigation } from './chapter-navigation.tsx'
+import { AdjacentChapterButton } from './chapter-navigation.tsx'
 import { currentGuidePosition, openGuidePosition } from './open-scenario.ts'
 
 /** The top bar in lecture mode: the chapter's title, a choice of its slides, and an exit button. */
@@ -12,8 +12,8 @@ export function LectureTopBar() {
   const slides = position === null ? [] : chapterSlides(position.chapter)
   return (
     <section class="lecture-strip" aria-label="lecture">
-      <ChapterNavigation by={-1} />
-      <ChapterNavigation by={1} />
+      <AdjacentChapterButton by={-1} />
+      <AdjacentChapterButton by={1} />
       <h2>
         {position === null
           ? 'A chain, while it runs'

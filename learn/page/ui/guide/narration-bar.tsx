@@ -1,8 +1,8 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect } from 'preact/hooks'
-import { type GuidePosition, type Slide, slideTitle } from '../../chapters/position.ts'
+import { type ChapterSlide, type GuidePosition, slideTitle } from '../../chapters/position.ts'
 import { usePageStore } from '../run/page.ts'
-import { adjacentSlide, currentGuidePosition, openGuidePosition } from './open-scenario.ts'
+import { currentGuidePosition, openGuidePosition, slidePositionAdjacentToCurrent } from './open-scenario.ts'
 
 interface StopBarProps {
   /**
@@ -47,7 +47,7 @@ const nameOf = ({ chapter, slide }: GuidePosition): string =>
 export function NarrationBar(props: StopBarProps) {
   const { at = 0, count = 1, onGo, onAdvance, onSkip, playing, onPlay, tone = 'plain', children } = props
   const page = usePageStore()
-  const [before, after] = [adjacentSlide(page, -1), adjacentSlide(page, 1)]
+  const [before, after] = [slidePositionAdjacentToCurrent(page, -1), slidePositionAdjacentToCurrent(page, 1)]
   const isLast = at >= count - 1
   const move = (by: -1 | 1) => {
     const to = by > 0 ? Math.floor(at) + 1 : Math.ceil(at) - 1
@@ -106,7 +106,7 @@ export function NarrationBar(props: StopBarProps) {
 }
 
 /** Records the run of a neighbouring slide in the background, so that it opens without delay. */
-function usePrepared(next: Slide | undefined): void {
+function usePrepared(next: ChapterSlide | undefined): void {
   const { runner } = usePageStore()
   useEffect(() => {
     if (typeof next !== 'object' || next.kind !== 'board') return

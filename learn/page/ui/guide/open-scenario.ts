@@ -53,7 +53,7 @@ export async function openGuidePosition(
 }
 
 /** The slide before or after the one that is shown. An embedded scene has no neighbours. */
-export function adjacentSlide(page: PageStore, by: -1 | 1): GuidePosition | null {
+export function slidePositionAdjacentToCurrent(page: PageStore, by: -1 | 1): GuidePosition | null {
   const position = currentGuidePosition(page)
   return position === null || page.state.embed ? null : adjacentSlidePosition(position, by)
 }

@@ -1,12 +1,12 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
-import type { MessageArrowView, ProtocolLayer } from '../../board/view.ts'
+import type { DisplayedMessagePlane, SpaceTimeArrowView } from '../../board/view.ts'
 import { assignCausalRoundsToMessages, type SlideshowFrame, type SlideshowNode } from '../../stage/frame.ts'
 import {
   diagramHeightPx,
   drawSpaceTimeDiagram,
-  type ProcessRow,
   readDiagramColours,
   type SpaceTimeDiagramData,
+  type SpaceTimeProcessRow,
   type TimeSpan,
   timeAtCanvasX,
 } from '../panels/space-time-drawing.ts'
@@ -73,17 +73,17 @@ export function SlideshowSpaceTimeDiagram(props: {
   )
 }
 
-const rowOf = ({ id, state }: SlideshowNode): ProcessRow => ({
+const rowOf = ({ id, state }: SlideshowNode): SpaceTimeProcessRow => ({
   name: id,
   isDown: state === 'down',
   operations: [],
 })
 
-function arrowsOf(frames: readonly SlideshowFrame[]): readonly MessageArrowView[] {
+function arrowsOf(frames: readonly SlideshowFrame[]): readonly SpaceTimeArrowView[] {
   return frames.flatMap(({ arrows, nodes }, step) => {
     const rounds = assignCausalRoundsToMessages(arrows)
     const flight = FLIGHT / (Math.max(0, ...rounds) + 1)
-    return arrows.map(({ from, to, label, outcome }, i): MessageArrowView => {
+    return arrows.map(({ from, to, label, outcome }, i): SpaceTimeArrowView => {
       const isLost = outcome === 'lost'
       const sentMs = step + (rounds[i] ?? 0) * flight
       return {
@@ -103,7 +103,7 @@ function arrowsOf(frames: readonly SlideshowFrame[]): readonly MessageArrowView[
 }
 
 /** Chooses the colour of an arrow from the roles of its sender and receiver. */
-function planeOf(nodes: readonly SlideshowNode[], ...ends: readonly string[]): ProtocolLayer {
+function planeOf(nodes: readonly SlideshowNode[], ...ends: readonly string[]): DisplayedMessagePlane {
   const roles = nodes
     .filter(({ id }) => ends.includes(id))
     .map(({ role, term }) => (term === null ? role : 'raft'))

@@ -1,12 +1,12 @@
-import type { ProtocolLayer } from '../../board/view.ts'
+import type { DisplayedMessagePlane } from '../../board/view.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { DOT_SVG_PATHS_BY_PROTOCOL } from '../figure/message-dot.tsx'
+import { DOT_SVG_PATHS_BY_MESSAGE_PLANE } from '../figure/message-dot.tsx'
 import { usePageStore } from '../run/page.ts'
 import type { SimulationPlayer } from '../run/simulation-player.ts'
 import { openAdjacentChapter } from './chapter-navigation.tsx'
 import { openChapter } from './open-scenario.ts'
 
-const LEGEND: readonly (readonly [ProtocolLayer, string])[] = [
+const LEGEND: readonly (readonly [DisplayedMessagePlane, string])[] = [
   ['chain', 'between replicas'],
   ['client', 'between clients and servers'],
   ['raft', 'between coordinators'],
@@ -41,7 +41,7 @@ const TRIALS: readonly { readonly title: string; readonly run: (runner: Simulati
 ]
 
 /** Explains what the page shows, what each sign means, and offers three things to try. */
-export function Welcome() {
+export function GuideWelcomeArticle() {
   const page = usePageStore()
   return (
     <article>
@@ -117,7 +117,7 @@ function Legend() {
       {LEGEND.map(([plane, text]) => (
         <li key={plane}>
           <svg class={`legend-shape dot ${plane}`} viewBox="-8 -8 16 16" aria-hidden="true">
-            <path class="shape" d={DOT_SVG_PATHS_BY_PROTOCOL[plane]} />
+            <path class="shape" d={DOT_SVG_PATHS_BY_MESSAGE_PLANE[plane]} />
           </svg>
           messages {text}
         </li>

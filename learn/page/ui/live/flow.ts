@@ -39,8 +39,13 @@ export function computeLinkTraffic(
     return {
       from,
       to,
-      entriesPerSecond: counterRatePerSecond(before, now, { server: to, chain }, ({ last }) => last),
-      acksPerSecond: counterRatePerSecond(before, now, { server: from, chain }, ({ commit }) => commit),
+      entriesPerSecond: replicaCounterRatePerSecond(before, now, { server: to, chain }, ({ last }) => last),
+      acksPerSecond: replicaCounterRatePerSecond(
+        before,
+        now,
+        { server: from, chain },
+        ({ commit }) => commit,
+      ),
       hopMs: isLinked ? successor.hopMs : null,
       lag: isLinked ? successor.lag : null,
     }
@@ -51,7 +56,7 @@ export function computeLinkTraffic(
  * Returns the increase per second of a replica's counter. Returns null if the server restarted in between, or
  * a snapshot lacks the counter.
  */
-export function counterRatePerSecond(
+export function replicaCounterRatePerSecond(
   before: LiveClusterSnapshot | null,
   now: LiveClusterSnapshot,
   { server, chain }: { readonly server: string; readonly chain: LiveChainConfig },

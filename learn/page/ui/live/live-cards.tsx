@@ -7,7 +7,7 @@ import type {
   LiveServerStatus,
 } from '../../../live/snapshot.ts'
 import type { ProcessCardSubcomponents } from '../figure/card-parts.ts'
-import { shortProcessName } from '../figure/node-menu.tsx'
+import { abbreviateIfCoordinatorName } from '../figure/node-menu.tsx'
 import { missingStatusReason } from './live-board.ts'
 import { formatCompactNumber } from './short-number.ts'
 
@@ -23,7 +23,7 @@ export interface LiveCardData {
 export const LiveCardDataContext = createContext<LiveCardData | null>(null)
 
 export const LIVE_CARD_SUBCOMPONENTS: ProcessCardSubcomponents = {
-  Name: ({ node }) => <b class="live-name">{shortProcessName(node.name)}</b>,
+  Name: ({ node }) => <b class="live-name">{abbreviateIfCoordinatorName(node.name)}</b>,
   More: ({ name }) => {
     const cardData = useContext(LiveCardDataContext)
     if (cardData === null) return null

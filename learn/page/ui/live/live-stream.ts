@@ -7,7 +7,7 @@ import type {
   LiveStreamEvent,
 } from '../../../live/snapshot.ts'
 
-export interface RequestRateSample {
+export interface RatesAndLatenciesSample {
   readonly atMs: number
   readonly rates: LiveRatesAndLatencies | null
 }
@@ -26,7 +26,7 @@ export interface LiveStreamState {
   /** The length of a fresh lease, estimated as the longest remaining time seen so far. */
   readonly leaseLengthMs: number
   readonly story: readonly ClusterChangeLogLine[]
-  readonly points: readonly RequestRateSample[]
+  readonly points: readonly RatesAndLatenciesSample[]
   readonly controls: LiveProcessControls | null
 }
 

@@ -14,7 +14,7 @@ import type { ExtraRowHeightFunction } from '../figure/geometry.ts'
 import { Tabs } from '../parts/tabs.tsx'
 import { type AnimationClock, AnimationClockContext, usePageStore } from '../run/page.ts'
 import { TimeSeriesChart } from './chart.tsx'
-import { computeLinkTraffic, counterRatePerSecond } from './flow.ts'
+import { computeLinkTraffic, replicaCounterRatePerSecond } from './flow.ts'
 import { LinkTrafficLayer } from './flow-layer.tsx'
 import { HealthPage } from './health-page.tsx'
 import './live.css'
@@ -28,7 +28,7 @@ import {
 import {
   killOrRestartProcess,
   type LiveStreamState,
-  type RequestRateSample,
+  type RatesAndLatenciesSample,
   useLiveStream,
 } from './live-stream.ts'
 import { HashSlotOwnershipMap } from './slot-map.tsx'
@@ -132,7 +132,12 @@ function LiveFigure({
     versionQueries: (server) =>
       chain === null
         ? null
-        : counterRatePerSecond(before, snapshot, { server, chain }, ({ versionQueries }) => versionQueries),
+        : replicaCounterRatePerSecond(
+            before,
+            snapshot,
+            { server, chain },
+            ({ versionQueries }) => versionQueries,
+          ),
     act: (process, what) => void killOrRestartProcess(controls?.token ?? '', process, what).then(setProblem),
   }
   return (
@@ -187,7 +192,7 @@ function Unidentified({ unidentified }: { readonly unidentified: LiveClusterSnap
   )
 }
 
-function Charts({ points }: { readonly points: readonly RequestRateSample[] }) {
+function Charts({ points }: { readonly points: readonly RatesAndLatenciesSample[] }) {
   const { times, rates, latencies } = useMemo(() => {
     const line = (label: string, rate: keyof LiveRatesAndLatencies) => ({
       label,

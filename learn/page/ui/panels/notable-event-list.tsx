@@ -5,7 +5,7 @@ import { usePageStore } from '../run/page.ts'
 const SHOWN = 200
 
 /** Lists the notable events so far, newest first. Clicking an event jumps to its time. */
-export const NotableEventList = memo(({ marks }: { readonly marks: readonly TimelineMarkView[] }) => {
+export const TimelineMarkList = memo(({ marks }: { readonly marks: readonly TimelineMarkView[] }) => {
   const { runner } = usePageStore()
   if (marks.length === 0) return <p class="hint">No important event has happened yet.</p>
   return (

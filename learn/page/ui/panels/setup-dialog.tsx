@@ -1,14 +1,16 @@
 import { useState } from 'preact/hooks'
-import { getMutantDemoScenario, MUTANT_NAMES } from '../../board/mutants.ts'
-import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
+import { DEMONSTRATED_MUTANT_NAMES, getMutantDemoScenario } from '../../board/mutants.ts'
+import { DEFAULT_BOARD_OPTIONS, type InteractiveSimulationOptions } from '../../board/options.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page.ts'
 
 type NumberName = {
-  [Name in keyof BoardOptions]: BoardOptions[Name] extends number ? Name : never
-}[keyof BoardOptions]
+  [Name in keyof InteractiveSimulationOptions]: InteractiveSimulationOptions[Name] extends number
+    ? Name
+    : never
+}[keyof InteractiveSimulationOptions]
 
 const NUMBERS: readonly (readonly [NumberName, string, number, number, number])[] = [
   ['seed', 'seed', 0, 2 ** 31, 1],
@@ -23,11 +25,11 @@ const NUMBERS: readonly (readonly [NumberName, string, number, number, number])[
   ['snapshotEntries', 'entries between two snapshots', 20, 100_000, 1],
 ]
 
-const READS: readonly (readonly [BoardOptions['replication'], string])[] = [
+const READS: readonly (readonly [InteractiveSimulationOptions['replication'], string])[] = [
   ['craq', 'at any replica (CRAQ)'],
   ['chain', 'only at the tail (chain replication)'],
 ]
-const DURABILITIES: readonly (readonly [BoardOptions['durability'], string])[] = [
+const DURABILITIES: readonly (readonly [InteractiveSimulationOptions['durability'], string])[] = [
   ['sync', 'sync: a write waits for the disks'],
   ['interval', 'interval: the disks follow within about 100 ms'],
   ['memory', 'memory: a write waits for no disk'],
@@ -36,8 +38,10 @@ const DURABILITIES: readonly (readonly [BoardOptions['durability'], string])[] =
 /** A dialog that starts a new run from a seed and options. It can also switch off a protocol rule. */
 export function NewSimulationDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
-  const [options, setOptions] = useState<BoardOptions>(page.runner.board?.options ?? DEFAULT_BOARD_OPTIONS)
-  const change = (part: Partial<BoardOptions>) => setOptions({ ...options, ...part })
+  const [options, setOptions] = useState<InteractiveSimulationOptions>(
+    page.runner.board?.options ?? DEFAULT_BOARD_OPTIONS,
+  )
+  const change = (part: Partial<InteractiveSimulationOptions>) => setOptions({ ...options, ...part })
   const mutant = options.mutant === null ? null : getMutantDemoScenario(options.mutant)
   const start = (event: Event) => {
     event.preventDefault()
@@ -72,7 +76,7 @@ export function NewSimulationDialog({ onClose }: { readonly onClose: () => void 
             value={options.mutant ?? ''}
             options={[
               ['', 'no rule is left out'],
-              ...MUTANT_NAMES.map((name) => [name, getMutantDemoScenario(name).rule] as const),
+              ...DEMONSTRATED_MUTANT_NAMES.map((name) => [name, getMutantDemoScenario(name).rule] as const),
             ]}
             onChange={(name) => change({ mutant: name === '' ? null : name })}
           />
@@ -96,8 +100,8 @@ export function NewSimulationDialog({ onClose }: { readonly onClose: () => void 
 }
 
 function Choices(props: {
-  readonly options: BoardOptions
-  readonly change: (part: Partial<BoardOptions>) => void
+  readonly options: InteractiveSimulationOptions
+  readonly change: (part: Partial<InteractiveSimulationOptions>) => void
 }) {
   const { options, change } = props
   return (

@@ -3,8 +3,8 @@
  */
 import type {
   ClientOperationView,
-  MessageArrowView,
-  ProtocolLayer,
+  DisplayedMessagePlane,
+  SpaceTimeArrowView,
   TimelineMarkView,
 } from '../../board/view.ts'
 
@@ -14,7 +14,7 @@ export interface TimeSpan {
 }
 
 /** The row of a process: its name at the left, and its operations as bars. */
-export interface ProcessRow {
+export interface SpaceTimeProcessRow {
   readonly name: string
   readonly isDown: boolean
   readonly operations: readonly ClientOperationView[]
@@ -24,8 +24,8 @@ export interface SpaceTimeDiagramData {
   /** The size of the canvas, in pixels of the page. */
   readonly width: number
   readonly height: number
-  readonly rows: readonly ProcessRow[]
-  readonly arrows: readonly MessageArrowView[]
+  readonly rows: readonly SpaceTimeProcessRow[]
+  readonly arrows: readonly SpaceTimeArrowView[]
   readonly marks: readonly TimelineMarkView[]
   readonly span: TimeSpan
   readonly nowMs: number
@@ -49,7 +49,7 @@ export function timeAtCanvasX(x: number, width: number, { fromMs, toMs }: TimeSp
 }
 
 export type DiagramColours = Readonly<
-  Record<'ink' | 'soft' | 'line' | 'bad' | 'good' | 'paper' | ProtocolLayer, string>
+  Record<'ink' | 'soft' | 'line' | 'bad' | 'good' | 'paper' | DisplayedMessagePlane, string>
 >
 
 export function readDiagramColours(element: Element): DiagramColours {

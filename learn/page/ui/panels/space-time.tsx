@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks'
 import {
   isCoordinatorMessage,
-  type MessageArrowView,
   type SimulatedClusterView,
   type SimulationCheckerVerdict,
+  type SpaceTimeArrowView,
 } from '../../board/view.ts'
 import { filterViewForTutorial } from '../figure/tutorial-filter.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
@@ -13,8 +13,8 @@ import {
   type DiagramColours,
   diagramHeightPx,
   drawSpaceTimeDiagram,
-  type ProcessRow,
   readDiagramColours,
+  type SpaceTimeProcessRow,
   type TimeSpan,
   timeAtCanvasX,
 } from './space-time-drawing.ts'
@@ -31,7 +31,7 @@ const zoomFor = (speed: number): number => {
 
 const timeText = (ms: number): string => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)
 
-const rowsOf = ({ clients, servers, coordinators }: SimulatedClusterView): readonly ProcessRow[] => [
+const rowsOf = ({ clients, servers, coordinators }: SimulatedClusterView): readonly SpaceTimeProcessRow[] => [
   ...clients.map(({ name, state, operations }) => ({ name, isDown: state === 'crashed', operations })),
   ...[...servers, ...coordinators].map(({ name, state }) => ({
     name,
@@ -182,7 +182,7 @@ function Tools(props: {
 }
 
 /** Lists the latest messages in words, for those who cannot see the diagram. */
-function Recent({ arrows }: { readonly arrows: readonly MessageArrowView[] }) {
+function Recent({ arrows }: { readonly arrows: readonly SpaceTimeArrowView[] }) {
   const last = arrows.filter(({ routine }) => !routine).slice(-LISTED)
   return (
     <ol class="sr" aria-label="latest messages">

@@ -1,5 +1,5 @@
 import { useRef } from 'preact/hooks'
-import type { NotableEventKind } from '../../board/board.ts'
+import type { JumpTargetEventKind } from '../../board/board.ts'
 import type { SimulationTimeline, TimelineMarkView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
@@ -15,13 +15,17 @@ export const PLAYBACK_SPEEDS: readonly (readonly [number, string])[] = [
   [100, '100'],
 ]
 
-export const JUMP_TO_EVENT_CHOICES: readonly (readonly [NotableEventKind, string, string])[] = [
+export const JUMP_TO_EVENT_CHOICES: readonly (readonly [JumpTargetEventKind, string, string])[] = [
   ['reconfiguration', 'reconfiguration', 'r'],
   ['dirty-read', 'dirty read', 'd'],
   ['election', 'election', 'e'],
 ]
 
-export async function jumpToNextEvent(page: PageStore, what: NotableEventKind, text: string): Promise<void> {
+export async function jumpToNextEvent(
+  page: PageStore,
+  what: JumpTargetEventKind,
+  text: string,
+): Promise<void> {
   const found = await page.runner.jump(what)
   if (!found && page.runner.error === null)
     page.runner.fail(

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { getMutantDemoScenario, type MutantName } from '../../board/mutants.ts'
+import { type DemonstratedMutantName, getMutantDemoScenario } from '../../board/mutants.ts'
 import { memo } from '../parts/memo.tsx'
 import { Menu, MenuItem } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
@@ -50,7 +50,7 @@ interface TopBarProps {
   readonly state: PageState
   /** The names of all processes, separated by spaces. Empty if there is no run. */
   readonly names: string
-  readonly mutant: MutantName | null
+  readonly mutant: DemonstratedMutantName | null
 }
 
 export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {

@@ -107,7 +107,7 @@ function ZnodeComposer() {
 }
 
 /** Shows what the coordinators hold: the tree, and the sessions. */
-export function ZnodesPanel({ view }: { readonly view: SimulatedClusterView }) {
+export function ZnodesAndSessionsPanel({ view }: { readonly view: SimulatedClusterView }) {
   return (
     <div class="znode-panel">
       <ZnodeComposer />

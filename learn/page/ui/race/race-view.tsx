@@ -1,6 +1,6 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { ProtocolRaceScenario } from '../../chapters/chapter.ts'
-import { LOAD_START_MS, raceDurationMs, SIMULATED_MACHINE_TIMINGS } from '../../race/conditions.ts'
+import { LOAD_START_MS, RACE_MACHINE_AND_NETWORK_TIMINGS, raceDurationMs } from '../../race/conditions.ts'
 import { NarrationBar } from '../guide/narration-bar.tsx'
 import { Select } from '../parts/select.tsx'
 import { AnimationClockContext, usePageStore } from '../run/page.ts'
@@ -91,9 +91,10 @@ function Rules() {
     <p class="race-rules">
       Every protocol gets the same requests at the same moments, and every read is linearizable. The servers
       and the clients run the store’s real code on simulated machines. A message travels for{' '}
-      {SIMULATED_MACHINE_TIMINGS.delayMs} ms, and a disk sync takes {SIMULATED_MACHINE_TIMINGS.syncMs} ms. A
-      replica works for {SIMULATED_MACHINE_TIMINGS.messageMs} ms on each message that it sends or receives,
-      and for {SIMULATED_MACHINE_TIMINGS.kilobyteMs} ms on each 1000 bytes of values in it. So these values
+      {RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs} ms, and a disk sync takes{' '}
+      {RACE_MACHINE_AND_NETWORK_TIMINGS.syncMs} ms. A replica works for{' '}
+      {RACE_MACHINE_AND_NETWORK_TIMINGS.messageMs} ms on each message that it sends or receives, and for{' '}
+      {RACE_MACHINE_AND_NETWORK_TIMINGS.kilobyteMs} ms on each 1000 bytes of values in it. So these values
       cost as much as very large ones do on real machines. Reads are blue. Writes, and all values between
       replicas, are orange. Acknowledgements, heartbeats and queries between replicas are grey. The two ovals
       are the clients A and B, each with its latest answer. Half of the requests took at most the median, and

@@ -1,7 +1,7 @@
 import type { TimedVisitorAction } from '../../board/action.ts'
 import { InteractiveSimulation } from '../../board/board.ts'
 import { DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
-import { encodeShareLink } from '../../board/share-link.ts'
+import { encodeRunRecordingForUrl } from '../../board/share-link.ts'
 import type { ChapterScenario } from '../../chapters/chapter.ts'
 import { formatGuideUrlFragment, parseGuideUrlFragment } from '../../chapters/position.ts'
 import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../stage/trace.ts'
@@ -51,8 +51,9 @@ export function shareableUrlFragment(page: PageStore): string {
   if (position !== null && (!showsSimulatedCluster(state) || runner.isAtStop))
     return formatGuideUrlFragment(position)
   if (!showsSimulatedCluster(state) || recording === null) return location.hash.slice(1)
-  const run = encodeShareLink(recording)
-  if (run === encodeShareLink({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })) return 'board'
+  const run = encodeRunRecordingForUrl(recording)
+  if (run === encodeRunRecordingForUrl({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 }))
+    return 'board'
   return [
     `run=${run}`,
     ...(state.chapter === null ? [] : [`chapter=${state.chapter}`]),

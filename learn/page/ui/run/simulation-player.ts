@@ -1,5 +1,5 @@
 import type { TimedVisitorAction, VisitorAction } from '../../board/action.ts'
-import { InteractiveSimulation, type NotableEventKind } from '../../board/board.ts'
+import { InteractiveSimulation, type JumpTargetEventKind } from '../../board/board.ts'
 import {
   advancePlaybackTime,
   lastPauseIndexAtTime,
@@ -7,7 +7,7 @@ import {
   recordTutorialRun,
   type TutorialRunScript,
 } from '../../board/guided-run.ts'
-import type { BoardOptions } from '../../board/options.ts'
+import type { InteractiveSimulationOptions } from '../../board/options.ts'
 import type { RunRecording } from '../../board/share-link.ts'
 import type { SimulatedClusterView, SimulationTimeline } from '../../board/view.ts'
 
@@ -34,7 +34,7 @@ const JUMP_MAX_MS = 60_000
 const JUMP_CHUNK_MS = 500
 
 interface RunSetup {
-  readonly options: Partial<BoardOptions>
+  readonly options: Partial<InteractiveSimulationOptions>
   /** Actions that are replayed immediately when the run is loaded. */
   readonly actions?: readonly TimedVisitorAction[]
   readonly untilMs?: number
@@ -237,7 +237,7 @@ export class SimulationPlayer {
    * Runs to the next event of the given kind, or gives up after a time limit. @returns whether the event
    * came.
    */
-  jump(what: NotableEventKind): Promise<boolean> {
+  jump(what: JumpTargetEventKind): Promise<boolean> {
     this.playing = false
     let found = false
     return this.#onBoard(async (board) => {

@@ -2,7 +2,10 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import type { VisitorAction } from '../../../../learn/page/board/action.ts'
 import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
-import { MESSAGE_HANDLER_CAPTIONS, TIMER_HANDLER_CAPTIONS } from '../../../../learn/page/board/captions.ts'
+import {
+  MESSAGE_HANDLER_CAPTIONS,
+  TIMER_AND_DISK_HANDLER_CAPTIONS,
+} from '../../../../learn/page/board/captions.ts'
 import { remainingLeaseFraction } from '../../../../learn/page/board/view.ts'
 import { missed, runScenario } from './run-scenario.ts'
 
@@ -221,7 +224,7 @@ describe('what a visitor does', () => {
 test('every caption names a function that is there', () => {
   const all = [
     ...Object.values(MESSAGE_HANDLER_CAPTIONS).flatMap((kinds) => Object.values(kinds)),
-    ...Object.values(TIMER_HANDLER_CAPTIONS),
+    ...Object.values(TIMER_AND_DISK_HANDLER_CAPTIONS),
   ]
   for (const { handler, file } of all) {
     const source = readFileSync(new URL(`../../../../${file}`, import.meta.url), 'utf8')

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { SimConnectionEndpoint } from '../../../../sim/kernel/connection.ts'
 import type { InFlightMessageAction } from '../../../../sim/kernel/in-flight-message.ts'
 import { Network } from '../../../../sim/kernel/network.ts'
-import { type SharedSimServices, SimProcess } from '../../../../sim/kernel/process.ts'
+import { type SimKernelServices, SimProcess } from '../../../../sim/kernel/process.ts'
 import { Rng } from '../../../../sim/kernel/rng.ts'
 import { VirtualTimeScheduler } from '../../../../sim/kernel/scheduler.ts'
 import { HashedEventTrace } from '../../../../sim/kernel/trace.ts'
@@ -19,7 +19,7 @@ class OneLink {
 
   constructor(seed: number) {
     const { scheduler } = this
-    const kernel: SharedSimServices = {
+    const kernel: SimKernelServices = {
       scheduler,
       trace: new HashedEventTrace(),
       onBug: (_, error) => {

@@ -3,8 +3,11 @@ import { describe, expect, test } from 'vitest'
 import type { TimedVisitorAction, VisitorAction } from '../../../../learn/page/board/action.ts'
 import { DEFAULT_BOARD_OPTIONS } from '../../../../learn/page/board/options.ts'
 import { serializeScenario } from '../../../../learn/page/board/scenario-text.ts'
-import { decodeShareLink, encodeShareLink } from '../../../../learn/page/board/share-link.ts'
-import { parseBoardOptions } from '../../../../learn/page/board/validate.ts'
+import {
+  decodeRunRecordingFromUrl,
+  encodeRunRecordingForUrl,
+} from '../../../../learn/page/board/share-link.ts'
+import { parseInteractiveSimulationOptions } from '../../../../learn/page/board/validate.ts'
 import { parseScenario } from './run-scenario.ts'
 
 const node = fc.constantFrom('n1', 'n2', 'coordinator-1', 'client-1')
@@ -48,7 +51,7 @@ describe('links and scenarios', () => {
           actions,
           untilMs: (actions.at(-1)?.atMs ?? 0) + 1.5,
         }
-        expect(decodeShareLink(encodeShareLink(recording))).toEqual(recording)
+        expect(decodeRunRecordingFromUrl(encodeRunRecordingForUrl(recording))).toEqual(recording)
         expect(parseScenario(serializeScenario(recording, { verdict, hash: 'abc' }))).toMatchObject(recording)
       }),
       { numRuns: 60 },
@@ -56,11 +59,11 @@ describe('links and scenarios', () => {
   })
 
   test('garbage is told, and nothing is thrown', () => {
-    const link = encodeShareLink({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })
+    const link = encodeRunRecordingForUrl({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })
     fc.assert(
       fc.property(fc.string({ maxLength: 40 }), fc.nat(60), (text, at) => {
         for (const broken of [text, `1.${text}`, link.slice(0, at), link.slice(0, at) + text]) {
-          const said = decodeShareLink(broken)
+          const said = decodeRunRecordingFromUrl(broken)
           if ('error' in said) expect(said.error).toMatch(/\.$/)
         }
         expect(parseScenario(text)).toBeDefined()
@@ -73,7 +76,7 @@ describe('links and scenarios', () => {
   test('absurd parameters are named', () => {
     const linkOf = (data: unknown) =>
       `1.${btoa(JSON.stringify(data)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
-    const errorOf = (data: unknown) => (decodeShareLink(linkOf(data)) as { error?: string }).error
+    const errorOf = (data: unknown) => (decodeRunRecordingFromUrl(linkOf(data)) as { error?: string }).error
     expect(errorOf([{ servers: 900 }, [], 0])).toBe(
       'This run cannot be shown: servers must be a whole number from 1 to 7.',
     )
@@ -99,12 +102,16 @@ describe('links and scenarios', () => {
     expect(errorOf([{}, Array(5000).fill([1, 1, { type: 'heal-all' }]), 0])).toMatch(/too many/)
     expect(errorOf([{}, [], 1e15])).toMatch(/length of the run/)
     expect(errorOf({ a: 1 })).toMatch(/damaged/)
-    expect(decodeShareLink('2.abc')).toMatchObject({ error: expect.stringMatching(/another version/) })
-    expect(decodeShareLink(`1.${'A'.repeat(300_000)}`)).toMatchObject({
+    expect(decodeRunRecordingFromUrl('2.abc')).toMatchObject({
+      error: expect.stringMatching(/another version/),
+    })
+    expect(decodeRunRecordingFromUrl(`1.${'A'.repeat(300_000)}`)).toMatchObject({
       error: expect.stringMatching(/long/),
     })
-    expect(parseBoardOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
-    expect(parseBoardOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty('error')
+    expect(parseInteractiveSimulationOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
+    expect(parseInteractiveSimulationOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty(
+      'error',
+    )
     expect(parseScenario('catenary scenario 1\nuntil soon')).toHaveProperty('error')
   })
 })

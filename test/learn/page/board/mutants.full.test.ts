@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import type { VisitorAction } from '../../../../learn/page/board/action.ts'
 import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
-import type { MutantName } from '../../../../learn/page/board/mutants.ts'
-import { MUTANT_NAMES } from '../../../../learn/page/board/mutants.ts'
-import type { BoardOptions } from '../../../../learn/page/board/options.ts'
+import type { DemonstratedMutantName } from '../../../../learn/page/board/mutants.ts'
+import { DEMONSTRATED_MUTANT_NAMES } from '../../../../learn/page/board/mutants.ts'
+import type { InteractiveSimulationOptions } from '../../../../learn/page/board/options.ts'
 
 const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 
@@ -63,13 +63,13 @@ class Stage {
 }
 
 interface Story {
-  readonly options?: Partial<BoardOptions>
+  readonly options?: Partial<InteractiveSimulationOptions>
   /** The expected failure: a history that is not linearizable, or the name of a violated invariant. */
   readonly shows: 'not-linearizable' | string
   run(stage: Stage): Promise<void>
 }
 
-const STORIES: Record<MutantName, Story> = {
+const STORIES: Record<DemonstratedMutantName, Story> = {
   'no-lease-check': {
     shows: 'not-linearizable',
     async run(stage) {
@@ -225,7 +225,7 @@ const SEEDS = 12
 
 /** Tries seeds until the scenario of this mutant (a removed safety rule) shows its expected failure. */
 async function shown(
-  name: MutantName,
+  name: DemonstratedMutantName,
 ): Promise<{ readonly seed: number; readonly board: InteractiveSimulation }> {
   const { options, shows, run } = STORIES[name]
   for (let seed = 1; seed <= SEEDS; seed++) {
@@ -241,7 +241,7 @@ async function shown(
 }
 
 describe('a rule that is left out', () => {
-  for (const name of MUTANT_NAMES)
+  for (const name of DEMONSTRATED_MUTANT_NAMES)
     test(`${name}: it shows`, async () => {
       const { seed, board } = await shown(name)
       const { options, shows, run } = STORIES[name]

@@ -1,7 +1,7 @@
 /** Runs a scenario: a text from `InteractiveSimulation.toScenario`, or one that was written by hand. */
 import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
 import { SCENARIO_TEXT_HEADER, violatedInvariantNames } from '../../../../learn/page/board/scenario-text.ts'
-import { type RunRecording, validateRunRecording } from '../../../../learn/page/board/share-link.ts'
+import { parseRunRecording, type RunRecording } from '../../../../learn/page/board/share-link.ts'
 import { isValidationFailure, type ValidationFailure } from '../../../../learn/page/board/validate.ts'
 import type { SimulationCheckerVerdict } from '../../../../learn/page/board/view.ts'
 
@@ -31,7 +31,7 @@ export function parseScenario(text: string): Scenario | ValidationFailure {
     const wrong = parser.line(line)
     if (wrong !== null) return { error: `Line ${i + 1} of this scenario: ${wrong}.` }
   }
-  const recording = validateRunRecording(parser.options, parser.actions, parser.untilMs)
+  const recording = parseRunRecording(parser.options, parser.actions, parser.untilMs)
   if (isValidationFailure(recording)) return recording
   const { conclusion, violations, hash } = parser
   return { ...recording, expected: { conclusion, violations, hash } }

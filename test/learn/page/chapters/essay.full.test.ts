@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest'
 import { recordTutorialRun } from '../../../../learn/page/board/guided-run.ts'
 import {
-  BOTTLENECK_WORKLOAD_CHOICES,
-  CRAQ_VERSUS_RAFT_WORKLOADS,
-  SHOWN_TIME_RANGE_MS,
-  type WorkloadChoice,
+  CRAQ_VERSUS_RAFT_RACE_CHOICES,
+  ESSAY_RACE_TIME_RANGE_MS,
+  type EssayRaceChoice,
+  TAIL_BOTTLENECK_RACE_CHOICES,
 } from '../../../../learn/page/essay/races.ts'
 import * as runs from '../../../../learn/page/essay/runs.ts'
 import { ProtocolRunSimulator } from '../../../../learn/page/race/lane.ts'
@@ -13,19 +13,19 @@ import { protocolStatisticsAtTime, replicaBusyFractionsAtTime } from '../../../.
 
 const {
   OPENING_FIGURE_SCENARIO,
-  CHAIN_SCENARIOS,
+  PLAIN_CHAIN_REPLICATION_SCENARIOS,
   CLEAN_AND_DIRTY_SCENARIOS,
   INCORRECT_READ_SCENARIOS,
   DEAD_MEMBER_SCENARIOS,
-  REMOVED_MEMBER_SCENARIOS,
+  REMOVED_MEMBER_LEASE_SCENARIOS,
 } = runs
 const TRIALS = [
   OPENING_FIGURE_SCENARIO,
-  CHAIN_SCENARIOS,
+  PLAIN_CHAIN_REPLICATION_SCENARIOS,
   CLEAN_AND_DIRTY_SCENARIOS,
   INCORRECT_READ_SCENARIOS,
   DEAD_MEMBER_SCENARIOS,
-  REMOVED_MEMBER_SCENARIOS,
+  REMOVED_MEMBER_LEASE_SCENARIOS,
 ].flat()
 
 test.each(TRIALS)('$title: every sentence is true at its stop', async (trial) => {
@@ -39,18 +39,20 @@ test.each(TRIALS)('$title: every sentence is true at its stop', async (trial) =>
 })
 
 /** Returns the median time and the busy shares of each protocol, at the moment of the verdict. */
-async function resultsOf(load: WorkloadChoice | undefined) {
+async function resultsOf(load: EssayRaceChoice | undefined) {
   if (load === undefined) throw new Error('the essay has no such load')
   const results = []
   for (const protocol of load.conditions.protocols) {
     const lane = new ProtocolRunSimulator(protocol, load.conditions)
-    for await (const _ of lane.run()) if (lane.recordedMs >= SHOWN_TIME_RANGE_MS.until) break
+    for await (const _ of lane.run()) if (lane.recordedMs >= ESSAY_RACE_TIME_RANGE_MS.until) break
     const reading = [0, 1, 2].map(
       (replica) =>
-        replicaBusyFractionsAtTime(lane.record, { replica, nowMs: SHOWN_TIME_RANGE_MS.until }).read,
+        replicaBusyFractionsAtTime(lane.record, { replica, nowMs: ESSAY_RACE_TIME_RANGE_MS.until }).read,
     )
     results.push({
-      ms: protocolStatisticsAtTime(lane.record, SHOWN_TIME_RANGE_MS.until)[load.shows].median ?? Number.NaN,
+      ms:
+        protocolStatisticsAtTime(lane.record, ESSAY_RACE_TIME_RANGE_MS.until)[load.shows].median ??
+        Number.NaN,
       reading,
     })
   }
@@ -59,8 +61,8 @@ async function resultsOf(load: WorkloadChoice | undefined) {
 
 test('the tail keeps up with 100 reads a second but not with 500, and the others answer none', async () => {
   const [[few], [many]] = [
-    await resultsOf(BOTTLENECK_WORKLOAD_CHOICES[0]),
-    await resultsOf(BOTTLENECK_WORKLOAD_CHOICES[1]),
+    await resultsOf(TAIL_BOTTLENECK_RACE_CHOICES[0]),
+    await resultsOf(TAIL_BOTTLENECK_RACE_CHOICES[1]),
   ]
   expect(few?.ms).toBeLessThan(30)
   expect(many?.ms).toBeGreaterThan(100)
@@ -68,9 +70,9 @@ test('the tail keeps up with 100 reads a second but not with 500, and the others
 })
 
 test.each([
-  { load: CRAQ_VERSUS_RAFT_WORKLOADS[0], winner: 'CRAQ', times: 3 },
-  { load: CRAQ_VERSUS_RAFT_WORKLOADS[1], winner: 'Raft', times: 1.2 },
-  { load: CRAQ_VERSUS_RAFT_WORKLOADS[2], winner: 'Raft', times: 2 },
+  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[0], winner: 'CRAQ', times: 3 },
+  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[1], winner: 'Raft', times: 1.2 },
+  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[2], winner: 'Raft', times: 2 },
 ])('$load.title: $winner is $times times as fast', async ({ load, winner, times }) => {
   const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ ms }) => ms)
   expect(load?.verdict).toMatch(new RegExp(`^${winner} wins`))

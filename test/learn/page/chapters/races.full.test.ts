@@ -20,7 +20,7 @@ import {
 import { ProtocolRunSimulator } from '../../../../learn/page/race/lane.ts'
 import { PROTOCOL_RACE_SCENARIOS } from '../../../../learn/page/race/races.ts'
 import { protocolStatisticsAtTime } from '../../../../learn/page/race/record.ts'
-import type { PrecomputedProtocolPanels } from '../../../../learn/page/race/stills.ts'
+import type { PrecomputedProtocolPanelViews } from '../../../../learn/page/race/stills.ts'
 import { checkLinearizability } from '../../../../sim/checker/check.ts'
 import { eventsToOperations } from '../../../../sim/client/history.ts'
 
@@ -305,7 +305,7 @@ function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly ProtocolR
   const short = (_: string, value: unknown) => (typeof value === 'number' ? Number(value.toFixed(6)) : value)
   // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
   const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
-  const lines = lanes.map((lane): PrecomputedProtocolPanels => {
+  const lines = lanes.map((lane): PrecomputedProtocolPanelViews => {
     const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, coarse(tookMs)]))
     return {
       protocol: lane.protocol,
