@@ -11,8 +11,11 @@ import { asChainId } from '../../protocol/ids.ts'
 import { CLUSTER_ZNODE_PATHS, chainConfigPath } from '../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { catenary } from './run-catenary.ts'
+
+useCountedTime()
 
 let ensemble: Ensemble
 let client: CoordinatorClient

@@ -5,6 +5,7 @@ import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import { encodeCollectionRoot } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
+import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import { REDIS_LISTENER_LIMITS } from '../../redis/listener/settings.ts'
 import { threadCpuTimeMs } from '../../redis/lua/thread-time.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
@@ -47,7 +48,7 @@ function fakeClocks(clocks: { readonly wallMs: () => number; readonly threadMs: 
 }
 
 beforeAll(async () => {
-  solo = await startSoloServer()
+  solo = await startSoloServer({ clocks: { scriptTimer: nodeJsRedisListenerRuntime.scriptTimer } })
   wire = await RedisWire.open(solo.listener.port)
   const members = Array.from({ length: MEMBERS }, (_, i) => `${i}`)
   await ask('SADD', '{k}set', ...members)

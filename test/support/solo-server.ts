@@ -72,8 +72,8 @@ interface SoloOptions {
   }
   /** Another server that is the head of the chains. This server is then its successor. */
   readonly head?: { readonly server: ServerId; readonly redisPort: number }
-  /** The clocks that measure how long Redis commands and scripts run. By default, they use no CPU time. */
-  readonly clocks?: Pick<RedisListenerRuntime, 'timers' | 'cpuMs'>
+  /** The clocks that measure Redis commands and scripts. By default, they ignore real CPU time. */
+  readonly clocks?: Partial<Pick<RedisListenerRuntime, 'timers' | 'cpuMs' | 'scriptTimer'>>
   /** The random numbers of Redis commands. Default: `Math.random`. */
   readonly rng?: RedisListenerRuntime['rng']
   /** Replaces some ports of the data server. */

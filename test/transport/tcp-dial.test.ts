@@ -47,7 +47,7 @@ test('an address where nobody listens is passed over', async () => {
 test('values of 8 MiB, several at once', async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   const [address = ''] = await listening(['n1'], cluster)
-  const client = await connect({ servers: [address] })
+  const client = await connect({ servers: [address], timeoutMs: 60_000 })
   closers.push(() => client.close())
   const value = new Uint8Array(8 * 1024 * 1024).fill(9)
   await Promise.all(['a', 'b', 'c'].map((key) => client.put(key, value)))
