@@ -3,7 +3,14 @@ import { expect, test } from 'vitest'
 import { isLinearizable, REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
 import { simulate } from '../../sim/simulate.ts'
 
-const SMALL_RUN = { faultSeconds: 4, servers: 3, chains: 1, clients: 3, redis: false }
+const SMALL_RUN = {
+  faultSeconds: 4,
+  servers: 3,
+  chains: 1,
+  clients: 3,
+  redis: false,
+  shape: { thinkMs: [20, 200] },
+} as const
 const RUNS = REPLICATION_PROTOCOL_NAMES.filter(isLinearizable).flatMap((replication) =>
   [1, 2].map((seed) => ({ replication, seed })),
 )

@@ -11,6 +11,7 @@ const path = join(directory, 'cluster.secret')
 afterAll(() => rmSync(directory, { recursive: true }))
 
 function written(text: string, mode = 0o600) {
+  rmSync(path, { force: true }) // only root could overwrite a read-only file
   writeFileSync(path, text)
   chmodSync(path, mode)
   return () => readSecretFile(path)

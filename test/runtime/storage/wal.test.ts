@@ -230,12 +230,13 @@ describe('durability', () => {
     expect(wal.durablePosition).toBe(3)
     wal.usePolicy('never')
     await expect.poll(() => wal.policy).toBe('never')
-    await wal.flush()
     wal.append(1, bytes('d'))
+    await wal.flush() // waits until the file for the new policy exists
+    wal.append(1, bytes('e'))
     wal.write()
-    expect(wal.durablePosition).toBe(4)
+    expect(wal.durablePosition).toBe(5)
     await wal.close()
-    expect(start().records.map(({ payload }) => text(payload))).toEqual(['a', 'b', 'c', 'd'])
+    expect(start().records.map(({ payload }) => text(payload))).toEqual(['a', 'b', 'c', 'd', 'e'])
   })
 
   test('policies that change while records come lose none, and leave whole segments', async () => {
