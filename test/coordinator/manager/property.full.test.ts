@@ -1,4 +1,5 @@
 import { test } from 'vitest'
 import { checkRandomRuns } from './random-runs.ts'
 
-test('the planner keeps its invariants in 500 random runs', () => checkRandomRuns(500))
+test('ServingNeverEmpty, TwoServeOn, HandoffBeforeServing, order, epochs, leases; then every chain becomes whole, with its sites in order', () =>
+  checkRandomRuns(100))

@@ -1,0 +1,3 @@
+import { testSameTraces } from './same-traces.ts'
+
+testSameTraces(100)
