@@ -1,7 +1,7 @@
 /** Clients that overload a healthy server must not cause its removal from the chain. */
 import { expect, onTestFinished, test } from 'vitest'
-import { memberAt, STORY_TIMEOUT_MS, withCluster } from '../support/cluster.ts'
-import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
+import { memberAt, STORY_TIMEOUT_MS, withCluster } from '../../support/cluster.ts'
+import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 
 const MEMBERS = 100_000
 const CLUSTER = { redis: 'cluster', coordinators: 1 } as const
