@@ -1,7 +1,3 @@
-/**
- * Tests one half of the mutants (builds with a deliberate bug). The other half has its own file, so that both
- * run in parallel.
- */
-import { everyOtherIsKilled } from './killed.ts'
+import { testMutants } from './killed.ts'
 
-everyOtherIsKilled(0)
+testMutants(1)

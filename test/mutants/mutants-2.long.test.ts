@@ -1,3 +1,3 @@
-import { everyOtherIsKilled } from './killed.ts'
+import { testMutants } from './killed.ts'
 
-everyOtherIsKilled(1)
+testMutants(2)

@@ -3,16 +3,12 @@
  * load. The right member must leave, and no other. The times depend on the machine, so they are only printed.
  */
 
-import { spawn } from 'node:child_process'
-import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from 'vitest'
 import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
 import type { LocalCluster } from '../../../launcher/local-cluster.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { DEFAULT_SERVER_SILENCE_TIMEOUT_MS } from '../../../protocol/cluster.ts'
-import { asChainId } from '../../../protocol/ids.ts'
-import { chainConfigFromJson, chainConfigPath } from '../../../runtime/cluster-znodes.ts'
 import {
   memberAt,
   membersOf,
@@ -24,6 +20,7 @@ import {
 } from '../../support/cluster.ts'
 import { ClusterLoad } from '../../support/cluster-load.ts'
 import { FOR_EVER_MS, MemberFaults } from '../../support/member-faults.ts'
+import { followChain, SESSION_TIMEOUT_MS } from './follow-chain.ts'
 
 interface Scene {
   readonly cluster: LocalCluster
@@ -88,30 +85,16 @@ const ROWS: readonly Row[] = [
   },
 ]
 
-/** The default of the program. */
-const SESSION_TIMEOUT_MS = 2000
 const WARM_UP_MS = 1500
 /** Rates of writes are counted over this time. */
 const WINDOW_MS = 1000
 const FIFTH_SECOND_MS = 4000
 const PATIENCE_MS = 30_000
-const SATURATED_MS = 1000 * Number(process.env['SATURATED_SECONDS'] ?? 600)
-const CHAIN = asChainId('c0')
 
 async function readiness(cluster: LocalCluster, server: string): Promise<number | null> {
   const url = `http://127.0.0.1:${cluster.httpPort(server)}/readyz`
   const response = await fetch(url, { signal: AbortSignal.timeout(1000) }).catch(() => null)
   return response?.status ?? null
-}
-
-/** Collects the chain's configurations from the coordinators, because a faulty server may not answer. */
-function followChain(test: TestCluster): { readonly atMs: number; readonly config: ChainConfig }[] {
-  const seen: { atMs: number; config: ChainConfig }[] = []
-  test.coordinator().watchData(chainConfigPath(CHAIN), (znode) => {
-    const config = znode && chainConfigFromJson(CHAIN, new TextDecoder().decode(znode.data))
-    if (config) seen.push({ atMs: performance.now(), config })
-  })
-  return seen
 }
 
 const stays = ({ members }: ChainConfig, name: string) =>
@@ -203,28 +186,3 @@ describe('one member', () => {
     })
   }
 })
-
-test('no healthy member leaves while all cores are saturated', { timeout: SATURATED_MS + 120_000 }, () =>
-  withCluster(
-    { servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: DEFAULT_SERVER_SILENCE_TIMEOUT_MS },
-    async (test) => {
-      const seen = followChain(test)
-      const load = await ClusterLoad.start(test)
-      await until('the chain is known', () => seen.length > 0)
-      // Each of these processes ends by itself, also if the test is killed.
-      const spin = `for (const end = Date.now() + ${SATURATED_MS}; Date.now() < end; );`
-      const hogs = Array.from({ length: availableParallelism() }, () => spawn(process.execPath, ['-e', spin]))
-      const epochs = () => new Set(seen.map(({ config }) => config.epoch)).size
-      try {
-        const isOver = () => epochs() > 1 || hogs.every(({ exitCode }) => exitCode !== null)
-        await until('the time is over', isOver, SATURATED_MS + PATIENCE_MS)
-        load.cut('saturated')
-        expect(epochs(), `configurations: ${JSON.stringify(seen)}`).toBe(1)
-        await load.verify()
-      } finally {
-        for (const hog of hogs) hog.kill('SIGKILL')
-        await load.stop()
-      }
-    },
-  ),
-)

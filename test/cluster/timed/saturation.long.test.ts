@@ -1,0 +1,35 @@
+import { spawn } from 'node:child_process'
+import { availableParallelism } from 'node:os'
+import { expect, test } from 'vitest'
+import { DEFAULT_SERVER_SILENCE_TIMEOUT_MS } from '../../../protocol/cluster.ts'
+import { until, withCluster } from '../../support/cluster.ts'
+import { ClusterLoad } from '../../support/cluster-load.ts'
+import { followChain, SESSION_TIMEOUT_MS } from './follow-chain.ts'
+
+const PATIENCE_MS = 30_000
+const SATURATED_MS = 1000 * Number(process.env['SATURATED_SECONDS'] ?? 600)
+
+test('no healthy member leaves while all cores are saturated', { timeout: SATURATED_MS + 120_000 }, () =>
+  withCluster(
+    { servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: DEFAULT_SERVER_SILENCE_TIMEOUT_MS },
+    async (test) => {
+      const seen = followChain(test)
+      const load = await ClusterLoad.start(test)
+      await until('the chain is known', () => seen.length > 0)
+      // Each of these processes ends by itself, also if the test is killed.
+      const spin = `for (const end = Date.now() + ${SATURATED_MS}; Date.now() < end; );`
+      const hogs = Array.from({ length: availableParallelism() }, () => spawn(process.execPath, ['-e', spin]))
+      const epochs = () => new Set(seen.map(({ config }) => config.epoch)).size
+      try {
+        const isOver = () => epochs() > 1 || hogs.every(({ exitCode }) => exitCode !== null)
+        await until('the time is over', isOver, SATURATED_MS + PATIENCE_MS)
+        load.cut('saturated')
+        expect(epochs(), `configurations: ${JSON.stringify(seen)}`).toBe(1)
+        await load.verify()
+      } finally {
+        for (const hog of hogs) hog.kill('SIGKILL')
+        await load.stop()
+      }
+    },
+  ),
+)

@@ -1,0 +1,3 @@
+import { testMutants } from './killed.ts'
+
+testMutants(4)
