@@ -1,10 +1,10 @@
 import fs from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { type Coordinator, startCoordinator } from '../../../coordinator/process/coordinator.ts'
 import type { CoordinatorOptions, EnsembleMember } from '../../../coordinator/process/options.ts'
+import { findFreePorts } from '../../../launcher/free-ports.ts'
 import type { Address } from '../../../protocol/transport.ts'
 import { type DataDirectory, openDataDirectory } from '../../../runtime/storage/data-directory.ts'
 import { Disconnected, RawClient, type SessionOfClient } from './raw-client.ts'
@@ -24,18 +24,6 @@ export async function eventually<Value>(
     if (performance.now() > untilMs) throw new Error(`in vain: ${what}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
-}
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, HOST))
-  const ports: number[] = []
-  for (const server of servers) {
-    if (!server.listening) await new Promise((resolve) => server.once('listening', resolve))
-    const address = server.address()
-    if (typeof address === 'object' && address !== null) ports.push(address.port)
-  }
-  for (const server of servers) await new Promise((resolve) => server.close(resolve))
-  return ports
 }
 
 interface Running {
@@ -63,7 +51,7 @@ export class Ensemble {
 
   /** Prepares the coordinators with the numbers 1 to `count`, but does not start them. `up` does that. */
   static async prepare(count: number, options: Partial<CoordinatorOptions> = {}): Promise<Ensemble> {
-    const ports = await freePorts(2 * count)
+    const ports = await findFreePorts(2 * count)
     const members = Array.from({ length: count }, (_, n) => ({
       id: `coordinator-${n + 1}`,
       host: HOST,
