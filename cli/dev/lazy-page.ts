@@ -14,10 +14,10 @@ export async function serveDevPageOnDemand(
 ): Promise<{ readonly port: number; close(): Promise<void> }> {
   let page: ReturnType<typeof serveDevWebPage> | null = null
   const load = async () => {
-    const loaded: { openDevPage: typeof serveDevWebPage } = await import(
+    const loaded: typeof import('./page.ts') = await import(
       pathToFileURL(resolvePackageFilePath('dist/bundle/dev-page.js')).href
     )
-    return loaded.openDevPage(store)
+    return loaded.serveDevWebPage(store)
   }
   const forwarder = await openPortForwarder(port, async () => {
     page ??= load().catch((err) => {
