@@ -7,9 +7,11 @@ import { expect, test } from 'vitest'
 import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
 import { startBrowser } from '../../../support/browser.ts'
 
+type Bundle = typeof import('../../../../learn/page/board/board.ts')
+
 const ENTRY = fileURLToPath(new URL('../../../../learn/page/board/board.ts', import.meta.url))
 
-/** Bundles only the simulation engine, as one script that defines `page.Board`. */
+/** Bundles only the simulation engine, as one script that defines `page.InteractiveSimulation`. */
 async function bundle(): Promise<string> {
   const outDir = mkdtempSync(join(tmpdir(), 'page-board-'))
   try {
@@ -39,8 +41,7 @@ test('a run in Chromium is the run in Node, event by event', async () => {
     const tab = await browser.newPage()
     await tab.addScriptTag({ content: source })
     const there = await tab.evaluate(async (link) => {
-      const { Board: There } = (globalThis as unknown as { page: { Board: typeof InteractiveSimulation } })
-        .page
+      const There = (globalThis as unknown as { page: Bundle }).page.InteractiveSimulation
       const said = There.fromLink(link)
       if ('error' in said) throw new Error(said.error)
       const board = await There.open(said.options, said.actions, { untilMs: said.untilMs })

@@ -255,7 +255,7 @@ test.each(PROTOCOL_RACE_SCENARIOS)(
     }
     const advice = 'If the cores have changed, renew the stills: npx vitest run chapters/races -u'
     await expect(encodeStills(race, lanes)).toMatchFileSnapshot(
-      `../../learn/page/race/stills/${id}.jsonl`,
+      `../../../../learn/page/race/stills/${id}.jsonl`,
       advice,
     )
   },
