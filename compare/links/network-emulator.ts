@@ -24,7 +24,7 @@ process.on('exit', () => {
 
 /**
  * @example
- * const links = new Links()
+ * const links = new NetworkEmulator()
  * const cluster = await prepareLocalCluster({ ...options, site: links.siteOf })
  * await links.open({ servers: { n1: [cluster.port('n1')], n2: [cluster.port('n2')] }, clients: ['client1'] })
  * for (const process of cluster.processes) process.start()

@@ -53,7 +53,7 @@ const SESSION_TIMEOUT_MS = 2000
 
 /**
  * @example
- * const testbed = new Testbed({ contender, point, costs, rng })
+ * const testbed = new SimulatedTestbed({ contender, point, costs, rng })
  * await testbed.begin()
  * testbed.applyConditions()
  * testbed.startFaults()

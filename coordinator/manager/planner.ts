@@ -74,7 +74,7 @@ const RECOVER = '`catenary coordinator recover --from-servers ...` brings the co
  * state always give the same plan.
  *
  * @example
- * const { proposals } = plan(view, state)
+ * const { proposals } = planClusterChanges(view, state)
  * for (const { chain, config, expectedVersion } of proposals) await write(chain, config, expectedVersion)
  */
 export function planClusterChanges(

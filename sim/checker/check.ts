@@ -39,7 +39,7 @@ const MODELS: Readonly<Record<Exclude<CheckerModelName, 'znodes'>, SequentialMod
  * @returns `unknown` where a limit ended the search too early.
  *
  * @example
- * const { conclusion } = check(operations, { model: 'key-value', limits: { configurationsMax: 1_000_000 } })
+ * const { conclusion } = checkLinearizability(operations, { model: 'key-value' })
  */
 export function checkLinearizability(
   operations: readonly HistoryOperation[],

@@ -42,7 +42,7 @@ const AMBUSH_MS = 10
  * others.
  *
  * @example
- * const nemesis = new Nemesis(cluster, plan)
+ * const nemesis = new NemesisFaultInjector(cluster, plan)
  * nemesis.begin()
  * await scheduler.runUntil(plan.durationMs * 1000)
  * nemesis.heal()

@@ -24,7 +24,7 @@ interface Shrunk {
  * @returns the smallest failing plan that was found, or the original if nothing can be removed.
  *
  * @example
- * const { plan } = await shrink(failing, async (plan) => (await run(plan)).failure?.kind === 'invariant')
+ * const { plan } = await shrinkFaultPlan(failing, async (plan) => (await run(plan)).failure !== null)
  */
 export async function shrinkFaultPlan(
   plan: FaultPlan,

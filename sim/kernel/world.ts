@@ -18,7 +18,7 @@ export interface SimWorldOptions {
  * Processes on one network, in virtual time. The same options and the same calls give the same run.
  *
  * @example
- * const world = new World({ rng: new Rng(7) })
+ * const world = new SimWorld({ rng: new Rng(7) })
  * const [a, b] = ['a', 'b'].map((name) => world.addProcess(name))
  * world.cut('a', 'b')
  * await world.seconds(5)

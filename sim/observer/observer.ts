@@ -14,7 +14,7 @@ import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from '
  * occasionally and at the end. Both throw a `Violation`.
  *
  * @example
- * const observer = new Observer(view)
+ * const observer = new ClusterInvariantObserver(view)
  * while (scheduler.step()) observer.lookAll()
  * observer.check()
  */

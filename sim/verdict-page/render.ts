@@ -51,7 +51,7 @@ th, td { padding: 0 1.5em 0 0; text-align: left; vertical-align: top }
  * @returns the whole text of an HTML file.
  *
  * @example
- * writeFileSync('verdict.html', renderVerdictPage(check(history), { title: 'Run 42' }))
+ * writeFileSync('verdict.html', renderVerdictPage(checkLinearizability(history), { title: 'Run 42' }))
  */
 export function renderVerdictPage(verdict: LinearizabilityVerdict, { title, source }: PageOptions): string {
   const { conclusion, model } = verdict

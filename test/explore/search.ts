@@ -122,7 +122,7 @@ class Origins {
  * no clock: the caller decides how much work each call of `advance` does.
  *
  * @example
- * const search = new Search(model, { depthMax: 40, statesMax: 1e6 })
+ * const search = new StateSpaceSearch(model, { depthMax: 40, statesMax: 1e6 })
  * while (!search.done) search.advance(10_000)
  */
 export class StateSpaceSearch {

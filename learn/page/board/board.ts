@@ -40,7 +40,7 @@ const STEP_AT_MOST_MS = 60_000
  * actions fully determine the run, in Node and in every browser.
  *
  * @example
- * const board = await Board.open({ seed: 7 })
+ * const board = await InteractiveSimulation.open({ seed: 7 })
  * board.act({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value: '5' } })
  * await board.runFor(500)
  * board.view.clients[0]?.operations // put x=5: ok

@@ -11,7 +11,7 @@ import { isNdjson, parseNdjsonHistory } from './ndjson.ts'
  *
  * @example
  * const { operations, model, initial } = parseHistoryInAnyFormat(text)
- * const verdict = check(operations, { model, initial })
+ * const verdict = checkLinearizability(operations, { model, initial })
  */
 export function parseHistoryInAnyFormat(text: string, nil: JepsenNilReadMeaning = 'absent'): ParsedHistory {
   const whole = text.startsWith('\uFEFF') ? text.slice(1) : text
