@@ -4,7 +4,7 @@ import type { DevStore } from '../../launcher/dev-store.ts'
 import { openPortForwarder } from '../../launcher/forwarder.ts'
 import { resolvePackageFilePath } from '../../launcher/package-file.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import type { serveDevWebPage } from './page.ts'
+import type * as DevPage from './page.ts'
 
 /** @throws if the port is taken. */
 export async function serveDevPageOnDemand(
@@ -12,9 +12,9 @@ export async function serveDevPageOnDemand(
   store: DevStore,
   logger: Logger,
 ): Promise<{ readonly port: number; close(): Promise<void> }> {
-  let page: ReturnType<typeof serveDevWebPage> | null = null
+  let page: ReturnType<typeof DevPage.serveDevWebPage> | null = null
   const load = async () => {
-    const loaded: typeof import('./page.ts') = await import(
+    const loaded: typeof DevPage = await import(
       pathToFileURL(resolvePackageFilePath('dist/bundle/dev-page.js')).href
     )
     return loaded.serveDevWebPage(store)
