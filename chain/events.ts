@@ -127,6 +127,8 @@ export type ReplicaEvent =
   | { readonly type: 'peer-down'; readonly server: ServerId; readonly unreadable?: DecodeFailure }
   /** The disk has failed or is full, so nothing more may be acknowledged. */
   | { readonly type: 'storage-failed'; readonly reason: string }
+  /** The server has found this replica's store or log damaged. */
+  | { readonly type: 'damaged'; readonly reason: string }
   /**
    * The iteration of the event loop ends. The replica now sends the messages that its events have caused, in
    * one batch.
@@ -276,6 +278,11 @@ export interface ReplicaOutbox {
   isSynced?(): boolean
   /** Starts to write the store to the disk. Each call later causes one `store-flushed` event, in order. */
   flushStore(): void
+  /**
+   * Empties the store, and keeps its old content and `entries` aside for the operator. If the disk has no room
+   * for that, it returns false: a `damaged` store is then lost, and a `diverged` one is left as it is.
+   */
+  setStoreAside?(cause: 'damaged' | 'diverged', entries?: readonly Entry[]): boolean
   /** Writes one line to the operator's log. */
   note(text: string): void
 }

@@ -244,6 +244,8 @@ export interface Replica extends ReplicaExtensionState {
   lastReport: ReplicaReport | null
 
   // Recovery.
+  /** Why this replica's data is damaged, or null. Only a checked snapshot makes it null again. */
+  damage: string | null
   incoming: IncomingSnapshot | null
   /** Number of snapshots that this replica has begun to send. */
   transfers: number
@@ -324,6 +326,7 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     isOvertaken: false,
     reportState: 'member',
     lastReport: null,
+    damage: null,
     incoming: null,
     transfers: 0,
     rewrites: 0,

@@ -45,6 +45,7 @@ import {
   onVersionReply,
   sendVersionQuery,
 } from './read-path.ts'
+import { onDamaged } from './recovery/damage.ts'
 import { expireDecodeFailure, recordDecodeFailure } from './recovery/decode-failures.ts'
 import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotAck, sendSnapshotPages } from './recovery/snapshot-outgoing.ts'
@@ -93,6 +94,8 @@ export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox):
       return beginOwnIncarnation(replica, event.incarnation, out)
     case 'storage-failed':
       return onStorageFailed(replica, event.reason, out)
+    case 'damaged':
+      return onDamaged(replica, event.reason)
     case 'store-flushed':
       onStoreFlushed(replica, out)
       replica.hooks.onEvent(replica, event, out)

@@ -146,6 +146,27 @@ export const chainStatusNoteSchema = v.object({
   isProgress: optional(flag),
 })
 
+/** A folder with a store or a log that a server no longer uses. Only an operator removes a `diverged` one. */
+export type FilesSetAside = SchemaOutput<typeof filesSetAsideSchema>
+const filesSetAsideSchema = v.object({
+  path: text,
+  cause: v.picklist(['damaged', 'unopenable', 'diverged', 'log']),
+  /** Null for a log, which belongs to all chains. */
+  chain: v.nullable(chainIdSchema),
+  bytes: number,
+})
+
+export type DamageStatus = SchemaOutput<typeof damageStatusSchema>
+const damageStatusSchema = v.object({
+  /** The chains whose data on this server is damaged and not rebuilt yet. */
+  marks: v.array(v.object({ chain: chainIdSchema, reason: text })),
+  /** Number of marks that were set, and of replicas that were rebuilt, since the process started. */
+  found: number,
+  repairs: number,
+  lastRepair: v.nullable(v.object({ chain: chainIdSchema, reason: text, atWallMs: number })),
+  aside: v.array(filesSetAsideSchema),
+})
+
 export type DataServerStatus = SchemaOutput<typeof dataServerStatusSchema>
 export const dataServerStatusSchema = v.object({
   server: serverIdSchema,
@@ -196,6 +217,7 @@ export const dataServerStatusSchema = v.object({
   unsyncedRecords: number,
   disk: v.nullable(diskSpaceSchema),
   isFull: flag,
+  damage: optional(damageStatusSchema),
 
   /** What the server has measured about its disk, its event loop and its links. */
   health: optional(healthReportSchema),

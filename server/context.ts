@@ -15,6 +15,7 @@ import type { DataServerEnvironment } from './environment.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
 import type { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
 import type { ChainConfigReceiver } from './hosting/config-receiver.ts'
+import type { DamageTracker } from './hosting/damage-tracker.ts'
 import type { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicationProtocol } from './hosting/replica-host.ts'
 import type { ServerIterationDriver } from './iteration.ts'
@@ -45,6 +46,8 @@ export interface DataServerComponents {
   readonly scheduler: ClientWorkScheduler
   /** The replicas here, by chain. */
   readonly replicas: HostedReplicas
+  /** Knows which replicas here are damaged. Whoever finds damage reports it there. */
+  readonly damage: DamageTracker
   /** Stores each configuration before a replica obeys it. */
   readonly configs: ChainConfigReceiver
   /** Measures the disk, the event loop and the links to other servers, for the manager. */

@@ -21,6 +21,7 @@ import type { DataServerEnvironment, MessageSender, ServerWal } from './environm
 import { HealthMonitor } from './health/health-monitor.ts'
 import { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
 import { ChainConfigReceiver } from './hosting/config-receiver.ts'
+import { DamageTracker } from './hosting/damage-tracker.ts'
 import { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
 import { ServerIterationDriver } from './iteration.ts'
@@ -41,6 +42,7 @@ export class DataServer implements DataServerComponents {
   readonly iteration: ServerIterationDriver
   readonly scheduler: ClientWorkScheduler
   readonly replicas: HostedReplicas
+  readonly damage: DamageTracker
   readonly configs: ChainConfigReceiver
   readonly health: HealthMonitor
   readonly shares: ChainSendQuotas
@@ -80,6 +82,7 @@ export class DataServer implements DataServerComponents {
       beforeWork: () => this.tellTime(),
     })
     this.replicas = new HostedReplicas(this)
+    this.damage = new DamageTracker(this)
     this.configs = new ChainConfigReceiver(this)
     this.health = new HealthMonitor(this)
     this.shares = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
@@ -259,6 +262,7 @@ export class DataServer implements DataServerComponents {
       unsyncedRecords: this.#wal.lastPosition - this.#wal.durablePosition,
       disk: this.ports.disk?.() ?? null,
       isFull: this.isFull,
+      damage: this.damage.status,
       storage: this.#storageError === null ? 'ok' : this.#storageError.message,
       health: this.health.report,
       ...this.ports.resources(),

@@ -7,7 +7,9 @@ import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ServerToClientMessage } from '../protocol/client-messages.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import type { PeerMessageWithChainId } from '../protocol/codec/chain-codec.ts'
+import type { Entry } from '../protocol/entry.ts'
 import type { ChainId, Epoch, LogPosition, ServerId } from '../protocol/ids.ts'
+import type { FilesSetAside } from '../protocol/status.ts'
 import type { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { Timers } from '../protocol/timers.ts'
 import type { Address } from '../protocol/transport.ts'
@@ -40,6 +42,8 @@ export interface DataServerEnvironment {
   openStore(chain: ChainId, events: DurableStoreCallbacks): DurableStore
   /** Deletes a store that is not open, if it exists. @throws if the disk fails. */
   deleteStore(chain: ChainId): void
+  /** Keeps damage marks and replaced stores. If absent, neither is kept. */
+  readonly damage?: DamageStorage
   /** Describes the disk that holds all data. Absent: there is always room. */
   disk?(): DiskSpace
   /** Writes and syncs a few bytes in the background, to test the disk. Absent: the disk is not probed. */
@@ -65,6 +69,36 @@ export interface DataServerEnvironment {
     readonly uptimeMs: number
     readonly traffic?: TrafficAndSyncCounters
   }
+}
+
+/**
+ * Why a store is replaced by an empty one. The cause decides what happens if the disk has no room for two.
+ * - `damaged`: a snapshot is about to replace it. Without room it is deleted.
+ * - `unopenable`: it cannot be opened. It is always kept, because it may be the last copy.
+ * - `diverged`: it has committed what the chain lacks. Without room it stays in place, unchanged.
+ */
+export type SetAsideCause = Exclude<FilesSetAside['cause'], 'log'>
+
+/**
+ * What a server keeps about damage, outside its log and its stores. Every change is durable when the method
+ * returns. The methods throw if the disk fails. Only `DamageTracker` calls them.
+ */
+export interface DamageStorage {
+  /** Returns the marked chains, each with its reason. */
+  marks(): Iterable<readonly [ChainId, string]>
+  mark(chain: ChainId, reason: string): void
+  /**
+   * Deletes a chain's mark and its stores that lie aside, except `diverged` ones. With the last mark, it also
+   * deletes the logs that lie aside.
+   */
+  clear(chain: ChainId): void
+  /**
+   * Replaces a chain's store, open or not, by an empty one, and keeps it aside with `entries`.
+   *
+   * @returns where it is kept, or null if the disk has no room.
+   */
+  setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[]): string | null
+  listAside(): FilesSetAside[]
 }
 
 /** Counts what a server has sent to other servers, and the syncs of its log, since it started. */

@@ -70,6 +70,7 @@ export class ServerIterationDriver {
     const { scheduler } = this.#server
     if (scheduler.isBehind && this.#touched.length > 0) this.#carryOut()
     scheduler.runWaiting()
+    this.#server.damage.tellReplicas()
     this.#isScheduled = false
     this.#carryOut()
     scheduler.endIteration()

@@ -107,6 +107,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
       case 'session-lost':
         return // the members are fixed, so ABD does not depend on the coordinators
       case 'store-flushed':
+      case 'damaged':
       case 'returned':
       case 'changes':
         return // ABD never asks for a flush, and has neither client caches nor a changefeed

@@ -12,6 +12,7 @@ import type { CrossChainRecipient } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
+import type { Entry } from '../../protocol/entry.ts'
 import { asEpoch, type ChainId, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import type { ReplicaHost, ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import { BaseHost, type MessageCodec, type ProtocolEvent } from '../base-host.ts'
@@ -82,6 +83,10 @@ export abstract class ChainOutboxHost
 
   tellChain(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void {
     this.server.peers.tellChain(chain, to, message)
+  }
+
+  setStoreAside(cause: 'damaged' | 'diverged', entries?: readonly Entry[]): boolean {
+    return this.server.damage.setAside(this.chain, cause, entries)
   }
 
   isSynced(): boolean {

@@ -23,6 +23,7 @@ import {
   retryUpstreamHandshake,
 } from '../../chain/link-upstream.ts'
 import { answerReadsOfCommittedVersions, failAllWaitingReads } from '../../chain/read-path.ts'
+import { onDamaged } from '../../chain/recovery/damage.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { sendReplicaReportIfChanged } from '../../chain/report.ts'
 import { isJoiner, localDurableSeq, ownMemberRecord } from '../../chain/state.ts'
@@ -103,6 +104,8 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
     case 'storage-failed':
       onStorageFailed(replica, event.reason, out)
       return retire(state, 'has a failing disk', out)
+    case 'damaged':
+      return onDamaged(replica, event.reason)
     case 'peer-down':
       return reconnectIfUpstreamPeerDown(replica, event.server, out)
     case 'flush':

@@ -294,6 +294,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       case 'session-lost':
       case 'incarnation':
         return // Raft needs no coordinator
+      case 'damaged':
       case 'returned':
       case 'changes':
         return // the Raft protocols support neither client caches nor the changefeed

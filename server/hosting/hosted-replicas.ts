@@ -72,6 +72,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       hosted.restore(byChain.get(chain) ?? [])
       logIfEntryUndecodable(hosted, ports.logger)
     }
+    this.#server.damage.tellReplicas()
   }
 
   /**
@@ -112,6 +113,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const closed = this.get(chain)?.store.close()
     this.delete(chain)
     log.forget(chain)
+    this.#server.damage.forget(chain)
     if (closed === undefined) return ports.deleteStore(chain)
     closed.then(() => ports.deleteStore(chain)).catch((error) => this.#server.failStorage(asError(error)))
   }
@@ -165,6 +167,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     })
     this.set(chain, hosted)
     this.#tellLease(chain)
+    server.damage.tellReplica(chain)
     if (!this.#alive) this.stepChain(chain, { type: 'session-lost' })
     return hosted
   }

@@ -54,7 +54,7 @@ export interface ReplicaHostOptions {
  *
  * The server promises:
  * 1. If the disk has data of this chain at the start, `restore` gets its records before any event but
- *    `lease`.
+ *    `lease` and `damaged`.
  * 2. `setClock` is called after an event has arrived, and before it is handled. So a lease that is valid at
  *    that time covers the event, however long the process is paused afterwards.
  * 3. The messages of one peer arrive in order and at most once. A link that breaks may lose any of them.
@@ -196,3 +196,5 @@ export type ReplicaHostEvent =
       readonly unreadable?: { readonly seq: Seq; readonly reason: string }
     }
   | { readonly type: 'storage-failed'; readonly reason: string }
+  /** The replica's data on this server is damaged. It comes once for each mark (see `DamageTracker`). */
+  | { readonly type: 'damaged'; readonly reason: string }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { crashOnBug } from '../../client/crash-on-bug.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
-import { asChainId, asServerId } from '../../protocol/ids.ts'
+import { asChainId, asServerId, type ChainId } from '../../protocol/ids.ts'
 import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
@@ -24,8 +24,9 @@ import type { ChainWalRecord, DataServerEnvironment, WalCallbacks } from '../env
 import type { SavedClusterState } from '../membership/saved-cluster-state.ts'
 import { createMessageSender, type SentTrafficCounters } from '../network/outgoing.ts'
 import { createChainRecordWriter, decodeWalRecord } from '../storage/chain-records.ts'
+import { DamageFiles } from '../storage/damage-files.ts'
 import { isAnyStoreWritingToDisk } from '../storage/lmdb/writer-thread.ts'
-import { openLmdbStore } from '../storage/lmdb-store.ts'
+import { type LmdbStore, openLmdbStore } from '../storage/lmdb-store.ts'
 
 interface OpenDataServerOptions extends DataServerOptions {
   readonly data: DataDirectory
@@ -101,6 +102,9 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
   const version = packageVersion()
   let wal: Wal | null = null
   const chainsPath = join(options.data.path, 'chains')
+  const storePath = (chain: ChainId) => join(chainsPath, chain)
+  const stores = new Map<ChainId, LmdbStore>()
+  const disk = options.disk ?? (() => diskSpaceAt(options.data.path))
   return {
     clock: new SuspendDetector({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
     stopwatchMs: () => performance.now(),
@@ -114,10 +118,22 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
       return opened
     },
     storedChains: () => (existsSync(chainsPath) ? readdirSync(chainsPath).map(asChainId) : []),
-    openStore: (chain, events) =>
-      openLmdbStore({ path: join(chainsPath, chain), ...options.store, ...events }),
-    deleteStore: (chain) => rmSync(join(chainsPath, chain), { recursive: true, force: true }),
-    disk: options.disk ?? (() => diskSpaceAt(options.data.path)),
+    openStore: (chain, events) => {
+      const store = openLmdbStore({ path: storePath(chain), ...options.store, ...events })
+      stores.set(chain, store)
+      return store
+    },
+    deleteStore: (chain) => {
+      stores.delete(chain)
+      rmSync(storePath(chain), { recursive: true, force: true })
+    },
+    damage: new DamageFiles({
+      path: options.data.path,
+      storePath,
+      startOver: (chain) => stores.get(chain)?.startOver(),
+      disk,
+    }),
+    disk,
     probeDisk: (onEnded) => {
       // A failure is left to the next real write, which reports it.
       overwriteFileStartAsync(join(options.data.path, PROBE_FILE), `${Date.now()}\n`).then(onEnded, onEnded)

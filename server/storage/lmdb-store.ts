@@ -90,7 +90,9 @@ const SNAPSHOT_PAGE_ITEMS_MAX = 2048
 /** Keeps a {@link CleanStore} in LMDB. Use {@link openLmdbStore}. */
 export class LmdbStore implements DurableStore {
   readonly #options: LmdbStoreOptions
-  readonly #file: StoreFile
+  #file: StoreFile
+  /** The overlays that are the first of a new file (see `startOver`). */
+  readonly #beginNewFile = new WeakSet<UnflushedWriteOverlay>()
   readonly #sessions = new SessionTable()
   /**
    * A cache of items that were read from LMDB. A write removes its key from the cache, so the cache never
@@ -184,6 +186,17 @@ export class LmdbStore implements DurableStore {
     this.#sessions.clear()
     this.#keyCount = 0
     this.setMeta({ ...EMPTY_STORE_META, memberEpoch: this.#meta.memberEpoch })
+  }
+
+  /**
+   * Empties the store like `clear`, but goes on in a new file. The old file still gets all earlier changes,
+   * and is then kept or deleted as `orderFileReplacement` has ordered. Open snapshots are closed.
+   */
+  startOver(): void {
+    for (const end of [...this.#snapshots]) end()
+    this.#seal()
+    this.#beginNewFile.add(this.#active)
+    this.clear()
   }
 
   setMeta(meta: Partial<StoreMeta>): void {
@@ -443,6 +456,10 @@ export class LmdbStore implements DurableStore {
       for (;;) {
         const oldest = this.#sealed.at(-1)
         if (oldest === undefined || this.#failure !== null) return
+        if (this.#beginNewFile.has(oldest.overlay)) {
+          await this.#file.close()
+          this.#file = new StoreFile(this.#options.path)
+        }
         await this.#file.write(oldest, () => this.#sealed.length > 1)
         this.#onWritten(oldest.meta)
       }

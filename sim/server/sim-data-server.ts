@@ -39,6 +39,7 @@ import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
 import type { SimServerExtension } from './extension.ts'
 import { SimConfigStorage } from './sim-config-storage.ts'
+import { SimDamageStorage } from './sim-damage-storage.ts'
 import { SimStore } from './sim-store.ts'
 import { DurableEntryIndex, SimWal } from './sim-wal.ts'
 import { addLeasesToTrace, describeMessageBatch } from './trace-lines.ts'
@@ -143,6 +144,7 @@ export class SimDataServer {
   readonly #index: DurableEntryIndex
   readonly #guesses: Rng
   #memory: SimConfigStorage
+  #damage: SimDamageStorage
   #lastIncarnation = 0
   #directories = 1
   #server: DataServer | null = null
@@ -165,6 +167,7 @@ export class SimDataServer {
     this.#hooks = options.hooks ?? {}
     this.#fsync = FSYNC[options.durability ?? 'sync']
     this.#memory = new SimConfigStorage(this.disk)
+    this.#damage = new SimDamageStorage(this.disk, this.stores)
     this.#log = new SimLog(this.disk)
     this.#index = new DurableEntryIndex(this.#log)
     this.#guesses = options.process.rng.fork('guesses')
@@ -213,6 +216,7 @@ export class SimDataServer {
     for (const store of this.stores.values()) store.wipe()
     this.stores.clear()
     this.#memory = new SimConfigStorage(this.disk)
+    this.#damage = new SimDamageStorage(this.disk, this.stores)
     this.#lastIncarnation = 0
     this.#directories++
   }
@@ -227,6 +231,11 @@ export class SimDataServer {
 
   get memory(): SimConfigStorage {
     return this.#memory
+  }
+
+  /** The damage marks on the disk, and the stores that lie aside. */
+  get damage(): SimDamageStorage {
+    return this.#damage
   }
 
   /** The records that the write-ahead log holds, oldest first. */
@@ -404,6 +413,7 @@ export class SimDataServer {
       },
       isStoreWriting: () => [...this.stores.values()].some(({ sealed }) => sealed.length > 0),
       cpuMs: () => process.cpuMs(),
+      damage: this.#damage,
       memory: this.#memory,
       resources: () => ({ residentBytes: 0, uptimeMs: Math.round(process.nowMs()) }),
     }

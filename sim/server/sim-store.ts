@@ -24,6 +24,8 @@ export class SimStore extends CrashableStore implements DurableStore {
   #failed = false
   #waiters: { readonly number: number; readonly resolve: () => void }[] = []
   #events: DurableStoreCallbacks | null = null
+  /** The number of the first batch after `startOver`, or 0. */
+  #firstBatchOfNewFile = 0
 
   constructor(disk: SimDisk, batchDelayMs = BATCH_DELAY_MS) {
     super()
@@ -41,8 +43,20 @@ export class SimStore extends CrashableStore implements DurableStore {
     return this
   }
 
+  /** Empties the store like `LmdbStore.startOver`: no crash brings the old content back. */
+  startOver(): void {
+    if (this.#events === null) return this.wipe()
+    this.seal()
+    this.#firstBatchOfNewFile = this.sealCount + 1
+    this.clear()
+  }
+
   #crash(): void {
-    this.forget(this.#disk.survivors(this.sealed.length))
+    const kept = this.#disk.survivors(this.sealed.length)
+    const firstLost = this.sealed[kept]?.number ?? this.sealCount + 1
+    if (firstLost <= this.#firstBatchOfNewFile) this.wipe()
+    else this.forget(kept)
+    this.#firstBatchOfNewFile = 0
     this.#waiters = []
     this.#timer = null
     this.#events = null

@@ -134,6 +134,7 @@ function eventOf(
       return { type, incarnation: asIncarnation(9) }
     case 'peer-down':
       return { type, server: above }
+    case 'damaged':
     case 'storage-failed':
       return { type, reason: 'full' }
     case 'link-request': {
@@ -244,6 +245,7 @@ const OUTSIDE: Record<EventType, Expected> = {
   incarnation: '-',
   'peer-down': '-',
   'storage-failed': '-',
+  damaged: '-',
   'link-request': '-',
   'link-accept': '-',
   append: '-',
@@ -281,6 +283,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: '-',
     'peer-down': 'link-request:n3',
     'storage-failed': '-',
+    damaged: '-',
     'link-request': '-',
     'link-accept': '-',
     append: '-',
@@ -315,6 +318,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: '-',
     'peer-down': '-',
     'storage-failed': '-',
+    damaged: '-',
     'link-request': '-',
     'link-accept': 'ack:n3',
     append: '-',
@@ -349,6 +353,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: 'answer:CONNECTION_LOST',
     'peer-down': '-',
     'storage-failed': 'answer:CONNECTION_LOST',
+    damaged: '-',
     'link-request': 'link-accept:n2 append:n2',
     'link-accept': '-',
     append: '-',
@@ -383,6 +388,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: '-',
     'peer-down': 'link-request:n1',
     'storage-failed': '-',
+    damaged: '-',
     'link-request': 'link-accept:n3 append:n3',
     'link-accept': '-',
     append: '-',
@@ -417,6 +423,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: '-',
     'peer-down': 'link-request:n2',
     'storage-failed': '-',
+    damaged: '-',
     'link-request': '-',
     'link-accept': '-',
     append: '-',
@@ -451,6 +458,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: 'answer:CONNECTION_LOST',
     'peer-down': '-',
     'storage-failed': 'answer:CONNECTION_LOST',
+    damaged: '-',
     'link-request': '-',
     'link-accept': '-',
     append: '-',

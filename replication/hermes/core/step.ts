@@ -70,6 +70,7 @@ export function step(state: HermesState, event: HermesEvent, out: HermesOutbox):
     case 'peer-down':
       return // a probe finds out what was lost
     case 'changes':
+    case 'damaged':
     case 'returned':
     case 'store-flushed':
       return // Hermes has no changefeed and no client caches, and never flushes its store

@@ -12,6 +12,7 @@ import { FormatError } from '../../../runtime/storage/format-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
 import { compactFile, deleteUnfinishedCompactionCopy, freeReplacedFileBlocks } from './compaction.ts'
 import { buildLmdbOpenOptions, LOCK_FILE, PAGE_BYTES, storeFileBytes } from './file-options.ts'
+import { replaceFileIfOrdered } from './file-replacement.ts'
 import { type BinaryDatabase, type OrderedTableRow, openBinaryDatabase } from './ordered-table.ts'
 import type { SealedOverlay, StoreMetaAfterOverlay, UnflushedItem } from './overlay.ts'
 import { encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
@@ -119,6 +120,7 @@ export class StoreFile implements CompactableFile {
     this.#path = path
     fs.mkdirSync(path, { recursive: true })
     deleteUnfinishedCompactionCopy(path)
+    replaceFileIfOrdered(path)
     const fileBytes = storeFileBytes(path)
     if (fileBytes === 0 || storeFileBytes(path, LOCK_FILE) === 0) checkDiskHasRoom(path)
     if (fileBytes === 0) return

@@ -1,0 +1,117 @@
+/**
+ * Keeps track of which replicas of this server are damaged (docs/architecture/damage.md). Whoever finds damage
+ * calls `report`. The mark stays, also across restarts, until a checked snapshot has replaced the data.
+ */
+import type { Entry } from '../../protocol/entry.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import type { DamageStatus } from '../../protocol/status.ts'
+import type { DataServerComponents } from '../context.ts'
+import type { SetAsideCause } from '../environment.ts'
+
+/** A longer reason is cut, because it is copied into registrations and reports. */
+const REASON_CHARACTERS_MAX = 300
+
+export class DamageTracker {
+  readonly #server: DataServerComponents
+  readonly #marks: Map<ChainId, string>
+  /** The chains whose replicas have not heard of their mark yet. */
+  readonly #untold = new Set<ChainId>()
+  #foundCount = 0
+  #repairCount = 0
+  #lastRepair: DamageStatus['lastRepair'] = null
+
+  constructor(server: DataServerComponents) {
+    this.#server = server
+    this.#marks = new Map(server.ports.damage?.marks())
+  }
+
+  /** Returns why a chain's data on this server is damaged, or null if no damage is known. */
+  reasonFor(chain: ChainId): string | null {
+    return this.#marks.get(chain) ?? null
+  }
+
+  /**
+   * Marks a chain's data on this server as damaged, durably. It may be called at any time, also in the middle
+   * of a replica's step or before the replica is open: the replica gets the event `damaged` afterwards. Only
+   * the first reason is kept.
+   */
+  report(chain: ChainId, wholeReason: string): void {
+    if (this.#marks.has(chain)) return
+    const { ports, iteration, replicas } = this.#server
+    const reason = wholeReason.slice(0, REASON_CHARACTERS_MAX)
+    this.#marks.set(chain, reason)
+    this.#foundCount++
+    ports.logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
+    this.#onDisk(chain, 'store the damage mark', () => ports.damage?.mark(chain, reason))
+    if (!replicas.has(chain)) return
+    this.#untold.add(chain)
+    iteration.schedule()
+  }
+
+  /** Tells the replicas of their new marks. No replica may be in the middle of a step. */
+  tellReplicas(): void {
+    if (this.#untold.size === 0) return
+    for (const chain of this.#untold) this.tellReplica(chain)
+  }
+
+  tellReplica(chain: ChainId): void {
+    this.#untold.delete(chain)
+    const reason = this.#marks.get(chain)
+    if (reason !== undefined) this.#server.replicas.stepChain(chain, { type: 'damaged', reason })
+  }
+
+  /**
+   * Moves a chain's store into the folder `aside`, together with `entries`, and leaves an empty store in its
+   * place. `SetAsideCause` says what happens if the disk has no room.
+   *
+   * @returns whether the old store is kept.
+   */
+  setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[] = []): boolean {
+    const { ports, replicas } = this.#server
+    replicas.get(chain)?.store.catchUp()
+    const path = this.#onDisk(chain, 'set the store aside', () =>
+      ports.damage?.setAside(chain, cause, entries),
+    )
+    if (path === null) return false
+    ports.logger.warn({ event: 'set-aside', chain, path }, `the old store of ${chain} is kept in ${path}`)
+    return true
+  }
+
+  /** Clears the mark, because a checked snapshot has durably replaced the data. */
+  onRepaired(chain: ChainId): void {
+    const reason = this.#marks.get(chain)
+    if (reason === undefined) return
+    const { logger, clock } = this.#server.ports
+    this.forget(chain)
+    this.#repairCount++
+    this.#lastRepair = { chain, reason, atWallMs: clock.wallMs }
+    logger.info({ event: 'repaired', chain }, `${chain} was rebuilt from another server`)
+  }
+
+  /** Clears the mark of a chain, and deletes the files that lie aside because of its damage. */
+  forget(chain: ChainId): void {
+    if (!this.#marks.delete(chain)) return
+    this.#untold.delete(chain)
+    this.#onDisk(chain, 'clear the damage mark', () => this.#server.ports.damage?.clear(chain))
+  }
+
+  get status(): DamageStatus {
+    return {
+      marks: Array.from(this.#marks, ([chain, reason]) => ({ chain, reason })),
+      found: this.#foundCount,
+      repairs: this.#repairCount,
+      lastRepair: this.#lastRepair,
+      aside: this.#server.ports.damage?.listAside() ?? [],
+    }
+  }
+
+  /** A failure is only logged: this server may have the last copy, and must go on serving its other keys. */
+  #onDisk<Result>(chain: ChainId, what: string, work: () => Result | undefined): Result | null {
+    try {
+      return work() ?? null
+    } catch (err) {
+      this.#server.ports.logger.error({ err, chain }, `${chain}: cannot ${what}`)
+      return null
+    }
+  }
+}

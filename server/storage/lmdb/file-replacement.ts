@@ -1,0 +1,41 @@
+/**
+ * Replaces a store's file by an empty one, and keeps or deletes the old one. An open store can do that only
+ * between two batches. So the order is first written to the disk. If the process dies before the store has
+ * carried it out, the next start does.
+ */
+import fs from 'node:fs'
+import { join, relative } from 'node:path'
+import { writeFileAtomically } from '../../../runtime/storage/atomic-file.ts'
+import { syncDirectory } from '../../../runtime/storage/wal/segments.ts'
+import { DATA_FILE, LOCK_FILE } from './file-options.ts'
+
+/** Holds the folder for the old file, relative to the store's. It is empty if that file is to be deleted. */
+const ORDER_FILE = 'replace'
+
+/**
+ * An earlier order that is not carried out yet stays, because it is about the same file.
+ *
+ * @param keepIn - the folder for the old file, or null to delete it.
+ */
+export function orderFileReplacement(path: string, keepIn: string | null): void {
+  const order = join(path, ORDER_FILE)
+  fs.mkdirSync(path, { recursive: true })
+  if (!fs.existsSync(order)) writeFileAtomically(order, keepIn === null ? '' : relative(path, keepIn))
+}
+
+/** Carries out the order in a store's directory, if there is one. The file must not be open. */
+export function replaceFileIfOrdered(path: string): void {
+  const [order, file] = [join(path, ORDER_FILE), join(path, DATA_FILE)]
+  if (!fs.existsSync(order)) return
+  const keepIn = fs.readFileSync(order, 'utf8')
+  if (keepIn !== '' && fs.existsSync(file)) {
+    const folder = join(path, keepIn)
+    fs.mkdirSync(folder, { recursive: true })
+    fs.renameSync(file, join(folder, DATA_FILE))
+    syncDirectory(folder)
+  }
+  for (const name of [DATA_FILE, LOCK_FILE, ORDER_FILE]) {
+    fs.rmSync(join(path, name), { force: true })
+    syncDirectory(path) // the order must outlast the old file, and must be gone before the new one exists
+  }
+}
