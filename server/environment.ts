@@ -127,6 +127,8 @@ export interface DurableStoreCallbacks {
    */
   onFlushed(applied: LogPosition, memberEpoch: Epoch): void
   onFailure(error: Error): void
+  /** Called whenever the open store meets damage in its file, also in the middle of a read or a write. */
+  onDamage(reason: string): void
 }
 
 /**

@@ -79,10 +79,25 @@ export interface StoreMeta {
   readonly receivingSnapshot: boolean
 }
 
+/** A store has found that its file is damaged: a row fails its checksum, is missing, or cannot be read. */
+export class DamagedRowError extends Error {
+  override readonly name = 'DamagedRowError'
+  /** The key that cannot be read, or null if that is not known. A damaged row's own key is not trusted. */
+  readonly key: Key | null
+
+  constructor(message: string, key: Key | null = null, options?: ErrorOptions) {
+    super(message, options)
+    this.key = key
+  }
+}
+
 /**
  * The committed state of one chain at one replica. The interface is synchronous, so that the core stays pure.
  * Reads see writes at once, and writes reach the disk in the background, in order (see
  * `server/storage/lmdb-store.ts`). The LMDB and the in-memory implementation pass the same tests.
+ *
+ * `get`, `scan` and `expired` throw a {@link DamagedRowError} rather than return or skip a damaged row.
+ * `apply` and `putSnapshotItem` never throw it: they trust nothing of a damaged row, and overwrite it.
  */
 export interface CleanStore {
   get(key: Key): VersionedValue | null
@@ -119,6 +134,11 @@ export interface CleanStore {
   sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[]
   /** Number of keys that clients see. */
   readonly keyCount: number
+  /**
+   * Number of all items, also the parts of collections. It is counted as they are written, and kept apart
+   * from them. So it shows whether a copy of the whole store is complete.
+   */
+  readonly rowCount: number
   /** Whether there may be parts of collections. */
   readonly hasParts: boolean
   readonly sessionCount: number

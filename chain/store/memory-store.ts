@@ -138,6 +138,10 @@ export class MemoryStore implements CleanStore {
     return this.#items.size - this.#partCount
   }
 
+  get rowCount(): number {
+    return this.#items.size
+  }
+
   get hasParts(): boolean {
     return this.#partCount > 0
   }

@@ -155,6 +155,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const store = server.ports.openStore(chain, {
       onFlushed: (applied, memberEpoch) => this.#onStoreFlushed(chain, applied, memberEpoch),
       onFailure: (error) => server.failStorage(error),
+      onDamage: (reason) => server.damage.report(chain, reason),
     })
     const hosted = protocol.makeHost({
       chain,

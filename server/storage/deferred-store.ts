@@ -125,6 +125,10 @@ export class DeferredApplyStore implements DurableStore {
     return this.#current().keyCount
   }
 
+  get rowCount(): number {
+    return this.#current().rowCount
+  }
+
   /**
    * Whether the store may hold parts of collections, such as hash fields. Unlike the other getters, this one
    * does not first apply the delayed entries, because the head calls it at every write. That is safe, because

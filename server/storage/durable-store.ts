@@ -23,12 +23,14 @@ export interface DurableStore extends CleanStore {
 export interface StoreSnapshot {
   readonly applied: LogPosition
   readonly keyCount: number
+  /** Number of all items, also the parts of collections. Pages that hold another number show damage. */
+  readonly rowCount: number
   /**
    * Returns the items after `after` in byte order, until they have `bytesMax` bytes; none at the end. A page
    * of very small items ends earlier.
    *
    * @param prefix - only keys that begin with it are returned. Default: all keys.
-   * @throws if the store was closed.
+   * @throws if the store was closed, or a `DamagedRowError`.
    */
   page(after: Key | null, bytesMax: number, prefix?: Key): StoredItem[]
   close(): void

@@ -105,6 +105,7 @@ export class LmdbStore implements DurableStore {
   #meta: Omit<StoreMeta, 'applied'> = EMPTY_STORE_META
   #applied: LogPosition = EMPTY_LOG_POSITION
   #keyCount = 0
+  #rowCount = 0
   hasParts = false
   storedBytes = 0
   #active = new UnflushedWriteOverlay()
@@ -185,6 +186,7 @@ export class LmdbStore implements DurableStore {
     this.#recent.clear()
     this.#sessions.clear()
     this.#keyCount = 0
+    this.#rowCount = 0
     this.setMeta({ ...EMPTY_STORE_META, memberEpoch: this.#meta.memberEpoch })
   }
 
@@ -240,6 +242,10 @@ export class LmdbStore implements DurableStore {
 
   get keyCount(): number {
     return this.#keyCount
+  }
+
+  get rowCount(): number {
+    return this.#rowCount
   }
 
   get sessionCount(): number {
@@ -350,6 +356,7 @@ export class LmdbStore implements DurableStore {
   }
 
   #count(key: Key, by: 1 | -1): void {
+    this.#rowCount += by
     if (isReservedKey(key)) this.hasParts = true
     else this.#keyCount += by
   }
@@ -379,7 +386,7 @@ export class LmdbStore implements DurableStore {
    */
   snapshot(): StoreSnapshot {
     const applied = this.#applied
-    const keyCount = this.#keyCount
+    const [keyCount, rowCount] = [this.#keyCount, this.#rowCount]
     this.#seal()
     void this.#writeSealed()
     const layers = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))
@@ -395,6 +402,7 @@ export class LmdbStore implements DurableStore {
     return {
       applied,
       keyCount,
+      rowCount,
       page: (after, bytesMax, prefix = asKey('')) => {
         if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
         const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
@@ -437,7 +445,8 @@ export class LmdbStore implements DurableStore {
     if (!this.#active.dirty) return
     const overlay = this.#active
     const sessions = new Map(Array.from(overlay.sessions, (id) => [id, this.#sessions.copy(id)] as const))
-    this.#sealed.unshift({ overlay, sessions, meta: { ...this.meta, keyCount: this.#keyCount } })
+    const meta = { ...this.meta, keyCount: this.#keyCount, rowCount: this.#rowCount }
+    this.#sealed.unshift({ overlay, sessions, meta })
     this.#sealCount++
     this.#share.onSealed()
     this.#active = new UnflushedWriteOverlay()
@@ -492,7 +501,8 @@ export class LmdbStore implements DurableStore {
   #load(): void {
     const meta = this.#file.readMeta()
     if (meta === null) return
-    const { keyCount, applied, memberEpoch, receivingSnapshot } = meta
+    const { keyCount, rowCount, applied, memberEpoch, receivingSnapshot } = meta
+    this.#rowCount = rowCount
     this.#keyCount = keyCount
     this.storedBytes = this.#file.items.bytes
     this.hasParts = this.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 1 }).length > 0

@@ -44,6 +44,7 @@ function store(seed: number) {
     process.start(() =>
       sim.begin({
         onFlushed: ({ seq }) => flushed.push(seq),
+        onDamage: () => {},
         onFailure: ({ message }) => failures.push(message),
         onApply: () => {},
       }),

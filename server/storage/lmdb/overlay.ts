@@ -21,6 +21,7 @@ export interface UnflushedItem {
 /** The store's metadata after the overlay has been written. */
 export interface StoreMetaAfterOverlay extends StoreMeta {
   readonly keyCount: number
+  readonly rowCount: number
 }
 
 const ITEM_OVERHEAD_BYTES = 150

@@ -81,6 +81,7 @@ const metaSchema: Schema<StoredMeta> = v.object({
   memberEpoch: epochSchema,
   receivingSnapshot: v.boolean(),
   keyCount: v.number(),
+  rowCount: v.number(),
   format: v.number(),
 })
 

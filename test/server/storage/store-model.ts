@@ -122,6 +122,10 @@ export class StoreModel implements CleanStore {
     return this.#items.length
   }
 
+  get rowCount(): number {
+    return this.#items.length
+  }
+
   get hasParts(): boolean {
     return false
   }
