@@ -160,6 +160,7 @@ export function suspectSilentNeighbours(replica: Replica): void {
  * configuration without this replica (docs/architecture/failover.md).
  */
 export function onCoordinatorSessionLost(replica: Replica, out: ReplicaOutbox): void {
+  if (replica.serving) replica.servedAs = replica.incarnation
   replica.alive = false
   replica.leaseUntil = asMillis(0)
   // Mutant: session-outlives-its-server

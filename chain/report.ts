@@ -17,6 +17,7 @@ export function sendReplicaReportIfChanged(replica: Replica, out: ReplicaOutbox)
     epoch: config.epoch,
     state: replica.reportState,
     suspects: replica.suspects,
+    ...(replica.damage !== null && { damage: replica.damage }),
   })
   if (lastReport !== null && isSameReport(lastReport, report)) return
   replica.lastReport = report
@@ -27,6 +28,7 @@ const isSameReport = (a: ReplicaReport, b: ReplicaReport): boolean =>
   a.epoch === b.epoch &&
   a.state === b.state &&
   a.suspects === b.suspects &&
+  a.damage === b.damage &&
   // Only `extendReport` sets the other fields.
   a.copied?.steps === b.copied?.steps &&
   a.caughtUp === b.caughtUp &&

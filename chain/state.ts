@@ -233,6 +233,8 @@ export interface Replica extends ReplicaExtensionState {
    * next incarnation, when the server has a new session.
    */
   alive: boolean
+  /** The incarnation as which this process has served until its coordinator session expired, or null. */
+  servedAs: Incarnation | null
   storageFailed: boolean
   /**
    * Whether this replica was replaced as the head while it had uncommitted entries, so that its log may
@@ -322,6 +324,7 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     selfCache: { config: null, incarnation: options.incarnation, member: null },
     serving: false,
     alive: true,
+    servedAs: null,
     storageFailed: false,
     isOvertaken: false,
     reportState: 'member',

@@ -125,6 +125,31 @@ export const newestClusterOptions = (known: readonly ClusterOptions[]): ClusterO
     null,
   )
 
+/** What a server has of one chain on its disk. */
+export interface StoredChainData {
+  /** The newest epoch in which it became a member, or of which it has an entry. */
+  readonly epoch: Epoch
+  /** The seq of its last entry. */
+  readonly last: number
+  /** The epoch of its last entry. Absent if the protocol has no log that the members share. */
+  readonly lastEpoch?: Epoch
+  readonly commit: number
+  /**
+   * The seq of an entry in the server's log that it cannot decode. If it is set, the chain is not restarted
+   * from this server automatically. An operator must reset the chain.
+   */
+  readonly unreadable?: number
+  /** Why the data is damaged. Absent if the server knows of no damage. */
+  readonly damage?: string
+  /** Set if the damage has cost the server its log or its store, and not only single rows. */
+  readonly mayLackWrites?: true
+  /**
+   * The incarnation as which this process has served the chain until its coordinator session expired. Absent
+   * if the process has restarted since, and so relies on its disk.
+   */
+  readonly servedAs?: Incarnation
+}
+
 /**
  * What a running server publishes about itself, in the ephemeral znode `/catenary/servers/<id>`: its
  * incarnation (the number of this run), its addresses, and the data on its disk.
@@ -157,25 +182,10 @@ export interface ServerRegistration {
   /** Identity of the data directory. */
   readonly dataId: string
   /**
-   * How far the data on this server's disk goes, for each chain of which it has been a member. If a chain
-   * loses all its members, the manager restarts it only from the member that was serving last, and uses this
-   * field to find that member.
+   * How far the data on this server's disk goes, for each chain of which it has data. If a chain loses all its
+   * members, the manager chooses by this field which of them restores it.
    */
-  readonly holds: Readonly<
-    Record<
-      ChainId,
-      {
-        readonly epoch: Epoch
-        readonly last: number
-        readonly commit: number
-        /**
-         * The seq of an entry in the server's log that it cannot decode. If it is set, the chain is not
-         * restarted from this server automatically. An operator must reset the chain.
-         */
-        readonly unreadable?: number
-      }
-    >
-  >
+  readonly holds: Readonly<Record<ChainId, StoredChainData>>
   /**
    * The newest epoch of each chain that this server has seen, whether or not it was a member. If the
    * coordinators store an older epoch for a chain, they must have lost data. If the field is absent, the
@@ -230,6 +240,8 @@ export interface ReplicaReport {
    * if no health report explains the stall (PROTOCOL, trap 15).
    */
   readonly suspects: ServerId | null
+  /** Why the replica's data is damaged. The manager then drops the member, and lets it join again. */
+  readonly damage?: string
   /**
    * This replica's progress in a move of slots (hash ranges of keys) from one chain to another.
    * - A replica of the new chain sets it once all moved keys are on its disk. `epoch` and `version` say when

@@ -139,6 +139,7 @@ export const clusterIdFromConfigJson = (json: string): string | null =>
 export const changeReasonFromConfigJson = (json: string): string | null =>
   parseJsonWithSchema(annotationsSchema, json)?.reason?.slice(0, REASON_SHOWN) ?? null
 
+const damageSchema = v.fallback(v.string(), 'unknown')
 const openPort = v.pipe(portSchema, v.minValue(1))
 /**
  * Validates a server's list of the chains that it has on disk. An incomplete entry is dropped instead of
@@ -148,8 +149,12 @@ const holdsSchema = lenientRecordSchema(
   v.object({
     epoch: epochSchema,
     last: countSchema,
+    lastEpoch: v.exactOptional(epochSchema),
     commit: countSchema,
     unreadable: v.exactOptional(v.fallback(countSchema, 0)),
+    damage: v.exactOptional(damageSchema),
+    mayLackWrites: v.exactOptional(v.literal(true)),
+    servedAs: v.exactOptional(incarnationSchema),
   }),
 )
 
@@ -203,6 +208,7 @@ const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   epoch: epochSchema,
   state: v.picklist(['member', 'synced', 'serving', 'left', 'yielded', 'failed']),
   suspects: v.fallback(v.nullable(anyServer), null),
+  damage: optionalIfValid(v.string()),
   took: optionalIfValid(
     lenientObjectSchema({ move: countSchema, epoch: epochSchema, version: optionalIfValid(countSchema) }),
   ),

@@ -10,6 +10,7 @@ import {
   isServerDraining,
   type ManagerClusterView,
   type PlannerState,
+  reportedDamage,
 } from './view.ts'
 
 /** Everything that the manager needs to know to decide the next configuration of one chain. */
@@ -39,6 +40,8 @@ export interface ChainConfigChange {
 
 export const reportedReplicaState = ({ config, reports }: ChainPlanningContext, who: ServerIncarnation) =>
   currentReplicaReport(reports, config, who)?.state
+export const isDamaged = ({ reports }: ChainPlanningContext, who: ServerIncarnation): boolean =>
+  reportedDamage(reports, who) !== null
 const isStaying = (chain: ChainPlanningContext, member: Member) =>
   isMemberAlive(chain.view, member) &&
   !member.leaving &&
@@ -51,9 +54,9 @@ export const membersWithout = (config: ChainConfig, gone: readonly Member[]) =>
   config.members.filter((member) => !gone.includes(member))
 export const withMemberChanged = (config: ChainConfig, old: Member, changes: Partial<Member>) =>
   config.members.map((member) => (member === old ? { ...member, ...changes } : member))
-/** Returns the other members that would keep serving if `member` left. */
+/** Returns the other members that would keep serving with whole data if `member` left. */
 export const otherServingMembers = (chain: ChainPlanningContext, member: Member) =>
-  chain.liveServing.filter((other) => other !== member && !other.leaving)
+  chain.liveServing.filter((other) => other !== member && !other.leaving && !isDamaged(chain, other))
 
 /** Returns the live serving members that were not asked to leave. */
 export const servingMembersNotLeaving = ({ liveServing }: ChainPlanningContext): Member[] =>

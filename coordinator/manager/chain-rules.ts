@@ -3,6 +3,7 @@ import {
   type ChainConfigChange,
   type ChainPlanningContext,
   hasLeavingMember,
+  isDamaged,
   otherServingMembers,
   proposeGracefulLeave,
   proposeMemberLeave,
@@ -13,6 +14,7 @@ import {
   toSpareServerCriteria,
   withMemberChanged,
 } from './chain-context.ts'
+import { evictDamagedMember } from './damage-rules.ts'
 import {
   cancelLeavesIfAllMembersLeave,
   dropLeavingMembers,
@@ -50,6 +52,7 @@ const RULES: readonly Rule[] = [
   cancelLeavesIfAllMembersLeave,
   markDeadMembersAsLeaving,
   evictFailedNewMember,
+  evictDamagedMember,
   cancelLeaveOfLastHealthyMember,
   replaceHungMembers,
   dropLeavingMembers,
@@ -91,6 +94,7 @@ function markServing(chain: ChainPlanningContext): ChainConfigChange | null {
       !member.serving &&
       !member.leaving &&
       isMemberAlive(view, member) &&
+      !isDamaged(chain, member) &&
       reportedReplicaState(chain, member) === 'serving',
   )
   if (!ready) return null

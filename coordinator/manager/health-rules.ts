@@ -4,6 +4,7 @@ import {
   type ChainConfigChange,
   type ChainPlanningContext,
   hasLeavingMember,
+  isDamaged,
   otherServingMembers,
   proposeGracefulLeave,
   proposeMemberLeave,
@@ -66,6 +67,7 @@ export function cancelLeaveOfLastHealthyMember(chain: ChainPlanningContext): Cha
 const couldCarry = (chain: ChainPlanningContext, member: Member): boolean =>
   reportedReplicaState(chain, member) !== undefined &&
   !hasHungDisk(chain.view, member) &&
+  !isDamaged(chain, member) &&
   chain.view.servers.get(member.server)?.holds[chain.config.chain]?.unreadable === undefined
 
 /**

@@ -1,4 +1,4 @@
-import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
+import type { ChainConfig, ServerIncarnation, SlotMove } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
@@ -368,6 +368,14 @@ export const currentReplicaReport = (
     (report) =>
       report.server === who.server && report.incarnation === who.incarnation && report.epoch === config.epoch,
   ) ?? null
+
+/**
+ * Returns why a member's or a joiner's replica is damaged, or null if it has reported no damage. Only a
+ * rebuild ends damage, so a report of an earlier epoch counts, too.
+ */
+export const reportedDamage = (reports: readonly ReplicaReport[], who: ServerIncarnation): string | null =>
+  reports.find(({ server, incarnation }) => server === who.server && incarnation === who.incarnation)
+    ?.damage ?? null
 
 /**
  * Compares two tuples element by element. Unlike `localeCompare`, it gives the same order on every machine.

@@ -57,7 +57,9 @@ export abstract class ChainOutboxHost
   }
 
   get held(): ReplicaHost['held'] {
-    return describeStoredData(this.replica)
+    const held = describeStoredData(this.replica)
+    const mayLackWrites = held?.damage !== undefined && this.server.damage.hasLostFiles(this.chain)
+    return mayLackWrites ? { ...held, mayLackWrites } : held
   }
 
   get writesOrdered(): number {
@@ -116,14 +118,22 @@ function needsLease(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent, re
 
 /**
  * Describes the replica's data on disk. The server puts this into its registration, so that the manager can
- * restart the chain from it. Returns null if the replica never served, or if its snapshot is incomplete.
+ * restart the chain from it. Returns null if the replica is empty and never served, or if its snapshot is
+ * incomplete.
  */
 export function describeStoredData(replica: Replica): ReplicaHost['held'] {
-  const { store, log, incoming } = replica
-  if (store.meta.memberEpoch === 0 || incoming !== null) return null
-  // Use the last epoch of membership too, not only the epoch of the last entry. A chain that was never
-  // written has no entry, but must also be able to restart after a power cut.
-  const epoch = Math.max(store.meta.memberEpoch, log.lastPosition.epoch)
-  const held = { epoch: asEpoch(epoch), last: log.last, commit: log.commit.seq }
-  return hasCorruptLog(replica) ? { ...held, unreadable: replica.unreadable?.seq ?? NO_SEQ } : held
+  const { store, log, incoming, damage, servedAs } = replica
+  // A chain that was never written has no entry, but must also be able to restart after a power cut. And a
+  // power cut may cost a new member the record of its membership, but none of the entries that it confirmed.
+  const epoch = asEpoch(Math.max(store.meta.memberEpoch, log.lastPosition.epoch))
+  if (epoch === 0 || incoming !== null) return null
+  return {
+    epoch,
+    last: log.last,
+    lastEpoch: log.lastPosition.epoch,
+    commit: log.commit.seq,
+    ...(hasCorruptLog(replica) && { unreadable: replica.unreadable?.seq ?? NO_SEQ }),
+    ...(damage !== null && { damage }),
+    ...(servedAs !== null && { servedAs }),
+  }
 }

@@ -30,6 +30,13 @@ export class DamageTracker {
     return this.#marks.get(chain) ?? null
   }
 
+  /** Whether the log or the chain's store lies aside because of damage, so that the replica may lack writes. */
+  hasLostFiles(chain: ChainId): boolean {
+    return (this.#server.ports.damage?.listAside() ?? []).some(
+      (files) => files.cause === 'log' || (files.chain === chain && files.cause !== 'diverged'),
+    )
+  }
+
   /**
    * Marks a chain's data on this server as damaged, durably. It may be called at any time, also in the middle
    * of a replica's step or before the replica is open: the replica gets the event `damaged` afterwards. Only

@@ -122,7 +122,7 @@ describe('an entry that cannot be read', () => {
     const { replica, added } = restored(records, store)
     expect([replica.log.commit.seq, replica.log.last, store.meta.applied.seq]).toEqual([1, 5, 1])
     expect(added).toEqual([])
-    expect(describeStoredData(replica)).toEqual({ epoch: 1, last: 5, commit: 1, unreadable: 2 })
+    expect(describeStoredData(replica)).toEqual({ epoch: 1, last: 5, lastEpoch: 1, commit: 1, unreadable: 2 })
     expect(describeDecodeFailure(replica)).toBe('cannot read entry 2 of its own log: expected a time')
   })
 

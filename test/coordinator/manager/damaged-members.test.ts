@@ -1,0 +1,27 @@
+import { describe, expect, test } from 'vitest'
+import { config, next, report, three } from './sketch.ts'
+
+const damaged = (id: string, epoch = 4) => ({ ...report(id, epoch, 'member'), damage: 'a bad row' })
+
+describe('a member that reports damage', () => {
+  test('is asked to leave, is dropped, and joins again at once', () => {
+    const reports = [damaged('n2')]
+    expect(next({ servers: three, chain: config(4, 'n1 n2 n3'), reports })).toBe('leave: n1 n2- n3')
+    expect(next({ servers: three, chain: config(5, 'n1 n2- n3'), reports })).toBe('drop-left: n1 n3')
+    expect(next({ servers: three, chain: config(6, 'n1 n3'), reports })).toBe('join: n1 n3 +n2')
+  })
+
+  test('serves on if it is the only member, and gets a joiner', () => {
+    expect(next({ servers: three, chain: config(4, 'n1'), reports: [damaged('n1')] })).toBe('join: n1 +n2')
+  })
+
+  test('is not left alone by a whole member that was to leave', () => {
+    const sketch = { servers: three, chain: config(4, 'n1 n2-'), reports: [damaged('n1')] }
+    expect(next(sketch)).toBe('stay: n1- n2')
+  })
+
+  test('does not begin to serve', () => {
+    const reports = [{ ...damaged('n2'), state: 'serving' as const }]
+    expect(next({ servers: three, chain: config(4, 'n1 n2*'), reports })).toBe('leave: n1 n2*-')
+  })
+})
