@@ -11,6 +11,8 @@ import { bytesOfWriteResult, type Entry } from '../protocol/entry.ts'
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import type { ReplicaEvent, ReplicaOutbox } from './events.ts'
+import { applyDuringRecounts } from './recovery/recount.ts'
+import { checkSnapshotIfAtEnd } from './recovery/snapshot-incoming.ts'
 import { durableSeqFromHeadToHere, isHead, isTail, type Replica } from './state.ts'
 
 /**
@@ -76,7 +78,9 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
   const head = isHead(replica)
   while (log.commit.seq < commit) {
     const entry = log.commitNext()
-    store.apply(entry)
+    if (replica.recounts.size === 0) store.apply(entry)
+    else applyDuringRecounts(replica, entry)
+    if (replica.incoming !== null) checkSnapshotIfAtEnd(replica, replica.incoming)
     hooks.onCommit(replica, entry, head)
     if (!head) continue
     const waiters = replica.waiters.get(entry.seq)

@@ -283,6 +283,10 @@ export interface ReplicaOutbox {
    * for that, it returns false: a `damaged` store is then lost, and a `diverged` one is left as it is.
    */
   setStoreAside?(cause: 'damaged' | 'diverged', entries?: readonly Entry[]): boolean
+  /** Marks this replica's data as damaged. The event `damaged` follows, unless it is marked already. */
+  reportDamage?(reason: string): void
+  /** Clears the damage mark, because a checked snapshot has durably replaced the data. */
+  reportRepair?(): void
   /** Writes one line to the operator's log. */
   note(text: string): void
 }

@@ -65,6 +65,7 @@ import { answerReadOnlyProgram } from './programs/program-reads.ts'
 import { refuseOrParkForUndeclaredKeys, runProgramAtHead } from './programs/program-writes.ts'
 import { noOpProgramRunner, type ProgramRunner } from './programs/programs.ts'
 import { failReads, onRead } from './read-path.ts'
+import { failureForDamagedRow, runUnlessDamaged } from './recovery/damage.ts'
 import { answerScan } from './scans/strong-scan.ts'
 import {
   answerWriteIfRetried,
@@ -85,6 +86,7 @@ import {
 import { flushMovedSlots, markSlotMoveDurableIfFlushed } from './slots/slot-report.ts'
 import {
   answerHeldSlotsPageRequest,
+  endRecountsOfOtherMoves,
   handOverSlotsIfOrdered,
   onSlotsPageRequest,
 } from './slots/slot-source.ts'
@@ -245,7 +247,11 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
         if (event.untilMs === 0) recallAllCacheDelegations(replica, out) // the server wants to return its lease
         return
       case 'changes':
-        return onChangefeedRequest(replica, event, out)
+        try {
+          return onChangefeedRequest(replica, event, out)
+        } catch (error) {
+          return out.reply(event.request, failureForDamagedRow(replica, error))
+        }
       case 'returned':
         return onCacheDelegationReturned(replica, event.key, event.holder, out)
       case 'store-flushed':
@@ -260,9 +266,9 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       // These messages come from another chain, so their epochs are not comparable with ours. Each handler
       // does its own checks.
       case 'slots-request':
-        return onSlotsPageRequest(replica, from, message, out)
+        return runUnlessDamaged(replica, out, () => onSlotsPageRequest(replica, from, message, out))
       case 'slots-page':
-        return onSlotsPage(replica, message, out)
+        return runUnlessDamaged(replica, out, () => onSlotsPage(replica, message, out))
       case 'slots-query':
         return onSlotsUnwrittenQuery(replica, from, message, out)
       case 'slots-unwritten':
@@ -289,8 +295,8 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     timeOutChangefeedRequests(replica, out)
     retryOrTimeOutParkedRequests(replica, out)
     sendSlotsUnwrittenQuery(replica, out)
-    cleanUpAfterSlotMove(replica, out)
-    updateSlotMoveProgress(replica)
+    runUnlessDamaged(replica, out, cleanUpAfterSlotMove)
+    runUnlessDamaged(replica, out, updateSlotMoveProgress)
     resetBackgroundStepLimits(replica)
   },
 
@@ -299,15 +305,15 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     answerChangefeedRequests(replica, out)
     advanceReadsOfExpiredKeys(replica, out, onRead)
     runBackgroundWork(replica, out)
-    continueSlotCleanupIfIdle(replica, out)
-    handOverSlotsIfOrdered(replica, out)
+    runUnlessDamaged(replica, out, continueSlotCleanupIfIdle)
+    runUnlessDamaged(replica, out, handOverSlotsIfOrdered)
   },
 
   afterFlush(replica, out) {
     if (replica.config !== null && hasPastOrCurrentSlotMove(replica.config)) {
-      answerHeldSlotsPageRequest(replica, out)
-      requestSlotsPage(replica, out)
-      flushMovedSlots(replica, out)
+      runUnlessDamaged(replica, out, answerHeldSlotsPageRequest)
+      runUnlessDamaged(replica, out, requestSlotsPage)
+      runUnlessDamaged(replica, out, flushMovedSlots)
       queryTargetForNewParkedReads(replica, out)
     }
   },
@@ -326,6 +332,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     // A new head restarts the idle timeout of every client session.
     if (!wasHead) replica.clientSessions.heard.clear()
     replica.slots.pageRequest = null
+    endRecountsOfOtherMoves(replica)
     replica.expiry.verdicts.askAnew()
     resetBackgroundWorkProgress(replica)
     redirectUnservableParkedRequests(replica, out)

@@ -2,6 +2,7 @@
  * The predecessor's end of a link. It sends the entries that the successor lacks and receives its acks (CRAQ
  * §2.3). It also answers the handshake of a new successor or of a joiner (CRAQ §5.3).
  */
+
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type Entry, entryBytes } from '../protocol/entry.ts'
 import { asMillis, asSeq, type LogPosition, type Seq, type ServerId } from '../protocol/ids.ts'
@@ -11,12 +12,14 @@ import type { ReplicaOutbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
 import { answerReadsOfCommittedVersions } from './read-path.ts'
 import { hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
+import { beginRecount, WHOLE_STORE } from './recovery/recount.ts'
 import {
   beginOutgoingSnapshot,
   joinerSendWindowFactor,
   recordJoinerRoundTrip,
   rewindOutgoingSnapshot,
 } from './recovery/snapshot-outgoing.ts'
+import { NEW_SNAPSHOT_AFTER_RECOUNT } from './recovery/snapshot-state.ts'
 import { roundTripToHeadMs } from './round-trip.ts'
 import {
   type DownstreamLink,
@@ -188,6 +191,7 @@ export function onLinkRequest(
       ? beginOutgoingSnapshot(replica)
       : null
   if (resumed && snapshot !== null) rewindOutgoingSnapshot(snapshot)
+  if (message.transfer === NEW_SNAPSHOT_AFTER_RECOUNT) beginRecount(replica, WHOLE_STORE)
   const accept: LinkAccept = {
     type: 'link-accept',
     epoch: replica.config.epoch,

@@ -3,6 +3,7 @@
  * in which a new link finds the position to continue from (CRAQ §5.3). A joiner has the same kind of link to
  * the tail. A lost message appears as a gap in the seqs, and causes a new handshake.
  */
+
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
@@ -10,6 +11,7 @@ import { answerHeldReadBarriers } from './barrier.ts'
 import { advanceCommitPoint, appendAndPersistEntry, commitAtTail } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
 import { readsPerSecondFromHereToTail } from './group-commit.ts'
+import { needsRebuild } from './recovery/damage.ts'
 import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
 import { persistTruncateOrReset } from './recovery/rewrite.ts'
 import {
@@ -17,6 +19,7 @@ import {
   flushSnapshotIfComplete,
   storeSnapshotPage,
 } from './recovery/snapshot-incoming.ts'
+import { NEW_SNAPSHOT, NEW_SNAPSHOT_AFTER_RECOUNT } from './recovery/snapshot-state.ts'
 import { roundTripToTailMs, timeoutWithRoundTripMs } from './round-trip.ts'
 import { isJoiner, isTail, localDurableSeq, ownMemberRecord, type Replica, upstreamServer } from './state.ts'
 
@@ -84,7 +87,7 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
  * serve, and answer barriers.
  */
 export function advanceCommitAndRecovery(replica: Replica, out: ReplicaOutbox): void {
-  flushSnapshotIfComplete(replica, out)
+  endSnapshotIfChecked(replica, out)
   if (holdsTarget(replica)) caughtUp(replica, out)
   commitAtTail(replica, out)
   if (replica.serving && replica.barriers.size > 0 && isTail(replica)) answerHeldReadBarriers(replica, out)
@@ -157,13 +160,9 @@ export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
 }
 
 export function requestUpstreamLink(replica: Replica, out: ReplicaOutbox): void {
-  const { upstream, config, log, incoming } = replica
+  const { upstream, config, log } = replica
   if (upstream === null || config === null || hasRepeatedDecodeFailure(replica, upstream.server)) return
   upstream.requestedAt = replica.nowMs
-  // Whether this replica has all keys: it receives no snapshot, or the last page has arrived. Then only
-  // entries are missing, and any predecessor can send those.
-  const whole = incoming === null || incoming.upTo !== null
-  const resumable = incoming?.from === upstream.server && incoming.incarnation === upstream.incarnation
   out.send(upstream.server, {
     type: 'link-request',
     epoch: config.epoch,
@@ -171,8 +170,20 @@ export function requestUpstreamLink(replica: Replica, out: ReplicaOutbox): void 
     attempt: upstream.attempt,
     last: log.lastPosition,
     commit: log.commit,
-    transfer: hasCorruptLog(replica) ? -1 : whole ? 0 : resumable ? incoming.transfer : -1,
+    transfer: wantedTransfer(replica),
   })
+}
+
+/** Returns the `transfer` of a link request, which says whether this replica needs a snapshot. */
+function wantedTransfer(replica: Replica): number {
+  const { upstream, incoming } = replica
+  if (incoming?.isComplete === false)
+    return incoming.from === upstream?.server ? NEW_SNAPSHOT_AFTER_RECOUNT : NEW_SNAPSHOT
+  if (hasCorruptLog(replica) || needsRebuild(replica)) return NEW_SNAPSHOT
+  // This replica has all keys if it receives no snapshot, or if the last page has arrived. Then only entries
+  // are missing, and any predecessor can send those.
+  if (incoming === null || incoming.upTo !== null) return 0
+  return resumes(replica, incoming.transfer) ? incoming.transfer : NEW_SNAPSHOT
 }
 
 export function onLinkAccept(
@@ -254,13 +265,36 @@ export function onSnapshotPage(
   storeSnapshotPage(replica, incoming, message)
   if (config === null) return
   out.send(from, { type: 'snapshot-ack', epoch: config.epoch, attempt: message.attempt, page: message.page })
-  flushSnapshotIfComplete(replica, out)
+  endSnapshotIfChecked(replica, out)
+}
+
+/**
+ * Makes a complete snapshot durable, or asks for another one if rows are missing. The sender then first counts
+ * its own rows. So if its second snapshot is incomplete too, the fault is on this side.
+ */
+function endSnapshotIfChecked(replica: Replica, out: ReplicaOutbox): void {
+  const { incoming, upstream } = replica
+  if (incoming?.isComplete !== false) return flushSnapshotIfComplete(replica, out)
+  if (upstream?.linked !== true || replica.reportState === 'failed') return
+  const problem = `the snapshot from ${incoming.from} does not have the ${incoming.rowCount} rows and ${incoming.sessionCount} sessions that it should have`
+  out.note(problem)
+  if (!incoming.isSecondTry) return reconnectUpstream(replica, out)
+  replica.reportState = 'failed'
+  out.reportDamage?.(`${problem}, although ${incoming.from} has recounted its own`)
+}
+
+/** Notes that this replica's data is damaged. Unless it serves, it asks for a snapshot in place of that data. */
+export function onDamaged(replica: Replica, reason: string, out: ReplicaOutbox): void {
+  replica.damage = reason
+  if (replica.reportState === 'synced') replica.reportState = 'member'
+  if (needsRebuild(replica) && replica.reportState !== 'failed') reconnectUpstream(replica, out)
 }
 
 /** Whether all entries that the predecessor had at the handshake are durable here. */
 function holdsTarget(replica: Replica): boolean {
   const { upstream } = replica
   if (upstream === null || upstream.target === null || replica.incoming !== null) return false
+  if (replica.damage !== null) return false
   // A failed old tail may have committed every entry that was durable at all upstream members. So a new tail
   // must not serve before it knows the last such entry. It learns that from the predecessor's first `append`.
   // Mutant: heir-not-told

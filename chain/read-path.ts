@@ -21,6 +21,7 @@ import type {
   ReplicaOutbox,
   WaitingRead,
 } from './events.ts'
+import { distrustedStoreFailure, failureForDamagedRow, isStoreDistrusted } from './recovery/damage.ts'
 import { isLeaseValid, isTail, ownMemberRecord, type ReadQueryInFlight, type Replica } from './state.ts'
 
 export function onRead(replica: Replica, read: ClientRead, out: ReplicaOutbox): void {
@@ -114,6 +115,20 @@ export function answerReadLocally(
  * @param holder - the client, if it may cache the value.
  */
 export function answerFromCleanStore(
+  replica: Replica,
+  read: CleanStoreRead,
+  out: ReplicaOutbox,
+  holder?: CacheDelegationHolder,
+): void {
+  if (isStoreDistrusted(replica)) return out.reply(read.request, distrustedStoreFailure(replica))
+  try {
+    readAndReply(replica, read, out, holder)
+  } catch (error) {
+    out.reply(read.request, failureForDamagedRow(replica, error))
+  }
+}
+
+function readAndReply(
   replica: Replica,
   read: CleanStoreRead,
   out: ReplicaOutbox,
@@ -371,6 +386,7 @@ export function validateRead(replica: Replica, command: ReadCommand): Failure | 
       `${replica.self} does not serve reads of ${replica.chain}; ask another replica`,
     )
   }
+  if (isStoreDistrusted(replica)) return distrustedStoreFailure(replica)
   const { waitingReads, query, hooks } = replica
   const waiting = waitingReads.length + (query?.reads.length ?? 0) + hooks.waitingCount(replica)
   if (waiting >= limits.waitingReadsMax) {

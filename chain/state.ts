@@ -1,4 +1,5 @@
 /** The state of one replica, and its position in the chain (CRAQ §2.2). */
+
 import {
   type ChainConfig,
   findMember,
@@ -27,7 +28,7 @@ import type { DecodeFailure, WaitingRead } from './events.ts'
 import type { ReplicaExtensionHooks } from './hooks.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from './limits.ts'
 import { InMemoryChainLog } from './log.ts'
-import type { IncomingSnapshot, OutgoingSnapshot } from './recovery/snapshot-state.ts'
+import type { IncomingSnapshot, OutgoingSnapshot, RowRecount } from './recovery/snapshot-state.ts'
 import type { CleanStore } from './store/clean-store.ts'
 
 /** The link to the predecessor (or, while joining, to the tail). */
@@ -248,6 +249,10 @@ export interface Replica extends ReplicaExtensionState {
   // Recovery.
   /** Why this replica's data is damaged, or null. Only a checked snapshot makes it null again. */
   damage: string | null
+  /** Whether a recount has found that rows are missing. No copy of the store can be complete then. */
+  lacksRows: boolean
+  /** The counts of the store's rows that are under way or kept up to date, by their purpose. */
+  readonly recounts: Map<string, RowRecount>
   incoming: IncomingSnapshot | null
   /** Number of snapshots that this replica has begun to send. */
   transfers: number
@@ -330,6 +335,8 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     reportState: 'member',
     lastReport: null,
     damage: null,
+    lacksRows: false,
+    recounts: new Map(),
     incoming: null,
     transfers: 0,
     rewrites: 0,

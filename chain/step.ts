@@ -30,6 +30,7 @@ import { onAck, onLinkRequest, sendEntriesDownstream } from './link-downstream.t
 import {
   advanceCommitAndRecovery,
   onAppend,
+  onDamaged,
   onLinkAccept,
   onSnapshotPage,
   reconnectIfUpstreamPeerDown,
@@ -45,8 +46,9 @@ import {
   onVersionReply,
   sendVersionQuery,
 } from './read-path.ts'
-import { onDamaged } from './recovery/damage.ts'
+import { runUnlessDamaged } from './recovery/damage.ts'
 import { expireDecodeFailure, recordDecodeFailure } from './recovery/decode-failures.ts'
+import { continueRecounts } from './recovery/recount.ts'
 import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotAck, sendSnapshotPages } from './recovery/snapshot-outgoing.ts'
 import { sendReplicaReportIfChanged } from './report.ts'
@@ -95,7 +97,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox):
     case 'storage-failed':
       return onStorageFailed(replica, event.reason, out)
     case 'damaged':
-      return onDamaged(replica, event.reason)
+      return onDamaged(replica, event.reason, out)
     case 'store-flushed':
       onStoreFlushed(replica, out)
       replica.hooks.onEvent(replica, event, out)
@@ -170,6 +172,7 @@ function onTick(replica: Replica, out: ReplicaOutbox): void {
   const { query, nowMs, limits } = replica
   if (query !== null && nowMs - query.requestedAt >= limits.retryMs) resendVersionQueryOrBarrier(replica, out)
   expireDecodeFailure(replica)
+  runUnlessDamaged(replica, out, continueRecounts)
   suspectSilentNeighbours(replica)
   replica.hooks.afterTick(replica, out)
 }

@@ -7,6 +7,7 @@
  * without writes. Its reply depends on the versions that it read. So the reply may be sent only if those
  * versions have committed and this replica is still the head. The commit of the empty entry proves both.
  */
+
 import type { Failure, ProgramCall, VersionedValue, WriteCommand } from '../protocol/commands.ts'
 import { bytesOfWriteResult } from '../protocol/entry.ts'
 import { asSeq, type Key, type Millis, type Seq } from '../protocol/ids.ts'
@@ -18,12 +19,27 @@ import type { ClientWrite, ReplicaOutbox } from './events.ts'
 import type { ProposedEntry, WriteEvaluationContext } from './hooks.ts'
 import type { ChainLimits } from './limits.ts'
 import { dirtyVersionToValue } from './log.ts'
+import {
+  distrustedStoreFailure,
+  failureForDamagedRow,
+  isStoreDistrusted,
+  standInForDamagedRow,
+} from './recovery/damage.ts'
 import { isHead, type Replica, type WriteAwaitingCommit } from './state.ts'
 
 export function onWrite(replica: Replica, write: ClientWrite, out: ReplicaOutbox): void {
-  const { hooks } = replica
   const refusal = refuseWrite(replica, write.command)
   if (refusal !== null) return out.reply(write.request, refusal)
+  try {
+    evaluateAndAppend(replica, write, out)
+  } catch (error) {
+    // All rows are read before the entry is appended. So a damaged one fails the whole write, definitely.
+    out.reply(write.request, failureForDamagedRow(replica, error))
+  }
+}
+
+function evaluateAndAppend(replica: Replica, write: ClientWrite, out: ReplicaOutbox): void {
+  const { hooks } = replica
   if (!hooks.admitWrite(replica, write, out)) return
 
   const context = new HeadContext(replica, write)
@@ -48,6 +64,7 @@ function refuseWrite(replica: Replica, command: WriteCommand): Failure | null {
   if (!isHead(replica)) return newFailure('NOT_HEAD', `${replica.self} is not the head of ${replica.chain}`)
   if (!replica.serving)
     return newFailure('NOT_SERVING', `${replica.self} does not serve ${replica.chain} yet`)
+  if (isStoreDistrusted(replica)) return distrustedStoreFailure(replica)
   if (
     log.dirtyCount >= limits.dirtyEntriesMax ||
     log.dirtyBytes + replica.waiterBytes >= limits.dirtyBytesMax
@@ -68,13 +85,16 @@ class HeadContext implements WriteEvaluationContext {
   hiddenKeys: Key[] | null = null
   usedKeys: WriteEvaluationContext['usedKeys'] = null
   readonly #replica: Replica
+  /** Whether the command replaces its key whatever that holds. */
+  readonly #overwrites: boolean
 
-  constructor(replica: Replica, write: ClientWrite) {
+  constructor(replica: Replica, { command, identity }: ClientWrite) {
     const nextSeq = asSeq(replica.log.last + 1)
     this.#replica = replica
     this.session = nextSeq
     this.seq = asSeq(nextSeq + replica.hooks.versionShift(replica))
-    this.keepsResult = write.identity !== null
+    this.keepsResult = identity !== null
+    this.#overwrites = (command.type === 'put' || command.type === 'delete') && command.condition === null
   }
 
   get wallMs(): Millis {
@@ -87,7 +107,7 @@ class HeadContext implements WriteEvaluationContext {
 
   newest(key: Key): VersionedValue | null {
     const replica = this.#replica
-    const newest = newestVersionOfKey(replica, key)
+    const newest = this.#overwrites ? versionToOverwrite(replica, key) : newestVersionOfKey(replica, key)
     if (newest === null || replica.hooks.admitVersion(replica, newest)) return newest
     this.hiddenKeys ??= []
     this.hiddenKeys.push(key)
@@ -103,6 +123,15 @@ class HeadContext implements WriteEvaluationContext {
 export function newestVersionOfKey(replica: Replica, key: Key): VersionedValue | null {
   const dirty = replica.log.newestDirtyVersion(key)
   return dirty === null ? replica.store.get(key) : dirtyVersionToValue(dirty)
+}
+
+/** Returns the newest version of a key that is about to be replaced. It may be damaged in the only copy. */
+export function versionToOverwrite(replica: Replica, key: Key): VersionedValue | null {
+  try {
+    return newestVersionOfKey(replica, key)
+  } catch (error) {
+    return standInForDamagedRow(replica, error)
+  }
 }
 
 /**

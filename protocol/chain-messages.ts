@@ -35,7 +35,8 @@ export type ChainMessage =
        * Says whether the sender is in the middle of copying a snapshot:
        * - A positive number identifies the snapshot that it is copying from the receiver of this request.
        * - 0 means that its data is complete.
-       * - -1 means that it has an incomplete snapshot from another server.
+       * - -1 means that it needs a new snapshot: it is damaged, or has an incomplete one from another server.
+       * - -2 means that the receiver's last snapshot had the wrong number of rows, and that it needs a new one.
        */
       readonly transfer: number
     }
@@ -127,6 +128,9 @@ export type ChainMessage =
        */
       readonly done: boolean
       readonly upTo: Seq
+      /** The number of all rows and of all client sessions at `upTo`, as the sender's store has kept them. */
+      readonly rowCount: number
+      readonly sessionCount: number
     }
   | { readonly type: 'snapshot-ack'; readonly epoch: Epoch; readonly attempt: number; readonly page: number }
   /** Dirty replica to tail: "what has committed?" (CRAQ §2.3). A repeat has the same number. */
@@ -197,6 +201,8 @@ export type ChainMessage =
       readonly after: Key | null
       /** Whether every key has been copied once, so that the sender needs only the changes since `upTo`. */
       readonly hasAll: boolean
+      /** Whether the copy has had as many rows as a page's `rowCount` said. Only then may the move end. */
+      readonly isChecked: boolean
     }
   /**
    * The reply to `slots-request`, from the chain that gives keys away to the chain that takes them. It has
@@ -231,6 +237,8 @@ export type ChainMessage =
        * version must never decrease.
        */
       readonly version: Seq
+      /** The number of rows in the moving slots at `upTo`, or null if this page does not tell it. */
+      readonly rowCount: number | null
     }
   /**
    * Asks whether a move of keys between two chains is still unfinished. A replica of the keys' old chain

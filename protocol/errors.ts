@@ -32,6 +32,8 @@ export const ERRORS = {
    */
   OUT_OF_ORDER: { outcome: 'definite', retry: 'after-earlier' },
   STORAGE_FAILED: { outcome: 'indefinite', retry: 'if-idempotent' },
+  /** A row that the request needs is damaged, and no other server has a whole copy. */
+  DAMAGED: { outcome: 'definite', retry: 'never' },
   POSITION_LOST: { outcome: 'definite', retry: 'never' },
   /** The server belongs to another cluster than the one that the client first connected to. */
   OTHER_CLUSTER: { outcome: 'definite', retry: 'never' },

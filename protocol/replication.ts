@@ -21,6 +21,8 @@ export interface ReplicationProtocolTraits {
    * - `fixed`: the manager chooses the members once. Dead members are not replaced.
    */
   readonly members: 'managed' | 'fixed'
+  /** Whether a damaged member is rebuilt from another one. Default: it stays out, and keeps its files. */
+  readonly rebuildsDamagedMembers?: boolean
   /** The supported operations. A server refuses any other operation before it reaches a replica. */
   readonly operations: readonly ReplicationFeature[]
   /** False if strong reads may be stale. Comparisons then say so. Default: true. */
@@ -108,6 +110,7 @@ export const REPLICATION_PROTOCOLS = {
     writers: 'head',
     readers: 'any',
     members: 'managed',
+    rebuildsDamagedMembers: true,
     operations: ALL_REPLICATION_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
@@ -116,6 +119,7 @@ export const REPLICATION_PROTOCOLS = {
     writers: 'head',
     readers: 'tail',
     members: 'managed',
+    rebuildsDamagedMembers: true,
     operations: ALL_REPLICATION_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
@@ -140,6 +144,7 @@ export const REPLICATION_PROTOCOLS = {
     writers: 'head',
     readers: 'head',
     members: 'managed',
+    rebuildsDamagedMembers: true,
     operations: ORDERED_OPERATIONS,
     tickMs: CHAIN_TICK_MS,
   },
@@ -148,6 +153,7 @@ export const REPLICATION_PROTOCOLS = {
     writers: 'head',
     readers: 'any',
     members: 'managed',
+    rebuildsDamagedMembers: true,
     operations: ORDERED_OPERATIONS,
     tickMs: CHAIN_TICK_MS,
   },

@@ -1,4 +1,6 @@
+import { newFailure } from '../chain/commands/validation.ts'
 import type { WriteAheadLogRecord } from '../chain/events.ts'
+import { DamagedRowError } from '../chain/store/clean-store.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
 import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../protocol/commands.ts'
@@ -116,8 +118,39 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   }
 
   step(event: ProtocolEvent<Message> | OwnEvent): void {
-    this.run(event)
+    try {
+      this.run(event)
+    } catch (error) {
+      this.stopAtDamagedRow(error)
+      if ('request' in event) this.reply(event.request, this.#failureAfterStop(event.type === 'write'))
+    }
     this.touch()
+  }
+
+  /**
+   * Stops this replica until the process restarts, because a damaged row has interrupted its step, which may
+   * have left its state half changed. The server's other chains go on.
+   *
+   * @throws `error`, unless it is a `DamagedRowError`.
+   */
+  protected stopAtDamagedRow(error: unknown): void {
+    if (!(error instanceof DamagedRowError)) throw error
+    this.server.damage.report(this.chain, error.message)
+    this.stopForDamage()
+  }
+
+  /** Makes the replica answer and acknowledge nothing more, as after a failure of the disk. */
+  protected stopForDamage(): void {
+    this.run({ type: 'storage-failed', reason: 'its data is damaged' })
+    // The replica has answered the requests that it knows of. Native clients time out on any others.
+    this.server.local.failAll(this.chain, (isWrite) => this.#failureAfterStop(isWrite))
+  }
+
+  #failureAfterStop(isWrite: boolean): Failure {
+    const message = `the data of ${this.chain} on ${this.server.id} is damaged`
+    return isWrite
+      ? newFailure('CONNECTION_LOST', `${message}; the write may have happened`)
+      : newFailure('NOT_SERVING', `${message}; ask another replica`)
   }
 
   receive(from: ServerId, packed: ReplicaMessage): void {
@@ -132,7 +165,11 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   }
 
   flush(): void {
-    this.run({ type: 'flush' })
+    try {
+      this.run({ type: 'flush' })
+    } catch (error) {
+      this.stopAtDamagedRow(error)
+    }
     this.#isTouched = false
     if (this.#isPostponed) this.touch()
     this.#isPostponed = false

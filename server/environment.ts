@@ -73,7 +73,7 @@ export interface DataServerEnvironment {
 
 /**
  * Why a store is replaced by an empty one. The cause decides what happens if the disk has no room for two.
- * - `damaged`: a snapshot is about to replace it. Without room it is deleted.
+ * - `damaged`: a snapshot is about to replace it. It is deleted without room, or if an older one lies aside.
  * - `unopenable`: it cannot be opened. It is always kept, because it may be the last copy.
  * - `diverged`: it has committed what the chain lacks. Without room it stays in place, unchanged.
  */
@@ -95,7 +95,7 @@ export interface DamageStorage {
   /**
    * Replaces a chain's store, open or not, by an empty one, and keeps it aside with `entries`.
    *
-   * @returns where it is kept, or null if the disk has no room.
+   * @returns where it is kept, or null if it is not kept.
    */
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[]): string | null
   listAside(): FilesSetAside[]

@@ -7,11 +7,13 @@
  * Each step continues where the last one ended. So it does not scan again the keys that are being deleted, or
  * that belong to another chain.
  */
+
 import { purgeDeletedCollections } from '../collections/collections.ts'
 import { deleteTrimmedCollectionParts } from '../collections/trims.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { deleteExpiredKeysStep } from '../expiry/expiry.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
+import { isStoreDistrusted, orIfDamaged } from '../recovery/damage.ts'
 import { expireIdleSessions } from '../sessions/idle-sessions.ts'
 import { isHead, type Replica } from '../state.ts'
 import { EXPIRY_INDEX_START } from '../store/memory-store.ts'
@@ -47,7 +49,7 @@ export const hasBackgroundWork = ({ background }: Replica): boolean =>
  * event loop iteration, so the next step can start as soon as an earlier one has committed.
  */
 export function runBackgroundWork(replica: Replica, out: ReplicaOutbox): void {
-  if (!isHead(replica) || !replica.serving || isDrainingWrites(replica)) return
+  if (!isHead(replica) || !replica.serving || isDrainingWrites(replica) || isStoreDistrusted(replica)) return
   const { log, background } = replica
   let hasBegun = false
   for (const [kind, step] of STEPS) {
@@ -61,7 +63,7 @@ export function runBackgroundWork(replica: Replica, out: ReplicaOutbox): void {
     if (!hasBegun && out.mayWork?.() === false) return
     hasBegun = true
     const before = log.last
-    pace.isBehind = step(replica, out)
+    pace.isBehind = orIfDamaged(() => step(replica, out), false)
     pace.stepsLeft = pace.isBehind ? pace.stepsLeft - 1 : 0
     if (log.last > before) pace.uncommitted.push(log.last)
   }

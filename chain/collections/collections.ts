@@ -12,7 +12,7 @@ import type { ReplicaOutbox } from '../events.ts'
 import type { ProposedEntry } from '../hooks.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
-import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
+import { appendAtHead, versionToOverwrite } from '../write-path.ts'
 import {
   findPurgeablePartsAndTombstones,
   type TombstoneCleanupCursor,
@@ -63,7 +63,7 @@ export function withCollectionTombstones(
     copied === undefined &&
     (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(isInternal))
   if (!mayEndCollections) return writes
-  const tombstones = tombstonesForDeletedCollections(writes, (key) => newestVersionOfKey(replica, key))
+  const tombstones = tombstonesForDeletedCollections(writes, (key) => versionToOverwrite(replica, key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 

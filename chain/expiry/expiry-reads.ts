@@ -10,6 +10,7 @@
  * has committed here, the read is repeated. Clocks only decide whether a read waits. Every answer is a
  * committed state, so reads stay linearizable however wrong the clocks are.
  */
+
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { isExpired, type VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type ServerId } from '../../protocol/ids.ts'
@@ -17,6 +18,7 @@ import { BackgroundStepBudget } from '../background/budget.ts'
 import type { CleanStoreRead, ReplicaEvent, ReplicaOutbox } from '../events.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
 import { parkRequestUntilNextConfig } from '../parking/parked.ts'
+import { isStoreDistrusted, orIfDamaged, runUnlessDamaged } from '../recovery/damage.ts'
 import { ownedKeyFilter, wrongChainFailure } from '../slots/slot-owner.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
@@ -131,7 +133,7 @@ export function advanceReadsOfExpiredKeys(
     }
   }
   repeatDecided()
-  ask(replica, out)
+  runUnlessDamaged(replica, out, ask)
   repeatDecided() // the head may just have answered its own query
 }
 
@@ -157,7 +159,8 @@ export function onExpiryQuery(
   query: ExpiryQuery,
   out: ReplicaOutbox,
 ): void {
-  const verdict = isHead(replica) ? verdictOn(replica, query, out) : null
+  if (!isHead(replica) || isStoreDistrusted(replica)) return
+  const verdict = orIfDamaged(() => verdictOn(replica, query, out), null)
   if (verdict !== null) out.send(from, verdict)
 }
 

@@ -9,6 +9,7 @@ import type { Entry, KeyWrite } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Millis } from '../../protocol/ids.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ReplicaOutbox, WaitingRead } from '../events.ts'
+import { orIfDamaged } from '../recovery/damage.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { ExpiryIndexEntry } from '../store/clean-store.ts'
@@ -55,7 +56,8 @@ export function deletionsForExpiredKeys(
   for (const key of keys) {
     if (isOwn?.(key) === false) budget.skip(key.length)
     else {
-      const newest = newestVersionOfKey(replica, key) // a dirty version may have changed its expiry
+      // A dirty version may have changed the expiry. A damaged key stays, because its expiry is not known.
+      const newest = orIfDamaged(() => newestVersionOfKey(replica, key), null)
       budget.spend(key.length + (newest?.value.length ?? 0))
       if (isExpired(newest, wallMs)) writes.push({ key, value: null, expiresAtWallMs: wallMs })
     }
@@ -70,7 +72,8 @@ export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boo
   const budget = new BackgroundStepBudget(replica.limits)
   function* dueKeys() {
     for (;;) {
-      const page = store.expired(wallMs, DUE_PER_PAGE, expiry.expiryFrom)
+      // The search passes over a damaged page of the index. Its keys are deleted when they are next used.
+      const page = orIfDamaged(() => store.expired(wallMs, DUE_PER_PAGE, expiry.expiryFrom), [])
       for (const { key, at } of page) {
         expiry.expiryFrom = { key: asKey(`${key}\0`), at }
         yield key
@@ -122,5 +125,7 @@ export function withExpiryDeletions(
 export function isHeadWithKeyExpiringSoon(replica: Replica): boolean {
   const { store, wallMs, limits, expiry } = replica
   if (!isHead(replica)) return false
-  return store.expired(asMillis(wallMs + limits.stallMs), 1, expiry.expiryFrom).length > 0
+  return (
+    orIfDamaged(() => store.expired(asMillis(wallMs + limits.stallMs), 1, expiry.expiryFrom), []).length > 0
+  )
 }

@@ -24,6 +24,11 @@ export function beginIncomingSnapshot(
 ): void {
   const { upstream } = replica
   if (upstream === null) return
+  const isRebuild = replica.damage !== null
+  const isSecondTry = replica.incoming?.isComplete === false && replica.incoming.from === upstream.server
+  if (isRebuild && replica.incoming?.isRebuild !== true) out.setStoreAside?.('damaged')
+  replica.recounts.clear()
+  replica.lacksRows = false
   replica.store.clear()
   replica.store.setMeta({ receivingSnapshot: true, memberEpoch: NO_EPOCH, applied: from })
   replica.log.reset(from)
@@ -35,6 +40,11 @@ export function beginIncomingSnapshot(
     incarnation: upstream.incarnation,
     nextPage: 0,
     upTo: null,
+    rowCount: 0,
+    sessionCount: 0,
+    isComplete: null,
+    isSecondTry,
+    isRebuild,
     flushing: false,
     progressAt: replica.nowMs,
   }
@@ -54,17 +64,30 @@ export function storeSnapshotPage(replica: Replica, incoming: IncomingSnapshot, 
     replica.store.putSnapshotSession(mergeSnapshotSession(replica.store.session(part.session), part))
   incoming.nextPage++
   incoming.progressAt = replica.nowMs
-  if (message.done) incoming.upTo = message.upTo
+  if (!message.done) return
+  incoming.upTo = message.upTo
+  incoming.rowCount = message.rowCount
+  incoming.sessionCount = message.sessionCount
+  checkSnapshotIfAtEnd(replica, incoming)
 }
 
 /**
- * Flushes the store once the snapshot is complete: all pages have arrived, and the entries that committed
- * during the transfer have been applied.
+ * Compares the store with the sender's counts. The pages were read at different positions, so the two stores
+ * are equal only from `upTo` on, and the counts hold only there. Called after the last page and each entry.
+ */
+export function checkSnapshotIfAtEnd({ store, log }: Replica, incoming: IncomingSnapshot): void {
+  if (incoming.upTo === null || incoming.isComplete !== null || log.commit.seq < incoming.upTo) return
+  // Mutant: joins-unchecked
+  incoming.isComplete = store.rowCount === incoming.rowCount && store.sessionCount === incoming.sessionCount
+}
+
+/**
+ * Flushes the store once the snapshot is complete: all pages have arrived, the entries that committed
+ * during the transfer have been applied, and no row is missing.
  */
 export function flushSnapshotIfComplete(replica: Replica, out: ReplicaOutbox): void {
-  const { incoming, log } = replica
-  if (incoming === null || incoming.upTo === null || incoming.flushing || log.commit.seq < incoming.upTo)
-    return
+  const { incoming } = replica
+  if (incoming?.isComplete !== true || incoming.flushing) return
   incoming.flushing = true
   replica.flushesPending++
   replica.store.setMeta({ receivingSnapshot: false })
@@ -76,5 +99,9 @@ export function onStoreFlushed(replica: Replica, out: ReplicaOutbox): void {
   replica.flushesPending = Math.max(0, replica.flushesPending - 1)
   if (replica.incoming?.flushing !== true || replica.flushesPending > 0) return
   out.note(`holds a whole snapshot, ${replica.store.keyCount} keys at seq ${replica.log.commit.seq}`)
+  if (replica.incoming.isRebuild) {
+    replica.damage = null
+    out.reportRepair?.()
+  }
   replica.incoming = null
 }

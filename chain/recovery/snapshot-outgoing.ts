@@ -1,4 +1,5 @@
 /** Sends a snapshot: pages are read from the clean store when they are sent, a few at a time. */
+
 import type { ChainMessage, SnapshotClientSession } from '../../protocol/chain-messages.ts'
 import {
   asKey,
@@ -15,6 +16,8 @@ import { entryOriginBytes, peerMessageBytes } from '../../protocol/message-bytes
 import type { ReplicaOutbox } from '../events.ts'
 import type { DownstreamLink, Replica } from '../state.ts'
 import type { CleanStore, ClientSessionRecord, StoredItem } from '../store/clean-store.ts'
+import { isStoreDistrusted, orIfDamaged } from './damage.ts'
+import { WHOLE_STORE } from './recount.ts'
 import type { OutgoingSnapshot, SentSnapshotPage, SnapshotCursor } from './snapshot-state.ts'
 
 type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
@@ -35,6 +38,7 @@ export function beginOutgoingSnapshot(replica: Replica): OutgoingSnapshot {
     busyPagesMax: 1,
     pausedUntil: asMillis(0),
     gathersUntil: asMillis(0),
+    blockedUntil: asMillis(0),
   }
 }
 
@@ -51,14 +55,21 @@ export function rewindOutgoingSnapshot(snapshot: OutgoingSnapshot): void {
 
 /** Sends the next pages. Called when an iteration ends, after that iteration's entries were sent. */
 export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
-  const { downstream, config, limits } = replica
+  const { downstream, config, limits, store } = replica
   const snapshot = downstream?.snapshot ?? null
   if (downstream === null || snapshot === null || config === null) return
+  if (replica.lacksRows || replica.recounts.has(WHOLE_STORE) || isStoreDistrusted(replica)) return
   // A large window fills over several iterations, so that none of them takes long.
   for (let count = 0; count < limits.snapshotPagesInFlight; count++) {
     if (!mayCopy(replica, downstream, snapshot) || out.maySend?.(downstream.server) === false) return
     const before = snapshot.sent
-    const { items, sessions, sent, isLast } = nextPage(replica.store, snapshot, limits.snapshotPageBytes)
+    const page = orIfDamaged(() => nextPage(store, snapshot, limits.snapshotPageBytes), null)
+    if (page === null) {
+      // The snapshot goes on from here if a write replaces the damaged row.
+      snapshot.blockedUntil = asMillis(replica.nowMs + limits.stallMs)
+      return
+    }
+    const { items, sessions, sent, isLast } = page
     const message = {
       type: 'snapshot-page',
       epoch: config.epoch,
@@ -68,6 +79,8 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
       sessions,
       done: isLast,
       upTo: replica.log.commit.seq,
+      rowCount: store.rowCount,
+      sessionCount: store.sessionCount,
     } as const
     snapshot.sent = sent
     snapshot.sentLast = isLast
@@ -94,6 +107,7 @@ function mayCopy(
   const { sentLast, isBusy, unconfirmed } = snapshot
   if (sentLast || (isBusy && (nowMs < snapshot.pausedUntil || unconfirmed.length >= snapshot.busyPagesMax)))
     return false
+  if (nowMs < snapshot.blockedUntil) return false
   const pagesMax = limits.snapshotPagesInFlight * joinerSendWindowFactor(downstream)
   return unconfirmed.length < pagesMax && pagesBytes(unconfirmed) < limits.inFlightBytesMax
 }

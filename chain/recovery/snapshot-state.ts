@@ -1,5 +1,9 @@
 import type { Incarnation, Key, Millis, Seq, ServerId, SessionId } from '../../protocol/ids.ts'
 
+/** Values of `transfer` in a `link-request`. */
+export const NEW_SNAPSHOT = -1
+export const NEW_SNAPSHOT_AFTER_RECOUNT = -2
+
 /**
  * How much of the store has been sent: first its keys, then its client sessions, each with its oldest results
  * first.
@@ -42,6 +46,8 @@ export interface OutgoingSnapshot {
    * and are then sent in one message.
    */
   gathersUntil: Millis
+  /** The next page has a damaged row, and is not read again before this time. */
+  blockedUntil: Millis
 }
 
 export interface SentSnapshotPage {
@@ -70,6 +76,26 @@ export interface IncomingSnapshot {
    * consistent only after all entries up to this seq have been applied too.
    */
   upTo: Seq | null
+  /** The number of rows and client sessions that the sender had at `upTo`. */
+  rowCount: number
+  sessionCount: number
+  /** Whether the store had those numbers when it was at `upTo`. Null until then. */
+  isComplete: boolean | null
+  /** Whether the sender's previous snapshot was incomplete, so that it has recounted its rows since. */
+  readonly isSecondTry: boolean
+  /** Whether this replica was damaged when the snapshot began, so that its end clears the mark. */
+  readonly isRebuild: boolean
   flushing: boolean
   progressAt: Millis
+}
+
+/** A count of the store's rows by reading them (`recount.ts`). */
+export interface RowRecount {
+  /** The last key that was counted, or null before the first. */
+  after: Key | null
+  rows: number
+  /** Whether all rows were read, and none was missing. */
+  isComplete: boolean
+  /** Rows that are also counted apart. Their count is kept up to date after the recount is complete. */
+  readonly part: { readonly includes: (key: Key) => boolean; rows: number } | null
 }

@@ -68,6 +68,10 @@ export interface SlotCopyProgress {
   readonly hasAll: boolean
   /** How many keys have been copied, not counting internal keys such as the fields of a hash. */
   readonly keys: number
+  /** How many rows have been copied, with the internal keys. */
+  readonly rows: number
+  /** Whether `rows` was once compared with the source's own count. All later changes come from its log. */
+  readonly isChecked: boolean
   /** The size of the copied keys and values. */
   readonly bytes: number
   /**

@@ -4,6 +4,7 @@
  * manager. On the manager's order it appends an entry that *gives up* the slots: it accepts no more writes to
  * them. Only a manager can end that state, so a head must not enter it while there may be no manager.
  */
+
 import { lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ChainMessage, SlotMoveKeyValue } from '../../protocol/chain-messages.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
@@ -11,6 +12,7 @@ import { asKey, asMillis, asSeq, type Key, type LogPosition, type ServerId } fro
 import { rangesContainSlot, type SlotRange } from '../../protocol/slots.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ReplicaOutbox } from '../events.ts'
+import { addScannedRows, beginRecount, WHOLE_STORE } from '../recovery/recount.ts'
 import { isHead, type Replica } from '../state.ts'
 import { appendAtHead } from '../write-path.ts'
 import { newestSlotHandover, slotHandoverVersion } from './slot-owner.ts'
@@ -57,10 +59,17 @@ export function onSlotsPageRequest(
     replica.slots.heldRequest = { from, message }
     return
   }
-  if (given !== null && message.hasAll && message.upTo !== null && isNotBefore(message.upTo, given.at))
+  if (given !== null && message.isChecked && message.upTo !== null && isNotBefore(message.upTo, given.at))
     return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, message.upTo))
-  const page = pageFor(replica, message, move.slots)
-  const isUpToDate = page.hasAll && message.hasAll && page.upTo?.seq === replica.log.commit.seq
+  if (replica.lacksRows) return
+  const page = pageFor(replica, message, move.slots, out)
+  const { commit } = replica.log
+  if (message.hasAll && !message.isChecked && page.rowCount === null && message.upTo?.seq === commit.seq) {
+    // The copy lacks nothing but the number of its rows, which this head is still counting.
+    replica.slots.heldRequest = { from, message }
+    return
+  }
+  const isUpToDate = page.hasAll && message.isChecked && page.upTo?.seq === commit.seq
   // Mutant: whole-before-given-up
   const hasGivenUp = given !== null
   if (isUpToDate && given === null) replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
@@ -109,6 +118,7 @@ const lastPage = (
   hasAll: true,
   isLast: true,
   version: slotHandoverVersion(replica),
+  rowCount: null,
 })
 
 /**
@@ -149,11 +159,15 @@ export function handOverSlotsIfOrdered(replica: Replica, out: ReplicaOutbox): vo
  *
  * The clean store is exactly at the commit point too. So the copy is consistent after each page, and a
  * deleted key does not reappear.
+ *
+ * A damaged store may skip keys without an error, and the pages may come from several heads. So each head
+ * recounts its rows, and tells a copy that has all keys how many it must have.
  */
 function pageFor(
   replica: Replica,
-  { epoch, upTo, after, hasAll, request }: SlotsRequest,
+  { epoch, upTo, after, hasAll, isChecked, request, move }: SlotsRequest,
   slots: readonly SlotRange[],
+  out: ReplicaOutbox,
 ): SlotsPage {
   const { log, config } = replica
   const items = new Map<Key, SlotMoveKeyValue>()
@@ -168,15 +182,23 @@ function pageFor(
     request,
     isLast: false,
     version: versionAtCommitPoint(replica),
+    rowCount: null,
   } as const
+  const name = recountName(move)
+  if (isChecked) replica.recounts.delete(name)
+  else if (upTo === null || !replica.recounts.has(name)) beginRecount(replica, name, isOf)
+  const recount = replica.recounts.get(name)
+  const movingRows = () => (recount?.isComplete ? (recount.part?.rows ?? null) : null)
   const from = upTo ?? log.commit
   if (from.seq > log.commit.seq || !log.has(from))
     return { ...base, items: [], upTo: null, after: null, hasAll: false }
   const isCopied = (key: Key) => hasAll || (after !== null && key <= after)
   const reached = addChanges(replica, from.seq, (key) => isCopied(key) && isOf(key), items)
   const position = log.positionAt(reached) ?? from
-  if (hasAll || reached < log.commit.seq)
-    return { ...base, items: [...items.values()], upTo: position, after, hasAll }
+  if (hasAll || reached < log.commit.seq) {
+    const rowCount = reached < log.commit.seq ? null : movingRows()
+    return { ...base, items: [...items.values()], upTo: position, after, hasAll, rowCount }
+  }
   const found = replica.store.scan({
     prefix: asKey(''),
     after,
@@ -185,7 +207,18 @@ function pageFor(
   })
   for (const item of found) if (isOf(item.key)) items.set(item.key, item)
   const last = found.at(-1)?.key ?? null
-  return { ...base, items: [...items.values()], upTo: position, after: last ?? after, hasAll: last === null }
+  if (recount !== undefined) addScannedRows(replica, recount, after, found, out)
+  const progress = { upTo: position, after: last ?? after, hasAll: last === null }
+  return { ...base, items: [...items.values()], ...progress, rowCount: last === null ? movingRows() : null }
+}
+
+const recountName = (move: number): string => `move ${move}`
+
+/** Stops counting the rows of moves that have ended, or in which this replica is no longer the source's head. */
+export function endRecountsOfOtherMoves(replica: Replica): void {
+  const move = isHead(replica) ? replica.config?.moving : undefined
+  for (const name of replica.recounts.keys())
+    if (name !== WHOLE_STORE && name !== (move && recountName(move.number))) replica.recounts.delete(name)
 }
 
 /**

@@ -4,14 +4,16 @@
  * as one entry, together with the progress of the copy, so that a new head can continue after a failure.
  * Clients see none of these keys until the configuration gives the slots to this chain.
  */
+
 import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ChainMessage, SlotMoveKeyValue } from '../../protocol/chain-messages.ts'
-import { isReservedKey } from '../../protocol/collections.ts'
+import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { rangesContainRanges, rangesContainSlot } from '../../protocol/slots.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
+import { beginRecount, WHOLE_STORE } from '../recovery/recount.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
@@ -66,7 +68,7 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   const { id: last = 0, isOpen = false } = slots.pageRequest ?? {}
   const id = isOpen ? last : last + 1
   slots.pageRequest = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
-  const { upTo = null, after = null, hasAll = false } = copy ?? {}
+  const { upTo = null, after = null, hasAll = false, isChecked = false } = copy ?? {}
   out.tellChain?.(move.from, 'head', {
     type: 'slots-request',
     epoch: config.epoch,
@@ -76,6 +78,7 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
     upTo,
     after,
     hasAll,
+    isChecked,
   })
 }
 
@@ -103,8 +106,17 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   }
   const wholeIn = page.isLast ? page.epoch : null
   if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
-  if (broughtKeys) recordSlotCopyStep(replica)
   const growth = growthBy(replica, page)
+  const rows = (state.copy?.rows ?? 0) + growth.rows
+  if (page.rowCount !== null && page.rowCount !== rows) {
+    // The source's head has just recounted its rows. So an earlier head has skipped some, or this store has.
+    out.note(
+      `has ${rows} rows of move ${move.number}, but ${move.from} has ${page.rowCount}: it begins again`,
+    )
+    beginRecount(replica, WHOLE_STORE)
+    return writeState(replica, { ...state, swept: -1, copy: null }, [], out)
+  }
+  if (broughtKeys) recordSlotCopyStep(replica)
   const copy: SlotCopyProgress = {
     move: move.number,
     from: move.from,
@@ -114,6 +126,8 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
     hasAll: page.hasAll,
     version: page.version,
     keys: (state.copy?.keys ?? 0) + growth.keys,
+    rows,
+    isChecked: state.copy?.isChecked === true || page.rowCount !== null,
     bytes: (state.copy?.bytes ?? 0) + growth.bytes,
     wholeIn,
   }
@@ -129,17 +143,19 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
 
 /**
  * Returns by how much this page changes the number and the size of the copied keys. Internal keys, such as
- * the parts of a hash, count only for the size. A result is negative if the page deletes more than it adds.
+ * the parts of a hash, count only for the rows and the size. A result is negative if the page deletes more than it adds.
  */
-function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; bytes: number } {
-  let [keys, bytes] = [0, 0]
+function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; rows: number; bytes: number } {
+  let [keys, rows, bytes] = [0, 0, 0]
   for (const { key, value } of items) {
     const old = newestVersionOfKey(replica, key)
     if (old !== null) bytes -= key.length + old.value.length
     if (value !== null) bytes += key.length + value.length
-    if (!isReservedKey(key)) keys += Number(value !== null) - Number(old !== null)
+    const added = isChangefeedHintKey(key) ? 0 : Number(value !== null) - Number(old !== null)
+    rows += added
+    if (!isReservedKey(key)) keys += added
   }
-  return { keys, bytes }
+  return { keys, rows, bytes }
 }
 
 /**

@@ -2,6 +2,7 @@ import { findMember } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import { hasBackgroundWork } from '../background/background.ts'
 import { describeChainRole } from '../configuration.ts'
+import { orIfDamaged } from '../recovery/damage.ts'
 import { describeDecodeFailure } from '../recovery/decode-failures.ts'
 import { newestSlotHandover } from '../slots/slot-owner.ts'
 import { summarizeKeysOfOtherChains } from '../slots/slot-target.ts'
@@ -10,7 +11,7 @@ import { isLeaseValid, type Replica } from '../state.ts'
 /** Describes one replica for status pages. */
 export function replicaStatus(replica: Replica): ReplicaStatus {
   const { log, config, downstream, upstream } = replica
-  const foreign = summarizeKeysOfOtherChains(replica)
+  const foreign = orIfDamaged(() => summarizeKeysOfOtherChains(replica), { copied: 0, any: true })
   return {
     chain: replica.chain,
     role: describeChainRole(replica),
@@ -26,7 +27,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     dirty: log.dirtyCount,
     keys: replica.store.keyCount - foreign.copied,
     holdsForeign: foreign.any,
-    hasGivenSlotsUp: newestSlotHandover(replica) !== null,
+    hasGivenSlotsUp: orIfDamaged(() => newestSlotHandover(replica), null) !== null,
     sessions: replica.store.sessionCount,
     isLeaseValid: isLeaseValid(replica),
     leaseMs: Math.max(0, Math.round(replica.leaseUntil - replica.nowMs)),

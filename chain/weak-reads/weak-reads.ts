@@ -25,6 +25,7 @@ import {
   serveStrongRead,
   toWaitingRead,
 } from '../read-path.ts'
+import { failureForDamagedRow, runUnlessDamaged } from '../recovery/damage.ts'
 import { timeoutWithRoundTripMs } from '../round-trip.ts'
 import { SCAN_SKIPPED_KEYS_MAX, scanPageWithDirtyVersions } from '../scans/newest-page.ts'
 import { refuseOrParkIfNotSlotOwner, usesHandedOverSlots } from '../slots/slot-owner.ts'
@@ -47,8 +48,12 @@ declare module '../state.ts' {
  */
 export function onWeakRead(replica: Replica, read: ClientRead, out: ReplicaOutbox): void {
   const waiting = toWaitingRead(replica, read)
-  if (hasVersionSeenByClient(replica, read.options.atLeast)) answerWeakRead(replica, waiting, out)
-  else replica.behindReads.push(waiting)
+  try {
+    if (hasVersionSeenByClient(replica, read.options.atLeast)) answerWeakRead(replica, waiting, out)
+    else replica.behindReads.push(waiting)
+  } catch (error) {
+    out.reply(read.request, failureForDamagedRow(replica, error))
+  }
 }
 
 /**
@@ -188,13 +193,16 @@ function weakScan(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void
 
 /** Answers weak reads that waited for entries which have now arrived. */
 export function answerWeakReadsAfterCatchUp(replica: Replica, out: ReplicaOutbox): void {
-  if (replica.behindReads.length === 0) return
+  if (replica.behindReads.length > 0) runUnlessDamaged(replica, out, answerCaughtUpReads)
+}
+
+function answerCaughtUpReads(replica: Replica, out: ReplicaOutbox): void {
   const ready = replica.behindReads.filter((read) => !isBehind(replica, read.options))
   if (ready.length === 0) return
   replica.behindReads = replica.behindReads.filter((read) => isBehind(replica, read.options))
   for (const read of ready) {
     const { request, command, options } = read
-    if (out.defer === undefined) answerWeakRead(replica, read, out)
+    if (out.defer === undefined) onWeakRead(replica, read, out)
     else out.defer({ type: 'read', request, command, options })
   }
 }

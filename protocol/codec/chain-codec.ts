@@ -208,12 +208,15 @@ function writeSlotsMessage(
       to.name(message.chain)
       writeCounts(to, message.request, message.move)
       writeMovedUpTo(to, message)
+      to.flag(message.isChecked)
       break
     case 'slots-page':
       writeCounts(to, message.askedIn, message.request)
       writeMovedUpTo(to, message)
       to.flag(message.isLast)
       to.count(message.version)
+      to.flag(message.rowCount !== null)
+      if (message.rowCount !== null) to.count(message.rowCount)
       to.list(message.items, writeMovedItem)
       break
     case 'slots-query':
@@ -249,7 +252,7 @@ function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): voi
 function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'snapshot-page' }): void {
   writeCounts(to, message.attempt, message.page)
   to.flag(message.done)
-  to.count(message.upTo)
+  writeCounts(to, message.upTo, message.rowCount, message.sessionCount)
   to.list(message.items, writeItem)
   to.list(message.sessions, writeSnapshotSession)
 }
@@ -337,13 +340,22 @@ function readSlotsMessage(reader: FieldReader, kind: number, epoch: Epoch): Chai
   switch (kind) {
     case KIND['slots-request']: {
       const [chain, request, move] = [asChainId(reader.name()), reader.count(), reader.count()]
-      return { type: 'slots-request', epoch, chain, request, move, ...readMovedUpTo(reader) }
+      return {
+        type: 'slots-request',
+        epoch,
+        chain,
+        request,
+        move,
+        ...readMovedUpTo(reader),
+        isChecked: reader.flag(),
+      }
     }
     case KIND['slots-page']: {
       const [askedIn, request, upTo] = [asEpoch(reader.count()), reader.count(), readMovedUpTo(reader)]
       const [isLast, version] = [reader.flag(), readSeq(reader)]
+      const rowCount = reader.flag() ? reader.count() : null
       const items = reader.list(readMovedItem)
-      return { type: 'slots-page', epoch, askedIn, request, ...upTo, isLast, version, items }
+      return { type: 'slots-page', epoch, askedIn, request, ...upTo, isLast, version, rowCount, items }
     }
     case KIND['slots-query']:
       return { type: 'slots-query', epoch, move: reader.count(), query: reader.count() }
@@ -371,6 +383,7 @@ function readAppend(reader: FieldReader, epoch: Epoch): ChainMessage {
 
 function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {
   const [attempt, page, done, upTo] = [reader.count(), reader.count(), reader.flag(), readSeq(reader)]
+  const [rowCount, sessionCount] = [reader.count(), reader.count()]
   const items = reader.list(readItem)
   return {
     type: 'snapshot-page',
@@ -381,6 +394,8 @@ function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {
     sessions: reader.list(readSnapshotSession),
     done,
     upTo,
+    rowCount,
+    sessionCount,
   }
 }
 

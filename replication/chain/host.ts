@@ -1,6 +1,7 @@
 import type { ReplicaEvent, ResumedRequestEvent } from '../../chain/events.ts'
 import { isHeadWithKeyExpiringSoon } from '../../chain/expiry/expiry.ts'
 import { createReplica } from '../../chain/extensions.ts'
+import { orIfDamaged } from '../../chain/recovery/damage.ts'
 import { downstreamBytesInFlight } from '../../chain/recovery/snapshot-outgoing.ts'
 import { countOwnedKeys, newestSlotHandover } from '../../chain/slots/slot-owner.ts'
 import { isHead, type Replica } from '../../chain/state.ts'
@@ -97,11 +98,11 @@ export class ChainHost extends ChainOutboxHost {
   }
 
   override get keyCount(): number | null {
-    return countOwnedKeys(this.replica)
+    return orIfDamaged(() => countOwnedKeys(this.replica), null)
   }
 
   get isHandingOver(): boolean {
-    return newestSlotHandover(this.replica) !== null
+    return orIfDamaged(() => newestSlotHandover(this.replica) !== null, true)
   }
 
   get delegationCount(): number {
@@ -123,8 +124,9 @@ export class ChainHost extends ChainOutboxHost {
 
   newestSize(key: Key): number | null {
     const { replica } = this
-    if (!isHead(replica) || !replica.serving || replica.parked.length > 0) return null
-    return newestVersionOfKey(replica, key)?.value.length ?? -1
+    if (!isHead(replica) || !replica.serving || replica.parked.length > 0 || replica.damage !== null)
+      return null
+    return orIfDamaged(() => newestVersionOfKey(replica, key)?.value.length ?? -1, null)
   }
 }
 

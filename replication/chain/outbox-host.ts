@@ -91,6 +91,14 @@ export abstract class ChainOutboxHost
     return this.server.damage.setAside(this.chain, cause, entries)
   }
 
+  reportDamage(reason: string): void {
+    this.server.damage.report(this.chain, reason)
+  }
+
+  reportRepair(): void {
+    this.server.damage.onRepaired(this.chain)
+  }
+
   isSynced(): boolean {
     return this.server.durability.policy === 'sync'
   }

@@ -26,6 +26,8 @@ export abstract class RegisterHost<
 
   override step(event: ProtocolEvent<Message> | OwnEvent): void {
     if (isDurable(event)) this.registers.onDurable(event.position.seq)
+    // No member is rebuilt: an empty one would forget what it has acknowledged.
+    if (event.type === 'damaged') this.stopForDamage()
     super.step(event)
   }
 

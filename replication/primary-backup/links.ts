@@ -6,6 +6,7 @@ import { advanceCommitPoint } from '../../chain/commit.ts'
 import type { ReplicaOutbox } from '../../chain/events.ts'
 import { onLinkRequest, sendEntriesDownstream, updateLinkFromAck } from '../../chain/link-downstream.ts'
 import type { InMemoryChainLog } from '../../chain/log.ts'
+import { isStoreDistrusted } from '../../chain/recovery/damage.ts'
 import { onSnapshotAck, sendSnapshotPages } from '../../chain/recovery/snapshot-outgoing.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -162,7 +163,7 @@ export function sendEntriesToBackups(state: PrimaryBackupState, out: ReplicaOutb
     if (state.localReads) link.walDurable = replica.log.commit.seq
     else if (due || downstream.sent < replica.log.last) link.walDurable = leastDurable(state, server)
     sendEntriesDownstream(link, out)
-    sendSnapshotPages(link, out)
+    if (!isStoreDistrusted(replica)) sendSnapshotPages(link, out)
   }
 }
 

@@ -17,13 +17,15 @@ import { retryOrTimeOutParkedRequests } from '../../chain/leaving/leaving.ts'
 import {
   advanceCommitAndRecovery,
   onAppend,
+  onDamaged,
   onLinkAccept,
   onSnapshotPage,
   reconnectIfUpstreamPeerDown,
   retryUpstreamHandshake,
 } from '../../chain/link-upstream.ts'
 import { answerReadsOfCommittedVersions, failAllWaitingReads } from '../../chain/read-path.ts'
-import { onDamaged } from '../../chain/recovery/damage.ts'
+import { runUnlessDamaged } from '../../chain/recovery/damage.ts'
+import { continueRecounts } from '../../chain/recovery/recount.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { sendReplicaReportIfChanged } from '../../chain/report.ts'
 import { isJoiner, localDurableSeq, ownMemberRecord } from '../../chain/state.ts'
@@ -105,7 +107,7 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
       onStorageFailed(replica, event.reason, out)
       return retire(state, 'has a failing disk', out)
     case 'damaged':
-      return onDamaged(replica, event.reason)
+      return onDamaged(replica, event.reason, out)
     case 'peer-down':
       return reconnectIfUpstreamPeerDown(replica, event.server, out)
     case 'flush':
@@ -265,6 +267,7 @@ function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
   replica.suspects = stalledBackup(state) ?? above
   dropReadsOfDisconnectedClients(replica, out)
   resetBackgroundStepLimits(replica)
+  runUnlessDamaged(replica, out, continueRecounts)
 }
 
 function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {

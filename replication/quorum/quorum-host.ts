@@ -295,6 +295,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       case 'incarnation':
         return // Raft needs no coordinator
       case 'damaged':
+        return this.stopForDamage() // a member that was emptied would forget its promises
       case 'returned':
       case 'changes':
         return // the Raft protocols support neither client caches nor the changefeed
@@ -496,6 +497,14 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #apply(at: LogPosition, command: QuorumCommand | null): void {
     // A snapshot from the leader may have replaced the store while this command was queued.
     if (this.#failed || at.seq <= this.store.meta.applied.seq) return
+    try {
+      this.#applyNext(at, command)
+    } catch (error) {
+      this.stopAtDamagedRow(error)
+    }
+  }
+
+  #applyNext(at: LogPosition, command: QuorumCommand | null): void {
     const { entry, answer } = raftCommandToStoreEntry(this.store, at, command, this)
     this.store.apply(entry)
     if (command !== null && command.type !== 'write') this.#housekeeping.done()

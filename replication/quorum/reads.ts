@@ -10,6 +10,7 @@ import type { ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { type ProgramRunner, runReadOnlyProgram } from '../../chain/programs/programs.ts'
 import { UndeclaredKeyCollector, validateKeysUsedByProgram } from '../../chain/programs/undeclared-keys.ts'
+import { orIfDamaged } from '../../chain/recovery/damage.ts'
 import { scanPageOfClientVisibleKeys } from '../../chain/scans/newest-page.ts'
 import type { ReadIndexRequestId } from '../../coordinator/raft/ids.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
@@ -45,6 +46,8 @@ interface ReadingHost {
 
 type ReadEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' }>
 
+const STOPPED = newFailure('NOT_SERVING', 'this member takes no part in its quorum; ask another one')
+
 export class QuorumReadHandler {
   /**
    * Counters for the server's status. They have the same names as a chain's counters, so asking the leader
@@ -76,8 +79,7 @@ export class QuorumReadHandler {
   }
 
   #refusal(command: ReadCommand): Failure | null {
-    if (this.#quorumHost.raft === null)
-      return newFailure('NOT_SERVING', 'this member takes no part in its quorum; ask another one')
+    if (this.#quorumHost.raft === null) return STOPPED
     if (this.#rounds.count >= this.#limits.waitingReadsMax)
       return newFailure('OVERLOADED', `${this.#rounds.count} reads wait; try again later`)
     return validateReadFields(command, this.#limits)
@@ -152,6 +154,10 @@ export class QuorumReadHandler {
   }
 
   #answer(command: ReadCommand): ReadResult | Failure {
+    return (this.#quorumHost.raft === null ? null : orIfDamaged(() => this.#read(command), null)) ?? STOPPED
+  }
+
+  #read(command: ReadCommand): ReadResult | Failure {
     const { store } = this.#quorumHost
     const at = store.meta.applied.seq
     if (command.type === 'scan') {

@@ -2,7 +2,9 @@
  * Serializes a store as a snapshot, for a follower that needs entries which the log no longer has. The whole
  * snapshot is built in memory at once. That is enough for a comparison, but not for a store of gigabytes.
  */
+
 import type { CleanStore } from '../../chain/store/clean-store.ts'
+import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../../coordinator/raft/events.ts'
@@ -24,15 +26,20 @@ const EPOCH = asEpoch(0)
 export const storeSnapshotMeta = ({ meta }: CleanStore): SnapshotMeta =>
   ({ lastIndex: meta.applied.seq as number, lastTerm: meta.applied.epoch as number }) as SnapshotMeta
 
+/** @throws {DamagedRowError} a row is damaged or missing. */
 export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
   const pages: Uint8Array[] = []
+  let rows = 0
   for (let after = null as ReturnType<typeof asKey> | null; ; ) {
     const items = store.scan({ prefix: asKey(''), after, limit: ITEMS_PER_PAGE, bytesMax: PAGE_BYTES })
     const last = items.at(-1)
     if (last === undefined) break
     pages.push(pageOf({ items }))
+    rows += items.length
     after = last.key
   }
+  if (rows !== store.rowCount)
+    throw new DamagedRowError(`the store should have ${store.rowCount} rows, but ${rows} can be read`)
   for (let after = asSessionId(0); ; ) {
     const sessions = store.sessionsAfter(after, SESSIONS_PER_PAGE)
     const last = sessions.at(-1)
@@ -55,6 +62,8 @@ function pageOf({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'ses
     sessions,
     done: false,
     upTo: NO_SEQ,
+    rowCount: 0,
+    sessionCount: 0,
   }
   return encodePeerBatch([{ chain: CHAIN, message }])
 }

@@ -32,6 +32,7 @@ type Result = WriteResult | ReadResult | ChangefeedPage | Failure
 type Done = (result: Result) => void
 
 interface Waiting {
+  readonly chain: ChainId
   readonly done: Done
   readonly kind: RequestLatencyCategory
   readonly stamp: number
@@ -76,7 +77,11 @@ export class InProcessRequests {
     if (this.#server.scheduler.current.isAbandoned) return done(ABANDONED)
     const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return
-    const request = this.#begin(done as Done, latencyCategoryOfRead(command, STRONG_READ_OPTIONS.consistency))
+    const request = this.#begin(
+      chain,
+      done as Done,
+      latencyCategoryOfRead(command, STRONG_READ_OPTIONS.consistency),
+    )
     hosted.step({ type: 'read', request, command, options: STRONG_READ_OPTIONS })
   }
 
@@ -90,7 +95,7 @@ export class InProcessRequests {
     const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return false
     const before = hosted.writesOrdered
-    const request = this.#begin(done as Done, latencyCategoryOfWrite(command))
+    const request = this.#begin(chain, done as Done, latencyCategoryOfWrite(command))
     hosted.step({ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command })
     return hosted.writesOrdered !== before
   }
@@ -106,13 +111,13 @@ export class InProcessRequests {
   ): void {
     const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return
-    hosted.step({ type: 'changes', request: this.#begin(done as Done, UNTIMED), command })
+    hosted.step({ type: 'changes', request: this.#begin(chain, done as Done, UNTIMED), command })
   }
 
-  #begin(done: Done, kind: RequestLatencyCategory): RequestId {
+  #begin(chain: ChainId, done: Done, kind: RequestLatencyCategory): RequestId {
     const request = asRequestId(--this.#last)
     const queue = this.#server.scheduler.current ?? this.#tasks
-    this.#waiting.set(request, { done, kind, stamp: this.times.stamp, queue })
+    this.#waiting.set(request, { chain, done, kind, stamp: this.times.stamp, queue })
     return request
   }
 
@@ -152,6 +157,15 @@ export class InProcessRequests {
       if (waiting.queue.isAbandoned && isReadLatencyCategory(waiting.kind)) this.reply(request, ABANDONED)
       else piece()
     })
+  }
+
+  /** Fails the waiting requests of a chain whose replica has stopped. */
+  failAll(chain: ChainId, failure: (isWrite: boolean) => Failure): void {
+    for (const request of [...this.#waiting.keys()]) {
+      const waiting = this.#waiting.get(request)
+      if (waiting?.chain !== chain) continue
+      this.reply(request, failure(waiting.kind !== UNTIMED && !isReadLatencyCategory(waiting.kind)))
+    }
   }
 
   /** Always true, because a caller in this process cannot disconnect. */

@@ -64,7 +64,7 @@ export class DamageTracker {
   tellReplica(chain: ChainId): void {
     this.#untold.delete(chain)
     const reason = this.#marks.get(chain)
-    if (reason !== undefined) this.#server.replicas.stepChain(chain, { type: 'damaged', reason })
+    if (reason !== undefined) this.#server.replicas.tellDamaged(chain, reason)
   }
 
   /**

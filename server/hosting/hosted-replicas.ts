@@ -1,5 +1,7 @@
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { noOpProgramRunner } from '../../chain/programs/programs.ts'
+import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
@@ -68,11 +70,52 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
         this.remove(chain)
         continue
       }
-      const hosted = this.#open(chain)
-      hosted.restore(byChain.get(chain) ?? [])
-      logIfEntryUndecodable(hosted, ports.logger)
+      const hosted = this.#openUnlessDamaged(chain, byChain.get(chain) ?? [])
+      if (hosted !== null) logIfEntryUndecodable(hosted, ports.logger)
     }
     this.#server.damage.tellReplicas()
+  }
+
+  /**
+   * Opens a replica, and restores it if `records` are given. A store that is too damaged to be opened is set
+   * aside, and the replica starts with an empty one. @returns null if the replica stays out (see `#staysOut`).
+   */
+  #openUnlessDamaged(chain: ChainId, records: readonly WriteAheadLogRecord[] | null): ReplicaHost | null {
+    const { damage } = this.#server
+    const open = () => {
+      const hosted = this.#open(chain)
+      if (records !== null) hosted.restore(records)
+      return hosted
+    }
+    if (this.#staysOut(chain)) return null
+    try {
+      return open()
+    } catch (error) {
+      if (!(error instanceof DamagedRowError)) throw error
+      this.delete(chain)
+      damage.report(chain, error.message)
+    }
+    if (this.#staysOut(chain)) return null
+    // Without their store, the log's entries may be of no use to the replica. An operator may still want them.
+    const entries = (records ?? []).flatMap((record) => (record.type === 'entry' ? record.entry : []))
+    damage.setAside(chain, 'unopenable', entries)
+    return open()
+  }
+
+  /**
+   * Whether this server takes no part in a chain, because its data is damaged and the protocol cannot rebuild
+   * it. The files stay as they are.
+   */
+  #staysOut(chain: ChainId): boolean {
+    const { damage, options } = this.#server
+    return options.protocol.rebuildsDamagedMembers !== true && damage.reasonFor(chain) !== null
+  }
+
+  /** Tells a replica that its data is damaged. */
+  tellDamaged(chain: ChainId, reason: string): void {
+    this.stepChain(chain, { type: 'damaged', reason })
+    const config = this.get(chain)?.config ?? null
+    if (config !== null && this.#staysOut(chain)) this.#reportFailed(config)
   }
 
   /**
@@ -86,11 +129,12 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const { chain } = config
     if (view.isRemoved(chain) && !this.has(chain)) return
     const hasPart = findMember(config, id) !== null || config.joining?.server === id
-    if (hasPart && !this.has(chain)) {
+    if (hasPart && !this.has(chain) && !this.#staysOut(chain)) {
       if (this.isDiskFull) return this.#refuseForRoom(config)
       this.#tryOpen(chain)
     }
     this.stepChain(chain, { type: 'config', config, reason })
+    if (hasPart && this.#staysOut(chain)) this.#reportFailed(config)
   }
 
   /**
@@ -128,9 +172,15 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
    * Tells the manager that this server has no disk space for a new replica, so that it chooses another
    * server. This server's other chains are not affected.
    */
-  #refuseForRoom({ chain, epoch }: ChainConfig): void {
-    const { id, ports, options } = this.#server
+  #refuseForRoom(config: ChainConfig): void {
+    const { chain } = config
+    const { ports } = this.#server
     ports.logger.error({ chain, ...ports.disk?.() }, `no room on the disk: ${chain} is refused. Make room`)
+    this.#reportFailed(config)
+  }
+
+  #reportFailed({ chain, epoch }: ChainConfig): void {
+    const { id, options } = this.#server
     options.onReport(chain, {
       server: id,
       incarnation: this.#incarnation,
@@ -142,7 +192,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   #tryOpen(chain: ChainId): void {
     try {
-      this.#open(chain)
+      this.#openUnlessDamaged(chain, null)
     } catch (error) {
       this.#server.failStorage(asError(error))
     }

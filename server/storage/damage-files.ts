@@ -65,7 +65,12 @@ export class DamageFiles implements DamageStorage {
     // Moving a file needs no room. The snapshot that follows does, and is about as large.
     const hasRoom = freeBytes - reserveBytes >= storeFileBytes(storePath(chain)) + lines.length
     if (!hasRoom && cause === 'diverged') return null
-    const folder = hasRoom || cause === 'unopenable' ? createAsideFolder(path, `${cause}.${chain}`) : null
+    // After a rebuild that a crash has cut off, the store is only a part of a snapshot. The first one counts.
+    const isKeptAlready = this.listAside().some(
+      (files) => files.chain === chain && files.cause !== 'diverged',
+    )
+    const keeps = cause === 'damaged' ? hasRoom && !isKeptAlready : true
+    const folder = keeps ? createAsideFolder(path, `${cause}.${chain}`) : null
     if (folder !== null && lines !== '') writeFileAtomically(join(folder, ENTRIES_FILE), lines)
     orderFileReplacement(storePath(chain), folder)
     startOver(chain)

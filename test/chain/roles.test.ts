@@ -80,7 +80,14 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
   return { world, server: server(self) }
 }
 
-const MOVED = { request: 1, upTo: null, after: null, hasAll: false } as const
+const MOVED = {
+  request: 1,
+  upTo: null,
+  after: null,
+  hasAll: false,
+  isChecked: false,
+  rowCount: null,
+} as const
 
 function eventOf(
   type: EventType,
@@ -162,7 +169,15 @@ function eventOf(
         readsPerSecond: 0,
       })
     case 'snapshot-page': {
-      const page = { page: 0, items: [], sessions: [], done: true, upTo: log.commit.seq }
+      const page = {
+        page: 0,
+        items: [],
+        sessions: [],
+        done: true,
+        upTo: log.commit.seq,
+        rowCount: 0,
+        sessionCount: 0,
+      }
       return message(above, { type, epoch, attempt: up, ...page })
     }
     case 'snapshot-ack':
@@ -283,7 +298,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: '-',
     'peer-down': 'link-request:n3',
     'storage-failed': '-',
-    damaged: '-',
+    damaged: 'link-request:n3 report:member',
     'link-request': '-',
     'link-accept': '-',
     append: '-',
@@ -318,7 +333,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: '-',
     'peer-down': '-',
     'storage-failed': '-',
-    damaged: '-',
+    damaged: 'link-request:n3 report:member',
     'link-request': '-',
     'link-accept': 'ack:n3',
     append: '-',
@@ -353,7 +368,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: 'answer:CONNECTION_LOST',
     'peer-down': '-',
     'storage-failed': 'answer:CONNECTION_LOST',
-    damaged: '-',
+    damaged: 'report:member',
     'link-request': 'link-accept:n2 append:n2',
     'link-accept': '-',
     append: '-',
@@ -388,7 +403,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: '-',
     'peer-down': 'link-request:n1',
     'storage-failed': '-',
-    damaged: '-',
+    damaged: 'report:member',
     'link-request': 'link-accept:n3 append:n3',
     'link-accept': '-',
     append: '-',
@@ -423,7 +438,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: '-',
     'peer-down': 'link-request:n2',
     'storage-failed': '-',
-    damaged: '-',
+    damaged: 'report:member',
     'link-request': '-',
     'link-accept': '-',
     append: '-',
@@ -458,7 +473,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     incarnation: 'answer:CONNECTION_LOST',
     'peer-down': '-',
     'storage-failed': 'answer:CONNECTION_LOST',
-    damaged: '-',
+    damaged: 'report:member',
     'link-request': '-',
     'link-accept': '-',
     append: '-',

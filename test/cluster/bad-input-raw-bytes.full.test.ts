@@ -269,6 +269,8 @@ describe('our protocol, ill used', () => {
           sessions: [],
           done: true,
           upTo: asSeq(HUGE),
+          rowCount: HUGE,
+          sessionCount: HUGE,
         },
         { type: 'snapshot-ack', epoch, attempt: far, page: HUGE },
         { type: 'version-query', epoch, query: HUGE },

@@ -365,7 +365,8 @@ export class PayloadMaker {
         const items = [
           { key: this.#key(), value: this.#value(), version: last, expiresAtWallMs: asMillis(0) },
         ]
-        return { type, epoch, attempt, page, items, sessions: [], done: rng.chance(0.5), upTo: last }
+        const end = { done: rng.chance(0.5), upTo: last, rowCount: 1, sessionCount: 0 }
+        return { type, epoch, attempt, page, items, sessions: [], ...end }
       }
       case 'config': {
         const member = { server: asServerId('stranger'), incarnation, serving: true, leaving: false }

@@ -347,6 +347,8 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
     ),
     done: fc.boolean(),
     upTo: seq,
+    rowCount: count,
+    sessionCount: count,
   }),
   fc.record({ type: kind('snapshot-ack'), epoch, attempt: count, page: count }),
   fc.record({ type: kind('version-query'), epoch, query: count }),
@@ -363,7 +365,15 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   fc.record({ type: kind('expiry-query'), epoch, query: count, keys: fc.array(key, { maxLength: 4 }) }),
   fc.record({ type: kind('expiry-verdict'), epoch, query: count, wallMs: millis, upTo: seq }),
   fc.record({ type: kind('slots-unwritten'), epoch, query: count }),
-  fc.record({ type: kind('slots-request'), epoch, chain, request: count, move: count, ...movedUpTo }),
+  fc.record({
+    type: kind('slots-request'),
+    epoch,
+    chain,
+    request: count,
+    move: count,
+    ...movedUpTo,
+    isChecked: fc.boolean(),
+  }),
   fc.record({
     type: kind('slots-page'),
     epoch,
@@ -372,6 +382,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
     ...movedUpTo,
     isLast: fc.boolean(),
     version: seq,
+    rowCount: orNull(count),
     items: listOf(fc.record({ ...written, version: seq })),
   }),
 )
