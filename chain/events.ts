@@ -224,6 +224,16 @@ export type WriteAheadLogRecord =
    */
   | { readonly type: 'encoded'; readonly to: LogPosition; readonly payload: Uint8Array }
 
+/** What a server knows that decides how fast its replicas scrub (see `scrub/`). */
+export interface ScrubConditions {
+  /** The id of the operator's order to scrub now, or null if there is none. */
+  readonly order: string | null
+  /** Whether the server has many clients' requests. */
+  readonly isBusy: boolean
+  /** Number of the server's replicas that are being scrubbed. They share one rate. */
+  readonly runningCount: number
+}
+
 /**
  * The effects that a replica requests, and that the runtime performs in order. The core has no socket, file
  * or timer.
@@ -287,6 +297,8 @@ export interface ReplicaOutbox {
   reportDamage?(reason: string): void
   /** Clears the damage mark, because a checked snapshot has durably replaced the data. */
   reportRepair?(): void
+  /** Default: no order, no clients and no other replicas. */
+  readonly scrubConditions?: ScrubConditions
   /** Writes one line to the operator's log. */
   note(text: string): void
 }

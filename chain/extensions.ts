@@ -67,6 +67,8 @@ import { noOpProgramRunner, type ProgramRunner } from './programs/programs.ts'
 import { failReads, onRead } from './read-path.ts'
 import { failureForDamagedRow, runUnlessDamaged } from './recovery/damage.ts'
 import { answerScan } from './scans/strong-scan.ts'
+import { onScrubMessage, onScrubTick, readRangeIfAtPosition, runScrub } from './scrub/scrub.ts'
+import { newScrubState } from './scrub/scrub-state.ts'
 import {
   answerWriteIfRetried,
   entryOriginForWrite,
@@ -123,6 +125,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     changefeed: newChangefeedState(),
     behindReads: [],
     background: newBackgroundThrottles(),
+    scrub: newScrubState(),
     leavingSince: null,
     parked: [],
   })
@@ -192,6 +195,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     replica.clientSessions.dirty.remove(entry)
     replica.slots.cleanShift = entry.shift ?? 0
     if (isHead) rewindExpiryScan(replica.expiry, entry)
+    readRangeIfAtPosition(replica)
   },
 
   neededAfter: lastSeqCopiedByTarget,
@@ -278,6 +282,12 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
         if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
         if (message.type === 'expiry-query') return onExpiryQuery(replica, from, message, out)
         return replica.expiry.verdicts.decide(message)
+      case 'scrub-request':
+      case 'scrub-reply':
+      case 'scrub-verdict':
+      case 'scrub-ended':
+        if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
+        return onScrubMessage(replica, from, message, out)
       default:
         return unreachable(message)
     }
@@ -298,6 +308,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     runUnlessDamaged(replica, out, cleanUpAfterSlotMove)
     runUnlessDamaged(replica, out, updateSlotMoveProgress)
     resetBackgroundStepLimits(replica)
+    onScrubTick(replica, out)
   },
 
   beforeFlush(replica, out) {
@@ -307,6 +318,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     runBackgroundWork(replica, out)
     runUnlessDamaged(replica, out, continueSlotCleanupIfIdle)
     runUnlessDamaged(replica, out, handOverSlotsIfOrdered)
+    runScrub(replica, out)
   },
 
   afterFlush(replica, out) {

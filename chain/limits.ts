@@ -83,6 +83,16 @@ export interface ChainLimits {
   readonly backgroundItemsMax: number
   /** Most bytes of keys and values that one step of background work reads or writes. */
   readonly backgroundBytesMax: number
+  /** A scrub begins this long after the last one has ended. */
+  readonly scrubIntervalMs: number
+  /** A replica neither begins nor continues a scrub for this long after its start, unless one is ordered. */
+  readonly scrubDelayMs: number
+  /** The pause between two steps of a scrub in the background. */
+  readonly scrubPauseMs: number
+  /** Most rows that a member reads in one step of a scrub. */
+  readonly scrubRowsMax: number
+  /** A step of a scrub ends with the row that reaches this many bytes. */
+  readonly scrubBytesMax: number
   /** Most client sessions of one chain. */
   readonly sessionsMax: number
   /**
@@ -135,6 +145,11 @@ export const CHAIN_LIMITS: ChainLimits = {
   copyShare: 0.1,
   backgroundItemsMax: 1024,
   backgroundBytesMax: 512 * 1024,
+  scrubIntervalMs: 24 * 3_600_000,
+  scrubDelayMs: 300_000,
+  scrubPauseMs: 400,
+  scrubRowsMax: 512,
+  scrubBytesMax: 256 * 1024,
   sessionsMax: 100_000,
   sessionResultsMax: 20_000,
   sessionResultBytesMax: 32 * 1024 * 1024,

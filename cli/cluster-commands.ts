@@ -35,6 +35,7 @@ export const CLUSTER_COMMAND_LOADERS = {
   scale: async () => (await import('./commands/scale.ts')).scaleCommand,
   rebalance: async () => (await import('./commands/rebalance.ts')).rebalanceCommand,
   compact: async () => (await import('./commands/compact.ts')).compactCommand,
+  scrub: async () => (await import('./commands/scrub.ts')).scrubCommand,
   settings: async () => (await import('./commands/settings.ts')).settingsCommand,
   slots: async () => (await import('./commands/slots.ts')).slotsCommand,
   znode: async () => (await import('./commands/znode.ts')).znodeCommand,

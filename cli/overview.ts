@@ -33,7 +33,7 @@ const TASKS = [
       [['health', 'status'], 'Say what is wrong; show the chains and members'],
       [['user', 'secret'], 'Manage users; make the secret of a cluster'],
       [['scale', 'settings'], 'Change replicas and chains; change settings'],
-      [['rebalance', 'compact'], 'Even out the servers; free disk space'],
+      [['rebalance', 'compact', 'scrub'], 'Even out servers; free disk space; find damage'],
       [['chain', 'slots', 'znode'], 'See and change members, slots and znodes by hand'],
     ],
   },

@@ -105,6 +105,38 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot read an entry of {{ $labels.chain }}'
           action: Follow "An entry that cannot be read" in docs/OPERATIONS.md.
+      - alert: CatenaryReplicaDamaged
+        expr: catenary_replica_damaged == 1
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has damaged data of {{ $labels.chain }}'
+          action: catenary health says what was found, and whether it is being rebuilt. See "Damaged data" in docs/OPERATIONS.md.
+      - alert: CatenaryReplicaRepaired
+        expr: increase(catenary_repairs_total[1d]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} had damaged data, and was repaired'
+          action: catenary health says what was found. Check its disk, and replace it if this happens again.
+      - alert: CatenaryMembersDiffer
+        expr: max by (chain) (catenary_scrub_differences) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The members of {{ $labels.chain }} have different data
+          action: catenary health says whether the scrub can decide. See "Damaged data" in docs/OPERATIONS.md.
+      - alert: CatenaryFilesAside
+        expr: catenary_aside_folders > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} keeps a store or a log aside'
+          action: catenary health names the folder, and says whether you have to remove it.
+      - alert: CatenaryScrubOverdue
+        expr: min by (chain) (catenary_scrub_age_seconds) > 7 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: No scrub of {{ $labels.chain }} has ended for a week
+          action: Run catenary scrub.
       - alert: CatenaryCertificateExpires
         expr: catenary_certificate_seconds < 14 * 86400
         labels: { severity: warning }

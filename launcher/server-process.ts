@@ -235,12 +235,15 @@ function registrationOf(
 }
 
 /**
- * Sets the other watches of each new session: on the users, on orders to compact, and on the manager's notes
- * for the server's status.
+ * Sets the other watches of each new session: on the users, on orders to compact and to scrub, and on the
+ * manager's notes for the server's status.
  */
 const watchersOf =
   (guard: AccessControl, server: DataServer, compactor: Compactor) => (session: CoordinatorClient) => {
     compactor.follow(session)
+    session.watchData(CLUSTER_ZNODE_PATHS.scrubOrder, (znode) => {
+      server.scrubs.order = znode === null ? null : Buffer.from(znode.data).toString('utf8', 0, 64)
+    })
     guard.users?.follow(session)
     session.watchData(CLUSTER_ZNODE_PATHS.notes, (znode) => {
       const notes = znode === null ? [] : chainStatusNotesFromJson(Buffer.from(znode.data).toString('utf8'))

@@ -2,6 +2,7 @@ import type { ChainConfig } from './chain-config.ts'
 import type { VersionedValue } from './commands.ts'
 import type { Entry, EntryOriginRequest } from './entry.ts'
 import type { ChainId, Epoch, Incarnation, Key, LogPosition, Millis, Seq, SessionId } from './ids.ts'
+import type { ScrubProgress, ScrubRange, ScrubSummary } from './scrub.ts'
 
 /**
  * All messages between the replicas of a chain. Each message carries its sender's epoch. If that is lower
@@ -175,6 +176,35 @@ export type ChainMessage =
       readonly wallMs: Millis
       readonly upTo: Seq
     }
+  /**
+   * Asks each serving member to read a range of its rows when its commit point is `at`. It travels from the
+   * head down the chain, ahead of the entries after `at`. A member stores `progress`, so that it can continue
+   * the scrub if it becomes the head.
+   */
+  | {
+      readonly type: 'scrub-request'
+      readonly epoch: Epoch
+      readonly request: number
+      readonly at: LogPosition
+      readonly range: ScrubRange
+      readonly progress: ScrubProgress
+    }
+  /**
+   * A member's reply to the head. `summary` is null if the member is damaged, does not serve, or is past the
+   * position. The head drops a reply to any request but its newest one.
+   */
+  | {
+      readonly type: 'scrub-reply'
+      readonly epoch: Epoch
+      readonly request: number
+      readonly summary: ScrubSummary | null
+      /** Whether the sender's server has many clients' requests. The head then pauses after this step. */
+      readonly isBusy: boolean
+    }
+  /** Head to member: "the others have outvoted you". The member marks itself as damaged. */
+  | { readonly type: 'scrub-verdict'; readonly epoch: Epoch; readonly reason: string }
+  /** Head to member: the result of the last scrub, which the member stores. */
+  | { readonly type: 'scrub-ended'; readonly epoch: Epoch; readonly progress: ScrubProgress }
   /** Sends the newest known configuration to a replica that has an older epoch. */
   | { readonly type: 'config'; readonly epoch: Epoch; readonly config: ChainConfig }
   /** Requests the configuration from a replica that has a newer epoch. */

@@ -26,6 +26,7 @@ export const INVARIANTS = {
   ServingNeverEmpty: 'a configuration never loses its last serving member',
   TwoServeOn: 'a member is demoted for slowness only if two others go on serving',
   HandoffBeforeServing: 'a joiner serves only after its predecessor handed off in that epoch',
+  ScrubSparesHealthy: 'a scrub finds no difference between healthy members, and accuses no healthy member',
   ElectionSafety: 'at most one leader is elected in a term',
   LeaderAppendOnly: 'a leader never overwrites or deletes entries of its log',
   LogMatching: 'two logs that agree on an entry’s index and term agree on all before it',

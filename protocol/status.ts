@@ -115,6 +115,22 @@ const storeFileSchema = v.object({
   compactionProblem: v.nullable(text),
 })
 
+/** The running or the last scrub of a chain, as one of its replicas knows it. */
+export type ScrubStatus = SchemaOutput<typeof scrubStatusSchema>
+const scrubStatusSchema = v.object({
+  /** The id of the operator's order for which the scrub began, or null. */
+  order: v.nullable(text),
+  isRunning: flag,
+  /** The number of rows that the scrub has read, and about how much of it is done, from 0 to 1. */
+  rows: number,
+  share: number,
+  beganAtWallMs: number,
+  /** When the last whole scrub ended, or 0 if none has. */
+  endedAtWallMs: number,
+  /** Describes some rows in which the members differ. */
+  differences: v.array(text),
+})
+
 /** The status of a replica, with what the server knows about its storage. */
 export type HostedReplicaStatus = SchemaOutput<typeof hostedReplicaSchema>
 const hostedReplicaSchema = v.object({
@@ -129,9 +145,19 @@ const hostedReplicaSchema = v.object({
   storeBacklogBytes: number,
   /** A simulated server has no files. */
   file: optional(storeFileSchema),
+  /** Null if the replica knows of no scrub yet. */
+  scrub: optional(v.nullable(scrubStatusSchema)),
   /** Number of configurations of the chain that this process has adopted. */
   adoptedConfigurations: number,
 })
+
+/** Returns the time since the last scrub ended, or else since the first one began, or else the uptime. */
+export function msWithoutScrub(
+  { scrub }: HostedReplicaStatus,
+  { uptimeMs, wallMs }: { readonly uptimeMs: number; readonly wallMs: number },
+): number {
+  return scrub ? Math.max(0, wallMs - (scrub.endedAtWallMs || scrub.beganAtWallMs)) : uptimeMs
+}
 
 /** Free disk space. A server with less than `reserveBytes` free accepts no further chain. */
 export const diskSpaceSchema = v.object({ freeBytes: number, reserveBytes: number })

@@ -67,6 +67,7 @@ export const CLUSTER_ZNODE_PATHS = {
   slotOrders: '/catenary/slots',
   compactionOrders: '/catenary/compact',
   compactionLocks: '/catenary/compacting',
+  scrubOrder: '/catenary/scrub',
 } as const
 
 export const serverRegistrationPath = (server: string) => `${CLUSTER_ZNODE_PATHS.servers}/${server}`

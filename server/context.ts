@@ -18,6 +18,7 @@ import type { ChainConfigReceiver } from './hosting/config-receiver.ts'
 import type { DamageTracker } from './hosting/damage-tracker.ts'
 import type { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicationProtocol } from './hosting/replica-host.ts'
+import type { ScrubDriver } from './hosting/scrub-driver.ts'
 import type { ServerIterationDriver } from './iteration.ts'
 import type { IncomingMessageDispatcher } from './network/incoming.ts'
 import type { OutgoingMessageBatcher } from './network/outgoing.ts'
@@ -48,6 +49,8 @@ export interface DataServerComponents {
   readonly replicas: HostedReplicas
   /** Knows which replicas here are damaged. Whoever finds damage reports it there. */
   readonly damage: DamageTracker
+  /** Sets the pace of scrubs, and holds the operator's order to scrub now. */
+  readonly scrubs: ScrubDriver
   /** Stores each configuration before a replica obeys it. */
   readonly configs: ChainConfigReceiver
   /** Measures the disk, the event loop and the links to other servers, for the manager. */

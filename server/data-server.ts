@@ -24,6 +24,7 @@ import { ChainConfigReceiver } from './hosting/config-receiver.ts'
 import { DamageTracker } from './hosting/damage-tracker.ts'
 import { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
+import { ScrubDriver } from './hosting/scrub-driver.ts'
 import { ServerIterationDriver } from './iteration.ts'
 import type { RegistrationState } from './membership/membership-ports.ts'
 import { IncomingMessageDispatcher } from './network/incoming.ts'
@@ -43,6 +44,7 @@ export class DataServer implements DataServerComponents {
   readonly scheduler: ClientWorkScheduler
   readonly replicas: HostedReplicas
   readonly damage: DamageTracker
+  readonly scrubs: ScrubDriver
   readonly configs: ChainConfigReceiver
   readonly health: HealthMonitor
   readonly shares: ChainSendQuotas
@@ -83,6 +85,7 @@ export class DataServer implements DataServerComponents {
     })
     this.replicas = new HostedReplicas(this)
     this.damage = new DamageTracker(this)
+    this.scrubs = new ScrubDriver(this)
     this.configs = new ChainConfigReceiver(this)
     this.health = new HealthMonitor(this)
     this.shares = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)

@@ -150,14 +150,15 @@ export class ServerIterationDriver {
     tickMsMax !== undefined && tickMsMax < this.#tickMs && !this.#isResting
 
   readonly #onTick = (): void => {
-    const { options, log, replicas, health } = this.#server
+    const { options, log, replicas, health, scrubs } = this.#server
     const stepMs = this.#tickMs
     log.writeHints()
     for (const { store } of replicas.values()) store.catchUp()
     replicas.confirmDurable() // catches up if a slow store has delayed a confirmation
+    scrubs.onTick(stepMs)
     replicas.stepAll({ type: 'tick' })
     replicas.forgetEntries()
-    if (options.rests === false || !replicas.areIdle) this.#wake()
+    if (options.rests === false || !replicas.areIdle || scrubs.order !== null) this.#wake()
     else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)
     health.onTick(stepMs, this.#tickMs)
   }

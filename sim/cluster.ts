@@ -47,6 +47,7 @@ import {
   type SimReplicaHostFactory,
 } from './replica-group-observer.ts'
 import type { SimulationFailure } from './result.ts'
+import { checkNoFalseAlarm } from './rules/scrub.ts'
 import { RuleViolation } from './rules/violation.ts'
 import type { SimServerExtension } from './server/extension.ts'
 import { DEFAULT_SIM_CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
@@ -81,6 +82,14 @@ const QUORUM_BATCH_MS = 500
  * pipelined writes reach it, and the head answers OVERLOADED.
  */
 const SESSION_RESULTS_FEW = 16
+
+/** Limits with which scrubs follow each other closely, and take several steps even in a small store. */
+const FREQUENT_SCRUB_LIMITS = {
+  scrubDelayMs: 500,
+  scrubIntervalMs: 1_000,
+  scrubPauseMs: 100,
+  scrubRowsMax: 8,
+}
 
 interface SimClusterOptions {
   readonly rng: Rng
@@ -322,6 +331,7 @@ export class SimCluster extends SimWorld {
           retainedBytesMax,
           busyReadsPerSecond: this.shape.busyReadsPerSecond,
           ...(this.shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_FEW }),
+          ...(this.shape.scrubsOften && FREQUENT_SCRUB_LIMITS),
           heartbeatMs: CHAIN_LIMITS.heartbeatMs * pace,
           retryMs: CHAIN_LIMITS.retryMs * pace,
           stallMs: CHAIN_LIMITS.stallMs * pace,
@@ -555,6 +565,8 @@ export class SimCluster extends SimWorld {
     this.#guarded(process, () => {
       this.observer.look(process.name)
       this.copies?.look(process.name)
+      for (const server of this.servers)
+        if (server.process === process) checkNoFalseAlarm(server, this.servers)
     })
   }
 

@@ -37,6 +37,7 @@ import {
 } from './redis/redis-workload.ts'
 import type { SimReplicaHostFactory } from './replica-group-observer.ts'
 import type { RedisWorkloadResult, SimulationFailure, SimulationResult } from './result.ts'
+import { checkScrubRepairsRow } from './scrub.ts'
 import { generateDatacenterLayout } from './sites.ts'
 
 export interface SimulationOptions {
@@ -129,6 +130,9 @@ const REST_MS = [10, 300] as const
 const HASTE = [1, 20] as const
 const HASTE_IS_SHORT = 4
 
+/** Share of the runs in which scrubs run all the time, and repair a row at the end. */
+const SCRUB_SHARE = 0.25
+
 function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
   const servers = options.servers ?? rng.pick([3, 3, 4, 4, 5])
   const edges = rng.fork('edges')
@@ -161,6 +165,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
     iterationUs: rng.pick([0, 0, 0, 20, 200]),
     pace: rng.pick([1, 2, 2]),
     rests: true,
+    scrubsOften: rng.fork('scrubs').chance(SCRUB_SHARE),
     ...drawReplication(rng, servers, options),
     ...(isLeaderless(options.replication ?? 'craq') && drawLeaderless(rng.fork('leaderless'))),
     ...options.shape,
@@ -380,6 +385,7 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload |
   await stopClientsAndRunFinalChecks(cluster)
   if (expiring !== null) await checkExpiredKeysDeleted(cluster)
   await redis?.flushAll()
+  if (cluster.shape.scrubsOften && cluster.shape.servers > 0) await checkScrubRepairsRow(cluster)
   return { faultsDone, faultsFromSeconds: beganUs / 1e6 }
 }
 

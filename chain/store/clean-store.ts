@@ -9,6 +9,7 @@ import type {
   SessionId,
   SessionRequestNumber,
 } from '../../protocol/ids.ts'
+import type { CountedRows, ScrubProgress } from '../../protocol/scrub.ts'
 
 /** The newest results of one client session, as replicated state. */
 export interface ClientSessionRecord {
@@ -77,6 +78,24 @@ export interface StoreMeta {
    * restart.
    */
   readonly receivingSnapshot: boolean
+  /** The running or the last scrub. Absent if the store knows of none. */
+  readonly scrub?: ScrubProgress
+  /**
+   * How many items the running scrub has found so far. The store adjusts the count whenever it adds or deletes
+   * an item among them, so that the count can be compared with `rowCount` at the end.
+   */
+  readonly countedRows?: CountedRows | null
+}
+
+/** Returns the metadata after an item was added or deleted. */
+export function withRowCounted<Meta extends Pick<StoreMeta, 'countedRows'>>(
+  meta: Meta,
+  key: Key,
+  by: 1 | -1,
+): Meta {
+  const counted = meta.countedRows
+  if (!counted || key > counted.upTo) return meta
+  return { ...meta, countedRows: { upTo: counted.upTo, count: counted.count + by } }
 }
 
 /** A store has found that its file is damaged: a row fails its checksum, is missing, or cannot be read. */

@@ -26,6 +26,7 @@ import type {
   StoredItem,
   StoreMeta,
 } from './clean-store.ts'
+import { withRowCounted } from './clean-store.ts'
 import { SessionResultBuffer } from './session-result-buffer.ts'
 import { SortedList } from './sorted-list.ts'
 
@@ -157,6 +158,7 @@ export class MemoryStore implements CleanStore {
   #put(key: Key, item: VersionedValue): void {
     if (!this.#items.has(key)) {
       this.#keys.add(key)
+      this.#meta = withRowCounted(this.#meta, key, 1)
       if (isReservedKey(key)) this.#partCount++
     }
     this.#items.set(key, item)
@@ -164,7 +166,9 @@ export class MemoryStore implements CleanStore {
   }
 
   #delete(key: Key): void {
-    if (this.#items.delete(key) && isReservedKey(key)) this.#partCount--
+    if (!this.#items.delete(key)) return
+    this.#meta = withRowCounted(this.#meta, key, -1)
+    if (isReservedKey(key)) this.#partCount--
     this.#keys.delete(key)
     this.#expiries.set(key, NEVER)
   }

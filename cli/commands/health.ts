@@ -2,6 +2,7 @@ import type { LiveHealthReport } from '../../learn/live/snapshot.ts'
 import { MIB } from '../cluster/cluster-status.ts'
 import { defineCommand } from '../command.ts'
 import { collectClusterState } from '../health/collect-findings.ts'
+import { describeRepairsAndScrubs } from '../health/damage-findings.ts'
 import {
   type CollectedClusterState,
   describeHealthProblems,
@@ -25,7 +26,7 @@ export const healthCommand = defineCommand({
     "$0 health --json | jq -r '.problems[]'": 'for other programs',
   },
   epilogue: [
-    'One address is enough: it finds and asks every data server and every coordinator: versions, disks, leader, leases, lag, members, certificates. deploy/prometheus-rules.yaml has the',
+    'One address is enough: it finds and asks every data server and every coordinator: versions, disks, leader, leases, lag, members, certificates, damage, scrubs. deploy/prometheus-rules.yaml has the',
     'same conditions as alerts, and `catenary lab --connect` shows them on a page. `catenary status` shows more about the chains.',
   ].join(' '),
   handler: async (args) => {
@@ -33,8 +34,15 @@ export const healthCommand = defineCommand({
     const problems = describeHealthProblems(findings)
     if (problems.length > 0) process.exitCode = 1
     const progress = describeOngoingClusterChanges(findings)
+    const integrity = describeRepairsAndScrubs(findings)
     if (args.json)
-      printJson({ healthy: problems.length === 0, problems, progress, processes: rowsOf(findings) })
+      printJson({
+        healthy: problems.length === 0,
+        problems,
+        progress,
+        integrity,
+        processes: rowsOf(findings),
+      })
     else printToStdout(formatHealthReport(findings, problems))
   },
 })
@@ -90,6 +98,7 @@ export function formatHealthReport(findings: CollectedClusterState, problems: re
   return [
     formatTable(HEAD, cellsOf(findings)),
     ...describeOngoingClusterChanges(findings),
+    ...describeRepairsAndScrubs(findings),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,
   ].join('\n')

@@ -10,6 +10,7 @@ import {
 } from '../cluster/cluster-status.ts'
 import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
 import type { CoordinatorProbeResult } from '../coordinators/member-states.ts'
+import { describeDamageProblems } from './damage-findings.ts'
 
 export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
   /** The coordinator's version, or null if it does not report one. */
@@ -49,6 +50,7 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...silentServers(findings),
     ...newestChainStatusNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? [] : reason)),
     ...listClusterAlarms(chains, servers),
+    ...describeDamageProblems(findings, Date.now()),
     ...versionProblems(findings),
     ...chains.flatMap(chainProblems),
     ...cutOffServers(findings),

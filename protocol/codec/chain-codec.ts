@@ -18,6 +18,7 @@ import {
   type Key,
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
+import { parseJsonOrThrow, type Schema } from '../json.ts'
 import { CHAIN_CONFIG_JSON_BYTES_MAX, PEER_MESSAGES_PER_PAYLOAD_MAX } from '../limits.ts'
 import {
   type HealthProbe,
@@ -26,6 +27,7 @@ import {
   isHealthProbeOrReply,
   type PeerMessage,
 } from '../peer-messages.ts'
+import { scrubProgressSchema, scrubRangeSchema, scrubSummarySchema } from '../scrub.ts'
 import { skipUnknownFields } from './added-fields.ts'
 import {
   readKeyField,
@@ -57,6 +59,9 @@ export interface PeerMessageWithChainId {
   readonly message: PeerMessage
 }
 
+/** Longest JSON text in a message of a scrub. The longest one lists 16 keys, whose bytes may be escaped. */
+const SCRUB_JSON_BYTES_MAX = 1024 * 1024
+
 const KIND = {
   append: 0,
   ack: 1,
@@ -78,6 +83,10 @@ const KIND = {
   'expiry-query': 18,
   'expiry-verdict': 19,
   pubsub: 20,
+  'scrub-request': 24,
+  'scrub-reply': 25,
+  'scrub-verdict': 26,
+  'scrub-ended': 27,
   probe: 30,
   'probe-reply': 31,
 } as const satisfies Record<PeerMessage['type'], number>
@@ -189,6 +198,24 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
     case 'slots-query':
     case 'slots-unwritten':
       writeSlotsMessage(to, message)
+      break
+    case 'scrub-request':
+      to.count(message.request)
+      writeLogPositions(to, message.at)
+      to.text(JSON.stringify(message.range))
+      to.text(JSON.stringify(message.progress))
+      break
+    case 'scrub-reply':
+      to.count(message.request)
+      to.flag(message.isBusy)
+      to.flag(message.summary !== null)
+      if (message.summary !== null) to.text(JSON.stringify(message.summary))
+      break
+    case 'scrub-verdict':
+      to.text(message.reason)
+      break
+    case 'scrub-ended':
+      to.text(JSON.stringify(message.progress))
       break
     default:
       unreachable(message)
@@ -332,7 +359,30 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
     case KIND['config-request']:
       return { type: 'config-request', epoch }
     default:
-      return readSlotsMessage(reader, kind, epoch)
+      return readScrubMessage(reader, kind, epoch) ?? readSlotsMessage(reader, kind, epoch)
+  }
+}
+
+/** @returns null if the message is of another kind. */
+function readScrubMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainMessage | null {
+  const json = <Value>(schema: Schema<Value>): Value =>
+    parseJsonOrThrow(schema, reader.text(SCRUB_JSON_BYTES_MAX), (problem) => new CodecError(problem))
+  switch (kind) {
+    case KIND['scrub-request']: {
+      const [request, at, range] = [reader.count(), readLogPosition(reader), json(scrubRangeSchema)]
+      return { type: 'scrub-request', epoch, request, at, range, progress: json(scrubProgressSchema) }
+    }
+    case KIND['scrub-reply']: {
+      const [request, isBusy] = [reader.count(), reader.flag()]
+      const summary = reader.flag() ? json(scrubSummarySchema) : null
+      return { type: 'scrub-reply', epoch, request, summary, isBusy }
+    }
+    case KIND['scrub-verdict']:
+      return { type: 'scrub-verdict', epoch, reason: reader.text() }
+    case KIND['scrub-ended']:
+      return { type: 'scrub-ended', epoch, progress: json(scrubProgressSchema) }
+    default:
+      return null
   }
 }
 

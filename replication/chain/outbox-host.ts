@@ -3,6 +3,7 @@ import type {
   CacheDelegationHolder,
   ReplicaOutbox,
   ResumedRequestEvent,
+  ScrubConditions,
   WriteAheadLogRecord,
 } from '../../chain/events.ts'
 import { hasCorruptLog } from '../../chain/recovery/decode-failures.ts'
@@ -35,6 +36,7 @@ export abstract class ChainOutboxHost
   implements ReplicaOutbox
 {
   abstract readonly replica: Replica
+  readonly scrubsItself = true
   /** Whether this iteration has had a reader that needs the server's lease, and one that wants to cache. */
   #needsLease = false
   #isCaching = false
@@ -89,6 +91,10 @@ export abstract class ChainOutboxHost
 
   setStoreAside(cause: 'damaged' | 'diverged', entries?: readonly Entry[]): boolean {
     return this.server.damage.setAside(this.chain, cause, entries)
+  }
+
+  get scrubConditions(): ScrubConditions {
+    return this.server.scrubs
   }
 
   reportDamage(reason: string): void {

@@ -28,6 +28,7 @@ import { runUnlessDamaged } from '../../chain/recovery/damage.ts'
 import { continueRecounts } from '../../chain/recovery/recount.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { sendReplicaReportIfChanged } from '../../chain/report.ts'
+import { onScrubMessage, onScrubTick, runScrub } from '../../chain/scrub/scrub.ts'
 import { isJoiner, localDurableSeq, ownMemberRecord } from '../../chain/state.ts'
 import { passesEpochFence, resendAfterEpochMismatch } from '../../chain/step.ts'
 import { answerWeakReadsAfterCatchUp, timeOutWeakReads } from '../../chain/weak-reads/weak-reads.ts'
@@ -186,6 +187,11 @@ function onMessage(
       return onExpiryQuery(replica, from, message, out)
     case 'expiry-verdict':
       return replica.expiry.verdicts.decide(message)
+    case 'scrub-request':
+    case 'scrub-reply':
+    case 'scrub-verdict':
+    case 'scrub-ended':
+      return onScrubMessage(replica, from, message, out)
     case 'slots-request':
     case 'slots-page':
     case 'slots-query':
@@ -268,6 +274,7 @@ function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
   dropReadsOfDisconnectedClients(replica, out)
   resetBackgroundStepLimits(replica)
   runUnlessDamaged(replica, out, continueRecounts)
+  onScrubTick(replica, out)
 }
 
 function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
@@ -283,6 +290,7 @@ function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
     ackDurable(state, out)
     startVersionQueryForReads(replica, out)
   }
+  runScrub(replica, out)
   sendReplicaReportIfChanged(replica, out)
 }
 

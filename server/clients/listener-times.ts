@@ -76,6 +76,8 @@ export class ListenerLatenciesAndFailures {
   /** Kinds of the requests answered in this iteration. */
   readonly #kinds = new Uint8Array(ANSWERS_MAX)
   readonly #stamps = new Int32Array(ANSWERS_MAX)
+  /** Number of successful requests since the start. */
+  answerCount = 0
   #answered = 0
   #stamp = 0
   #nowMs = 0
@@ -112,6 +114,7 @@ export class ListenerLatenciesAndFailures {
   endIteration(nowMs: number): void {
     const now = (nowMs * 1000) & MICROS_MASK
     const answered = this.#answered
+    this.answerCount += answered
     for (let i = 0; i < answered; ) {
       const from = i
       const kind = this.#kinds[i] ?? 0

@@ -24,6 +24,7 @@ import { DeferredApplyStore } from '../storage/deferred-store.ts'
 import type { CompactableFile } from '../storage/durable-store.ts'
 import { CommittedEntryMemoryBudget } from './log-memory-budget.ts'
 import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
+import { scrubStatus } from './scrub-driver.ts'
 
 /** Most bytes of changes that may wait in memory to be written to the stores, for all chains together. */
 const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
@@ -367,6 +368,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       heldEpoch: hosted.held?.epoch ?? 0,
       storeBacklogBytes: hosted.store.overlayBytes,
       ...(hosted.store.file !== undefined && { file: fileStatusOf(hosted.store.file) }),
+      scrub: scrubStatus(hosted.store),
       adoptedConfigurations: hosted.configurationCount ?? 0,
     }))
   }

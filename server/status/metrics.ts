@@ -2,7 +2,7 @@
 
 import { desiredChainLength } from '../../protocol/cluster.ts'
 import type { LinkHealth } from '../../protocol/health.ts'
-import type { DataServerStatus, HostedReplicaStatus } from '../../protocol/status.ts'
+import { type DataServerStatus, type HostedReplicaStatus, msWithoutScrub } from '../../protocol/status.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
 import {
   CERTIFICATE_METRICS,
@@ -26,7 +26,10 @@ export interface ServerMetricsSource extends CertificateMetricsSource {
 export const createServerMetricsPage = (
   look: () => ServerMetricsSource,
 ): PrometheusMetricsPage<ServerMetricsSource> =>
-  new PrometheusMetricsPage([...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_METRICS, ...REPLICAS], look)
+  new PrometheusMetricsPage(
+    [...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_METRICS, ...REPLICAS, ...DAMAGE],
+    look,
+  )
 
 const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
   {
@@ -262,5 +265,46 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
     'catenary_link_hop_seconds',
     'Smoothed time until the successor confirms an entry',
     ({ hopMs }) => hopMs / 1000,
+  ),
+]
+
+const DAMAGE: readonly MetricFamily<ServerMetricsSource>[] = [
+  defineGauge('catenary_replica_damaged', '1 from the discovery of damage until the repair', ({ status }) => {
+    const marked = new Set(status.damage?.marks.map(({ chain }) => chain))
+    const chains = new Set([...status.replicas.map(({ chain }) => chain), ...marked])
+    return Array.from(chains, (chain): MetricSample => [{ chain }, marked.has(chain) ? 1 : 0])
+  }),
+  defineCounter(
+    'catenary_damage_found_total',
+    'Replicas that were found damaged',
+    ({ status }) => status.damage?.found ?? 0,
+  ),
+  defineCounter(
+    'catenary_repairs_total',
+    'Damaged replicas that were rebuilt',
+    ({ status }) => status.damage?.repairs ?? 0,
+  ),
+  defineGauge(
+    'catenary_aside_folders',
+    'Folders with a store or a log that was set aside',
+    ({ status }) => status.damage?.aside.length ?? 0,
+  ),
+  defineGauge(
+    'catenary_aside_bytes',
+    'Size of the files that were set aside',
+    ({ status }) => status.damage?.aside.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,
+  ),
+  gaugeOfEach('catenary_scrub_running', '1 while a scrub runs', (of) => of.scrub?.isRunning ?? false),
+  gaugeOfEach(
+    'catenary_scrub_ended_timestamp_seconds',
+    'When the last scrub ended; 0 if none has',
+    (of) => (of.scrub?.endedAtWallMs ?? 0) / 1000,
+  ),
+  defineGauge('catenary_scrub_age_seconds', 'Time for which no scrub has ended', (source) => {
+    const now = { uptimeMs: source.status.uptimeMs, wallMs: Date.now() }
+    return each((of) => msWithoutScrub(of, now) / 1000)(source)
+  }),
+  gaugeOfEach('catenary_scrub_differences', 'Listed rows in which the members differ', (of) =>
+    of.serving ? (of.scrub?.differences.length ?? 0) : 0,
   ),
 ]

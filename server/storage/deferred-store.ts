@@ -16,6 +16,7 @@ import {
   type Millis,
   type SessionId,
 } from '../../protocol/ids.ts'
+import type { ScrubProgress } from '../../protocol/scrub.ts'
 import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
 
 /**
@@ -93,6 +94,16 @@ export class DeferredApplyStore implements DurableStore {
 
   get meta(): StoreMeta {
     return this.#current().meta
+  }
+
+  /** Returns `meta.scrub`, and leaves the delayed entries delayed. */
+  get scrubProgress(): ScrubProgress | undefined {
+    return this.#store.meta.scrub
+  }
+
+  /** Returns `meta.receivingSnapshot`, and leaves the delayed entries delayed. */
+  get isReceivingSnapshot(): boolean {
+    return this.#store.meta.receivingSnapshot
   }
 
   /** Whether no entry was applied after this position. It leaves the delayed entries delayed. */

@@ -17,6 +17,7 @@ import type {
   StoredItem,
   StoreMeta,
 } from '../../chain/store/clean-store.ts'
+import { withRowCounted } from '../../chain/store/clean-store.ts'
 import {
   EMPTY_LOG_POSITION,
   EMPTY_STORE_META,
@@ -187,7 +188,8 @@ export class LmdbStore implements DurableStore {
     this.#sessions.clear()
     this.#keyCount = 0
     this.#rowCount = 0
-    this.setMeta({ ...EMPTY_STORE_META, memberEpoch: this.#meta.memberEpoch })
+    this.#meta = { ...EMPTY_STORE_META, memberEpoch: this.#meta.memberEpoch }
+    this.setMeta({ applied: EMPTY_LOG_POSITION })
   }
 
   /**
@@ -210,8 +212,7 @@ export class LmdbStore implements DurableStore {
   }
 
   get meta(): StoreMeta {
-    const { memberEpoch, receivingSnapshot } = this.#meta
-    return { applied: this.#applied, memberEpoch, receivingSnapshot }
+    return { ...this.#meta, applied: this.#applied }
   }
 
   expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiryIndexEntry[] {
@@ -357,6 +358,7 @@ export class LmdbStore implements DurableStore {
 
   #count(key: Key, by: 1 | -1): void {
     this.#rowCount += by
+    this.#meta = withRowCounted(this.#meta, key, by)
     if (isReservedKey(key)) this.hasParts = true
     else this.#keyCount += by
   }
@@ -501,13 +503,18 @@ export class LmdbStore implements DurableStore {
   #load(): void {
     const meta = this.#file.readMeta()
     if (meta === null) return
-    const { keyCount, rowCount, applied, memberEpoch, receivingSnapshot } = meta
+    const { keyCount, rowCount, applied, memberEpoch, receivingSnapshot, scrub, countedRows } = meta
     this.#rowCount = rowCount
     this.#keyCount = keyCount
     this.storedBytes = this.#file.items.bytes
     this.hasParts = this.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 1 }).length > 0
     this.#applied = { epoch: applied.epoch, seq: asSeq(applied.seq) }
-    this.#meta = { memberEpoch, receivingSnapshot }
+    this.#meta = {
+      memberEpoch,
+      receivingSnapshot,
+      ...(scrub && { scrub }),
+      ...(countedRows && { countedRows }),
+    }
     for (const session of this.#file.readSessions()) this.#sessions.put(session)
   }
 }

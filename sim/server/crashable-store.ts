@@ -1,9 +1,11 @@
 import type { CleanStore, ClientSessionRecord, StoredItem, StoreMeta } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import { asKey, asSessionId } from '../../protocol/ids.ts'
+import { asKey, asSeq, asSessionId, type Key } from '../../protocol/ids.ts'
 
 export type DeferredStoreWrite = (store: MemoryStore) => void
+
+const STALE_VALUE = new TextEncoder().encode('stale')
 
 /** Writes that reach the disk together or not at all. */
 export interface AtomicStoreWriteBatch {
@@ -25,6 +27,30 @@ export class CrashableStore extends MemoryStore {
   #sealCount = 0
   /** Called for each entry that is applied. The same entry may be applied more than once. */
   onApply: (entry: Entry) => void = () => {}
+
+  /** Whether `tamperWithRow` was ever called. */
+  wasTamperedWith = false
+  #lostRowCount = 0
+
+  /**
+   * Deletes an item or gives it an older version and another value, as a lost write of the disk would. No
+   * checksum shows that, and `rowCount` stays as it is. A crash undoes it.
+   */
+  tamperWithRow(key: Key, how: 'missing' | 'stale'): void {
+    const { meta } = this
+    const item = super.get(key)
+    if (item === null) return
+    this.wasTamperedWith = true
+    const writes = [{ ...item, key, value: null }]
+    super.apply({ ...meta.applied, origin: null, writes, sessions: null, copied: [item.version] })
+    if (how === 'missing') this.#lostRowCount++
+    else super.putSnapshotItem({ ...item, key, value: STALE_VALUE, version: asSeq(item.version - 1) })
+    super.setMeta(meta)
+  }
+
+  override get rowCount(): number {
+    return super.rowCount + this.#lostRowCount
+  }
 
   /** The state that survives any crash. */
   get flushed(): CleanStore {
@@ -63,6 +89,7 @@ export class CrashableStore extends MemoryStore {
     this.flushSealed(kept)
     this.#open = []
     this.#sealed = []
+    this.#lostRowCount = 0
     const { items, sessions, meta } = dumpStoreContent(this.#flushed)
     super.clear()
     for (const item of items) super.putSnapshotItem(item)
@@ -99,6 +126,7 @@ export class CrashableStore extends MemoryStore {
   }
 
   override clear(): void {
+    this.#lostRowCount = 0
     super.clear()
     this.wrote((store) => store.clear())
   }

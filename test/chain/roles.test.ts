@@ -89,6 +89,16 @@ const MOVED = {
   rowCount: null,
 } as const
 
+const SCRUB = {
+  order: null,
+  isRunning: false,
+  cursor: null,
+  rows: 0,
+  beganAtWallMs: 1,
+  endedAtWallMs: 2,
+  differences: [],
+}
+
 function eventOf(
   type: EventType,
   { world, server }: { world: ChainWorld; server: ChainServer },
@@ -194,6 +204,16 @@ function eventOf(
       return message(asServerId('n3'), { type, epoch, query: 7, keys: [asKey('a')] })
     case 'expiry-verdict':
       return message(asServerId('n1'), { type, epoch, query: 7, wallMs: asMillis(1), upTo: asSeq(1) })
+    case 'scrub-request': {
+      const range = { type: 'rows', table: 'items', after: null, limit: 1 } as const
+      return message(above, { type, epoch, request: 1, at: { epoch, seq: asSeq(9) }, range, progress: SCRUB })
+    }
+    case 'scrub-reply':
+      return message(asServerId('n3'), { type, epoch, request: 1, summary: null, isBusy: false })
+    case 'scrub-verdict':
+      return message(asServerId('n1'), { type, epoch, reason: 'outvoted' })
+    case 'scrub-ended':
+      return message(asServerId('n1'), { type, epoch, progress: SCRUB })
     case 'config-request':
       return message(above, { type, epoch: asEpoch(0) })
     // The next messages belong to a move of slots between two chains. In this test, no such move is in
@@ -230,6 +250,7 @@ function summary(effect: Effect): string {
     case 'recall':
       return `recall:${effect.key}`
     case 'flush-store':
+    case 'damage':
       return effect.type
   }
 }
@@ -278,6 +299,10 @@ const OUTSIDE: Record<EventType, Expected> = {
   'slots-unwritten': '-',
   'expiry-query': '-',
   'expiry-verdict': '-',
+  'scrub-request': '-',
+  'scrub-reply': '-',
+  'scrub-verdict': '-',
+  'scrub-ended': '-',
 }
 
 const TABLE: Record<Role, Record<EventType, Expected>> = {
@@ -316,6 +341,10 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-unwritten': '-',
     'expiry-query': '-',
     'expiry-verdict': '-',
+    'scrub-request': '-',
+    'scrub-reply': '-',
+    'scrub-verdict': 'damage',
+    'scrub-ended': '-',
   },
   waiting: {
     clock: '-',
@@ -351,6 +380,10 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-unwritten': '-',
     'expiry-query': '-',
     'expiry-verdict': '-',
+    'scrub-request': '-',
+    'scrub-reply': '-',
+    'scrub-verdict': 'damage',
+    'scrub-ended': '-',
   },
   head: {
     clock: '-',
@@ -386,6 +419,10 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-unwritten': '-',
     'expiry-query': 'expiry-verdict:n3',
     'expiry-verdict': '-',
+    'scrub-request': 'scrub-request:n2',
+    'scrub-reply': '-',
+    'scrub-verdict': 'damage',
+    'scrub-ended': '-',
   },
   middle: {
     clock: '-',
@@ -421,6 +458,10 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-unwritten': '-',
     'expiry-query': '-',
     'expiry-verdict': '-',
+    'scrub-request': 'scrub-request:n3',
+    'scrub-reply': '-',
+    'scrub-verdict': 'damage',
+    'scrub-ended': '-',
   },
   tail: {
     clock: '-',
@@ -456,6 +497,10 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-unwritten': '-',
     'expiry-query': '-',
     'expiry-verdict': '-',
+    'scrub-request': '-',
+    'scrub-reply': '-',
+    'scrub-verdict': 'damage',
+    'scrub-ended': '-',
   },
   only: {
     clock: '-',
@@ -491,6 +536,10 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'slots-unwritten': '-',
     'expiry-query': 'expiry-verdict:n3',
     'expiry-verdict': '-',
+    'scrub-request': '-',
+    'scrub-reply': '-',
+    'scrub-verdict': 'damage',
+    'scrub-ended': '-',
   },
   retired: OUTSIDE,
 }
@@ -516,7 +565,7 @@ test('EpochFence: a message of an older epoch changes nothing, and is answered w
     'snapshot-ack',
   ]
   types.push('version-query', 'version-reply', 'barrier', 'barrier-reply', 'config-request')
-  types.push('expiry-query', 'expiry-verdict')
+  types.push('expiry-query', 'expiry-verdict', 'scrub-request', 'scrub-reply', 'scrub-verdict', 'scrub-ended')
   for (const role of ['head', 'middle', 'tail', 'joiner', 'waiting'] as const) {
     for (const type of types) {
       const { world, server } = worldOf(role)

@@ -34,6 +34,11 @@ const ALERTS: Readonly<Record<string, Readonly<Record<string, readonly [number, 
   NoLease: { 'catenary_hears_coordinators{instance="n1"}': [1, 0] },
   ReplicaLags: { catenary_link_lag_entries: [10_000, 10_001] },
   UnreadableEntry: { catenary_unreadable_entry: [Number.NaN, 7] },
+  ReplicaDamaged: { catenary_replica_damaged: [0, 1] },
+  ReplicaRepaired: { catenary_repairs_total: [0, 1] },
+  MembersDiffer: { 'catenary_scrub_differences{chain="c0"}': [0, 1] },
+  FilesAside: { catenary_aside_folders: [0, 1] },
+  ScrubOverdue: { 'catenary_scrub_age_seconds{chain="c0"}': [7 * 86_400, 7 * 86_400 + 1] },
   CertificateExpires: { catenary_certificate_seconds: [14 * 86_400, 14 * 86_400 - 1] },
   SeveralVersions: {
     'catenary_version{version="1"}': [1, 1],
@@ -48,11 +53,17 @@ const seriesOf = (alerts: readonly string[], which: 0 | 1): Series =>
       .map(([name, values]) => [name, values[which]]),
   )
 
-/** Expects that exactly these alerts fire after 70 minutes. A series with the value NaN does not exist. */
+/**
+ * Expects that exactly these alerts fire after 70 minutes. A series with the value NaN does not exist, and a
+ * counter begins at 0.
+ */
 function expectAlerts(alerts: readonly string[]): void {
   const input = Object.entries({ ...seriesOf(Object.keys(ALERTS), 0), ...seriesOf(alerts, 1) })
     .filter(([, value]) => !Number.isNaN(value))
-    .map(([series, value]) => ({ series, values: `${value}+0x70` }))
+    .map(([series, value]) => ({
+      series,
+      values: series.endsWith('_total') ? `0 ${value}+0x69` : `${value}+0x70`,
+    }))
   const firing = {
     expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
     eval_time: '70m',

@@ -57,6 +57,7 @@ export type Effect =
   | { readonly type: 'report'; readonly report: ReplicaReport }
   | { readonly type: 'recall'; readonly holder: CacheDelegationHolder; readonly key: Key }
   | { readonly type: 'flush-store' }
+  | { readonly type: 'damage'; readonly reason: string }
 
 /** The messages in flight from one server to another, in order. */
 export interface Link {
@@ -151,6 +152,14 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     this.#show({ type: 'recall', holder, key }, () => `asks ${holder.client} to return ${key}`)
   }
 
+  get scrubConditions() {
+    return { order: this.#world.scrubOrder, isBusy: false, runningCount: 1 }
+  }
+
+  reportDamage(reason: string): void {
+    this.#show({ type: 'damage', reason }, () => `is damaged: ${reason}`)
+  }
+
   note(text: string): void {
     this.#world.note(() => `    ${this.id}: ${text}`)
   }
@@ -178,6 +187,8 @@ export class ChainWorld {
   /** Called at the end of each iteration of a server's event loop. */
   onIteration: ((server: ChainServer) => void) | null = null
   nowMs = 1000
+  /** The id of the operator's order to scrub now. */
+  scrubOrder: string | null = null
   /** Number of snapshots that replicas have begun to receive. */
   snapshots = 0
   readonly #queues = new Map<string, Link>()

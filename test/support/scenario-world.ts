@@ -27,6 +27,7 @@ import {
   type LogPosition,
   type RequestId,
 } from '../../protocol/ids.ts'
+import type { ScrubRange } from '../../protocol/scrub.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { type ChainServer, ChainWorld, type Effect, type WorldOptions } from './chain-world.ts'
 
@@ -160,6 +161,15 @@ export class ScenarioWorld {
       }
       case 'disk-fails':
         return this.#iterate(first, { type: 'storage-failed', reason: 'no space left' })
+      case 'order-scrub':
+        this.#running.scrubOrder = `order at ${this.#running.nowMs}`
+        return
+      case 'row-missing':
+      case 'row-stale':
+        return this.#server(first).store.tamperWithRow(
+          asKey(words[1] ?? ''),
+          verb === 'row-stale' ? 'stale' : 'missing',
+        )
       case 'settle':
         return this.#settle()
       case 'show':
@@ -376,7 +386,7 @@ export class ScenarioWorld {
 
   #onEffect(server: ChainServer, effect: Effect): void {
     const line = this.#describe(effect)
-    if (!this.#quiet || effect.type === 'reply' || effect.type === 'report' || effect.type === 'recall')
+    if (!this.#quiet || ['reply', 'report', 'recall', 'damage'].includes(effect.type))
       this.#lines.push(`${server.id} ${line}`)
   }
 
@@ -394,6 +404,8 @@ export class ScenarioWorld {
         return `asks ${effect.holder.client}/${effect.holder.call} to return ${effect.key}`
       case 'flush-store':
         return 'flush-store'
+      case 'damage':
+        return `is damaged: ${effect.reason}`
     }
   }
 }
@@ -424,6 +436,11 @@ function showEntry({ epoch, seq, writes, origin, sessions }: Entry): string {
   if (sessions?.expired !== undefined) parts.push(`expired=${sessions.expired.join(',')}`)
   return `${epoch}/${seq}{${parts.join(' ')}}`
 }
+
+const showScrubRange = (range: ScrubRange) =>
+  range.type === 'row'
+    ? `${range.table} row=${range.row.key}`
+    : `${range.table} after=${range.after?.key ?? '-'} limit=${range.limit}`
 
 function describeRecord(record: WriteAheadLogRecord): string {
   switch (record.type) {
@@ -474,6 +491,14 @@ function describeMessage(message: ChainMessage): string {
       return `${head} move=${message.move}`
     case 'slots-page':
       return `${head} [${message.items.map(({ key }) => key).join(' ')}]${message.isLast ? ' last' : ''}`
+    case 'scrub-request':
+      return `${head} at=${showPosition(message.at)} ${showScrubRange(message.range)}`
+    case 'scrub-reply':
+      return `${head} ${message.summary === null ? 'no summary' : `rows=${message.summary.count}`}`
+    case 'scrub-verdict':
+      return head
+    case 'scrub-ended':
+      return `${head} [${message.progress.differences.map((difference) => difference.text).join('; ')}]`
     case 'config':
     case 'config-request':
       return head

@@ -6,6 +6,7 @@ import * as v from 'valibot'
 import type { ClientSessionRecord } from '../../../chain/store/clean-store.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
 import { epochSchema, parseJsonOrThrow, type Schema, seqSchema } from '../../../protocol/json.ts'
+import { countedRowsSchema, scrubProgressSchema } from '../../../protocol/scrub.ts'
 import { asError } from '../../../runtime/as-error.ts'
 import { checkDiskHasRoom } from '../../../runtime/storage/disk-space.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
@@ -82,6 +83,8 @@ const metaSchema: Schema<StoredMeta> = v.object({
   receivingSnapshot: v.boolean(),
   keyCount: v.number(),
   rowCount: v.number(),
+  scrub: v.exactOptional(scrubProgressSchema),
+  countedRows: v.exactOptional(v.nullable(countedRowsSchema)),
   format: v.number(),
 })
 

@@ -30,6 +30,7 @@ import {
 } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import type { PeerMessage } from '../../../protocol/peer-messages.ts'
+import { SCRUB_TABLES } from '../../../protocol/scrub.ts'
 
 /** Strips the literal types that fast-check infers, so that unions can be put together. */
 const one = <T>(...options: Arbitrary<T>[]): Arbitrary<T> => fc.oneof(...options)
@@ -294,6 +295,24 @@ export const entry: Arbitrary<Entry> = fc.record(
 )
 const movedUpTo = { upTo: orNull(position), after: orNull(key), hasAll: fc.boolean() }
 
+const scrubTable = fc.constantFrom(...SCRUB_TABLES)
+const scrubRow = fc.record({ number: count, key })
+const scrubRange = fc.oneof(
+  fc.record({ type: kind('rows'), table: scrubTable, after: orNull(scrubRow), limit: count }),
+  fc.record({ type: kind('row'), table: scrubTable, row: scrubRow }),
+)
+const scrubProgress = fc.record({
+  order: orNull(text),
+  isRunning: fc.boolean(),
+  cursor: orNull(fc.record({ table: scrubTable, after: orNull(scrubRow) })),
+  rows: count,
+  beganAtWallMs: count,
+  endedAtWallMs: count,
+  differences: fc.array(fc.record({ table: scrubTable, row: scrubRow, text, wasUndecided: fc.boolean() }), {
+    maxLength: 2,
+  }),
+})
+
 const transfer = fc.oneof(fc.constant(-1), count)
 const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   fc.record({
@@ -364,6 +383,23 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   fc.record({ type: kind('slots-query'), epoch, move: count, query: count }),
   fc.record({ type: kind('expiry-query'), epoch, query: count, keys: fc.array(key, { maxLength: 4 }) }),
   fc.record({ type: kind('expiry-verdict'), epoch, query: count, wallMs: millis, upTo: seq }),
+  fc.record({
+    type: kind('scrub-request'),
+    epoch,
+    request: count,
+    at: fc.record({ epoch, seq }),
+    range: scrubRange,
+    progress: scrubProgress,
+  }),
+  fc.record({
+    type: kind('scrub-reply'),
+    epoch,
+    request: count,
+    summary: orNull(fc.record({ count, digest: count, last: orNull(scrubRow), version: count })),
+    isBusy: fc.boolean(),
+  }),
+  fc.record({ type: kind('scrub-verdict'), epoch, reason: text }),
+  fc.record({ type: kind('scrub-ended'), epoch, progress: scrubProgress }),
   fc.record({ type: kind('slots-unwritten'), epoch, query: count }),
   fc.record({
     type: kind('slots-request'),

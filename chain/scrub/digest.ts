@@ -1,0 +1,47 @@
+const float = new DataView(new ArrayBuffer(8))
+
+/**
+ * A 53-bit hash of a sequence of fields, from two lanes with the rounds of MurmurHash3 and xxHash. It detects
+ * accidents, not attacks. Each field includes its length, so bytes cannot move from one field to the next.
+ */
+export class RowDigest {
+  #a = 0
+  #b = 0
+
+  get value(): number {
+    return (this.#a >>> 0) * 2 ** 21 + (this.#b >>> 11)
+  }
+
+  addNumber(number: number): void {
+    float.setFloat64(0, number + 0) // the addition turns -0 into 0
+    this.#add(float.getInt32(0))
+    this.#add(float.getInt32(4))
+  }
+
+  addText(text: string): void {
+    this.#add(text.length)
+    // Beyond the end, `charCodeAt` returns NaN, which counts as 0.
+    for (let i = 0; i < text.length; i += 2) this.#add(text.charCodeAt(i) | (text.charCodeAt(i + 1) << 16))
+  }
+
+  addBytes(bytes: Uint8Array): void {
+    this.#add(bytes.length)
+    let i = 0
+    for (; i + 4 <= bytes.length; i += 4)
+      this.#add(
+        (bytes[i] ?? 0) |
+          ((bytes[i + 1] ?? 0) << 8) |
+          ((bytes[i + 2] ?? 0) << 16) |
+          ((bytes[i + 3] ?? 0) << 24),
+      )
+    for (; i < bytes.length; i++) this.#add(bytes[i] ?? 0)
+  }
+
+  #add(word: number): void {
+    const mixed = Math.imul(rotate(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593)
+    this.#a = (Math.imul(rotate(this.#a ^ mixed, 13), 5) + 0xe6546b64) | 0
+    this.#b = Math.imul(rotate((this.#b + Math.imul(word, 0x85ebca77)) | 0, 13), 0x9e3779b1)
+  }
+}
+
+const rotate = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits))

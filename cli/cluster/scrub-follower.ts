@@ -1,0 +1,114 @@
+/** Follows an ordered scrub through the statuses of the servers, for `catenary scrub`. */
+import type { ServerStatus } from '../../client/index.ts'
+import { describeDamageMark, describeDifferences, describeRepair } from '../health/damage-findings.ts'
+import { collectReportedChains, type ReportedChain, statusesOfAnsweringServers } from './cluster-status.ts'
+
+interface ScrubFollowerOptions {
+  readonly order: string
+  readonly chains: readonly string[]
+  /** The statuses from before the order. */
+  readonly before: readonly ServerStatus[]
+  /** A chain is given up if its scrub makes no progress for this long. */
+  readonly patienceMs: number
+}
+
+interface ChainScrub {
+  rows: number
+  share: number
+  progressAtMs: number | null
+  /** Null while the scrub runs. Then what it has found, apart from damaged members. */
+  findings: string[] | null
+}
+
+export class ScrubFollower {
+  readonly #options: ScrubFollowerOptions
+  readonly #chains: ReadonlyMap<string, ChainScrub>
+  /** The newest sentence about each damaged replica, by server and chain. */
+  readonly #damage = new Map<string, string>()
+
+  constructor(options: ScrubFollowerOptions) {
+    this.#options = options
+    this.#chains = new Map(
+      options.chains.map((chain) => [chain, { rows: 0, share: 0, progressAtMs: null, findings: null }]),
+    )
+  }
+
+  look(servers: readonly ServerStatus[], nowMs: number): void {
+    const reported = collectReportedChains(servers)
+    this.#noteDamage(servers, reported)
+    const configs = statusesOfAnsweringServers(servers).flatMap(({ configurations }) => configurations)
+    for (const [name, scrub] of this.#chains) {
+      if (configs.some(({ chain, removed }) => chain === name && removed)) scrub.findings ??= []
+      const picture = reported.find(({ chain }) => chain === name)
+      if (scrub.findings === null) scrub.findings = this.#follow({ name, scrub, picture }, servers, nowMs)
+      if (scrub.findings !== null) scrub.share = 1
+    }
+  }
+
+  /** @returns null while the chain's scrub runs, and then its findings. */
+  #follow(
+    { name, scrub, picture }: { name: string; scrub: ChainScrub; picture: ReportedChain | undefined },
+    servers: readonly ServerStatus[],
+    nowMs: number,
+  ): string[] | null {
+    const { order, patienceMs } = this.#options
+    const serving = picture?.members.filter((member) => member.serving) ?? []
+    const isDamaged = (member: string) =>
+      servers.some(
+        ({ server, status }) =>
+          server === member && status?.damage?.marks.some(({ chain }) => chain === name),
+      )
+    const states = serving
+      .filter(({ server }) => !isDamaged(server))
+      .map(({ server }) => {
+        const state = picture?.rows.find((row) => row.server === server)?.replica.scrub
+        return { server, state: state?.order === order ? state : null }
+      })
+    const running = states.filter(({ state }) => state?.isRunning !== false)
+    const begun = states.flatMap(({ state }) => state ?? [])
+    if (begun.length > 0) {
+      const rows = Math.min(...begun.map((state) => state.rows))
+      if (rows !== scrub.rows) scrub.progressAtMs = nowMs
+      scrub.rows = rows
+      scrub.share = Math.min(...begun.map((state) => state.share))
+    }
+    scrub.progressAtMs ??= nowMs
+    if (picture !== undefined && serving.length > 0 && running.length === 0)
+      return describeDifferences(picture)
+    if (nowMs - scrub.progressAtMs < patienceMs) return null
+    const where = running.length === 0 ? '' : ` at ${running.map(({ server }) => server).join(' and ')}`
+    return [`the scrub of ${name} makes no progress${where}, and did not end: see \`catenary health\``]
+  }
+
+  #noteDamage(servers: readonly ServerStatus[], chains: readonly ReportedChain[]): void {
+    for (const status of statusesOfAnsweringServers(servers)) {
+      const { server, damage } = status
+      if (damage === undefined) continue
+      const before = this.#options.before.find((other) => other.server === server)?.status?.damage
+      const { lastRepair, marks } = damage
+      if (lastRepair !== null && lastRepair.atWallMs !== before?.lastRepair?.atWallMs)
+        this.#damage.set(`${server} ${lastRepair.chain}`, describeRepair(server, lastRepair))
+      for (const mark of marks)
+        this.#damage.set(`${server} ${mark.chain}`, describeDamageMark(status, mark, { chains, servers }))
+    }
+  }
+
+  get isOver(): boolean {
+    return [...this.#chains.values()].every(({ findings }) => findings !== null)
+  }
+
+  /** How much of the scrub is done, from 0 to 1. Each chain counts the same. */
+  get share(): number {
+    return [...this.#chains.values()].reduce((sum, { share }) => sum + share / this.#chains.size, 0)
+  }
+
+  /** The rows that were read. A row counts once, however many members have it. */
+  get rows(): number {
+    return [...this.#chains.values()].reduce((sum, { rows }) => sum + rows, 0)
+  }
+
+  /** One sentence for each thing that was found. */
+  get findings(): string[] {
+    return [...this.#damage.values(), ...[...this.#chains.values()].flatMap(({ findings }) => findings ?? [])]
+  }
+}

@@ -1,0 +1,117 @@
+import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import cliProgress from 'cli-progress'
+import type { CoordinatorClient } from '../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { Client } from '../../client/index.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { readClusterMetadata } from '../cluster/cluster-tree.ts'
+import { ScrubFollower } from '../cluster/scrub-follower.ts'
+import { completeTargetWithDataServers } from '../cluster/server-statuses.ts'
+import { defineCommand } from '../command.ts'
+import { parseDurationMs } from '../options/parse-values.ts'
+import {
+  exitWithSignalStatus,
+  formatShortDuration,
+  printJson,
+  printToStderr,
+  printToStdout,
+  waitForInterrupt,
+} from '../output/print.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../target/connect-coordinators.ts'
+import { jsonOption, withStoreClientForTarget } from '../target/connect-store.ts'
+import { resolveClusterTarget } from '../target/target.ts'
+
+const LOOK_EVERY_MS = 250
+/** A failover holds a scrub up for some seconds, so a shorter `--timeout` would give up too early. */
+const PATIENCE_MS_MIN = 30_000
+
+export const scrubCommand = defineCommand({
+  command: 'scrub',
+  describe: 'Read all rows now, and compare the members of each chain',
+  options: { ...jsonOption, ...coordinatorConnectionOptions },
+  examples: {
+    '$0 scrub': 'exit status 0: nothing was found; 1: damage was found, or the scrub did not end',
+    "$0 scrub --json | jq -r '.findings[]'": 'for other programs',
+  },
+  epilogue: [
+    'Each chain also scrubs itself slowly, once a day. This scrub is faster, but slows down while the servers have many requests. A damaged member is rebuilt from a good one by itself; `catenary health` shows when that is done.',
+    'After Ctrl-C, the scrub goes on slowly in the background.',
+  ].join('\n'),
+  handler: (args) =>
+    withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session) => {
+      const patienceMs = Math.max(parseDurationMs(args.timeout, '--timeout'), PATIENCE_MS_MIN)
+      const chains = (await readClusterMetadata(session)).chains.map(({ chain }) => chain)
+      const target = await completeTargetWithDataServers(resolveClusterTarget(args))
+      const ended = await withStoreClientForTarget(target, (client) =>
+        Promise.race([waitForInterrupt(), scrubNow(session, client, chains, patienceMs)]),
+      )
+      if (typeof ended === 'string') {
+        printToStderr('the scrub goes on slowly in the background; `catenary health` shows its result')
+        await session.close()
+        return exitWithSignalStatus(ended)
+      }
+      const { findings, rows, tookMs } = ended
+      if (findings.length > 0) process.exitCode = 1
+      if (args.json) return printJson({ clean: findings.length === 0, ...ended })
+      for (const finding of findings) printToStdout(`! ${finding}`)
+      const result = findings.length === 0 ? 'no damage was found' : `${findings.length} to look at`
+      printToStdout(`${rows} rows scrubbed in ${formatShortDuration(tookMs)}: ${result}`)
+    }),
+})
+
+/** Orders a scrub, and follows it until it has ended or stalled in every chain. */
+async function scrubNow(session: CoordinatorClient, client: Client, chains: string[], patienceMs: number) {
+  const order = randomUUID()
+  const before = await client.status()
+  await placeOrder(session, order)
+  const begunMs = performance.now()
+  const follower = new ScrubFollower({ order, chains, before, patienceMs })
+  const progress = showProgress()
+  try {
+    do {
+      await sleep(LOOK_EVERY_MS)
+      follower.look(await client.status(), performance.now())
+      progress.update(follower.share)
+    } while (!follower.isOver)
+  } finally {
+    progress.stop()
+  }
+  return { findings: follower.findings, rows: follower.rows, tookMs: Math.round(performance.now() - begunMs) }
+}
+
+/** The order is one ephemeral znode, so it ends with this command, and a second command waits for the first. */
+async function placeOrder(session: CoordinatorClient, order: string): Promise<void> {
+  for (let tries = 0; ; tries++) {
+    try {
+      await session.create(CLUSTER_ZNODE_PATHS.scrubOrder, order, { ephemeral: true })
+      return
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+    }
+    if (tries === 0) printToStderr('waiting for another `catenary scrub` to end')
+    await sleep(LOOK_EVERY_MS)
+  }
+}
+
+/** Shows a bar on a terminal. Otherwise prints a line for every tenth. */
+function showProgress(): { update(share: number): void; stop(): void } {
+  if (!process.stderr.isTTY) {
+    let shown = -1
+    const update = (share: number) => {
+      const percent = 10 * Math.floor(10 * share)
+      if (percent > shown) printToStderr(`${new Date().toISOString()}  ${percent} % scrubbed`)
+      shown = Math.max(shown, percent)
+    }
+    return { update, stop: () => {} }
+  }
+  const bar = new cliProgress.SingleBar(
+    { format: 'scrubbing |{bar}| {percentage}%  {eta_formatted} left', clearOnComplete: true, etaBuffer: 50 },
+    cliProgress.Presets.shades_classic,
+  )
+  bar.start(1000, 0)
+  return { update: (share) => bar.update(Math.floor(1000 * share)), stop: () => bar.stop() }
+}

@@ -1,0 +1,128 @@
+/** Says what damage was found, what was repaired, which files lie aside, and when each chain was scrubbed. */
+import type { ServerStatus } from '../../client/index.ts'
+import { REPLICATION_PROTOCOLS, type ReplicationProtocolTraits } from '../../protocol/replication.ts'
+import {
+  type DamageStatus,
+  type DataServerStatus,
+  type FilesSetAside,
+  msWithoutScrub,
+} from '../../protocol/status.ts'
+import { formatBinaryBytes } from '../../runtime/number-text.ts'
+import { type ReportedChain, statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
+
+interface ReportedCluster {
+  readonly chains: readonly ReportedChain[]
+  readonly servers: readonly ServerStatus[]
+}
+
+const DAY_MS = 86_400_000
+/** deploy/prometheus-rules.yaml has the same limit. */
+const DAYS_WITHOUT_SCRUB_MAX = 7
+const GUIDE = '"Damaged data" in docs/OPERATIONS.md'
+
+/** Returns one sentence per problem, with its remedy. */
+export function describeDamageProblems(cluster: ReportedCluster, wallMs: number): string[] {
+  return [
+    ...statusesOfAnsweringServers(cluster.servers).flatMap((status) => [
+      ...(status.damage?.marks ?? []).map((mark) => describeDamageMark(status, mark, cluster)),
+      ...(status.damage?.aside ?? []).map((files) => describeFilesAside(status.server, files)),
+    ]),
+    ...cluster.chains.flatMap(describeDifferences),
+    ...cluster.chains.flatMap((chain) => describeOverdueScrub(chain, cluster.servers, wallMs)),
+  ]
+}
+
+/** Returns sentences that need no action: the repairs, and the state of the scrubs. */
+export function describeRepairsAndScrubs({ chains, servers }: ReportedCluster): string[] {
+  const repairs = statusesOfAnsweringServers(servers).flatMap(({ server, damage }) => {
+    if (!damage?.lastRepair) return []
+    const others = damage.repairs > 1 ? `. It has had ${damage.repairs} repairs since its start` : ''
+    return describeRepair(server, damage.lastRepair) + others
+  })
+  const running = chains.flatMap((picture) => {
+    const scrub = scrubsOfMembers(picture)[0]
+    return scrub?.isRunning ? `${picture.chain} is being scrubbed: ${Math.floor(100 * scrub.share)} %` : []
+  })
+  return [...repairs, ...running, ...describeLastScrub(chains)]
+}
+
+export function describeDamageMark(
+  { server, cluster }: DataServerStatus,
+  { chain, reason }: DamageStatus['marks'][number],
+  { chains, servers }: ReportedCluster,
+): string {
+  const found = `${server} has damaged data of ${chain}: ${reason}`
+  const replication = cluster?.replication ?? 'craq'
+  const traits: ReplicationProtocolTraits = REPLICATION_PROTOCOLS[replication]
+  if (!traits.rebuildsDamagedMembers)
+    return `${found}. The replication ${replication} does not repair that: see ${GUIDE}`
+  const members = chains.find((picture) => picture.chain === chain)?.members ?? []
+  const hasGoodMember = statusesOfAnsweringServers(servers).some(
+    ({ server: other, damage }) =>
+      members.some((member) => member.server === other && member.serving) &&
+      !damage?.marks.some((mark) => mark.chain === chain),
+  )
+  return hasGoodMember
+    ? `${found}. It is being rebuilt from another member: check its disk`
+    : `${found}. No good member serves, so it cannot be rebuilt. Do not empty its directory: see ${GUIDE}`
+}
+
+export const describeRepair = (
+  server: string,
+  { chain, reason, atWallMs }: NonNullable<DamageStatus['lastRepair']>,
+): string => `${server} had damaged data of ${chain}, and was repaired at ${timeText(atWallMs)}: ${reason}`
+
+function describeFilesAside(server: string, { path, cause, chain, bytes }: FilesSetAside): string {
+  const where = `aside in ${path} (${formatBinaryBytes(bytes)})`
+  if (cause === 'diverged')
+    return `${server} keeps writes that ${chain} lacks ${where}: save what you need, and remove that folder`
+  const what = cause === 'log' ? 'a damaged log' : `its damaged store of ${chain}`
+  return `${server} keeps ${what} ${where}: it deletes that folder once it is rebuilt`
+}
+
+/** Returns one sentence if a scrub has found rows in which the members differ. */
+export function describeDifferences(picture: ReportedChain): string[] {
+  const { chain, members } = picture
+  const { differences = [], isRunning = false } = scrubsOfMembers(picture)[0] ?? {}
+  if (differences.length === 0) return []
+  const count = differences.length > 1 ? ` in at least ${differences.length} rows` : ''
+  const found = `the members of ${chain} differ${count}: ${differences[0]}`
+  if (isRunning) return [`${found}. The running scrub decides at its end which member is damaged`]
+  return [
+    `${found}. Nothing shows which is right, so no member is overwritten. The log of ${members[0]?.server} names the keys: write them again, or see ${GUIDE}`,
+  ]
+}
+
+function describeOverdueScrub(picture: ReportedChain, servers: readonly ServerStatus[], wallMs: number) {
+  const ages = memberRows(picture).map(({ server, replica }) => {
+    const uptimeMs = servers.find((other) => other.server === server)?.status?.uptimeMs ?? 0
+    return msWithoutScrub(replica, { uptimeMs, wallMs })
+  })
+  const days = Math.min(...ages) / DAY_MS
+  if (ages.length === 0 || days <= DAYS_WITHOUT_SCRUB_MAX) return []
+  return `no scrub of ${picture.chain} has ended for ${Math.floor(days)} days: run \`catenary scrub\``
+}
+
+/** Describes all chains in one sentence, which names the chain that has waited longest. */
+function describeLastScrub(chains: readonly ReportedChain[]): string[] {
+  const [oldest] = chains
+    .filter((picture) => memberRows(picture).length > 0)
+    .map((picture) => ({
+      chain: picture.chain,
+      atWallMs: Math.max(0, ...scrubsOfMembers(picture).map(({ endedAtWallMs }) => endedAtWallMs)),
+    }))
+    .sort((a, b) => a.atWallMs - b.atWallMs)
+  if (oldest === undefined) return []
+  if (oldest.atWallMs === 0) return [`no scrub of ${oldest.chain} has ended yet`]
+  const others = chains.length > 1 ? ', and those of the other chains later' : ''
+  return [`the last scrub of ${oldest.chain} ended at ${timeText(oldest.atWallMs)}${others}`]
+}
+
+const memberRows = ({ rows, members }: ReportedChain) =>
+  rows.filter(({ server }) => members.some((member) => member.server === server))
+
+/** Returns what each member knows of the chain's scrub, the head first. */
+const scrubsOfMembers = (picture: ReportedChain) =>
+  memberRows(picture).flatMap(({ replica }) => replica.scrub ?? [])
+
+const timeText = (wallMs: number): string => `${new Date(wallMs).toISOString().slice(0, 19)}Z`

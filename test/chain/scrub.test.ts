@@ -1,0 +1,204 @@
+import { describe, expect, test } from 'vitest'
+import type { ChainLimits } from '../../chain/limits.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
+import type { WriteCommand } from '../../protocol/commands.ts'
+import { asEpoch, asKey, asMillis, asSeq, asServerId, asSessionId } from '../../protocol/ids.ts'
+import { primaryBackup } from '../replication/primary-backup/stories.ts'
+import { ChainWorld, type WorldOptions } from '../support/chain-world.ts'
+
+const KEYS = 40
+const keyAt = (i: number) => asKey(`k${String(i).padStart(2, '0')}`)
+const FAR_WALL_MS = asMillis(1e12)
+
+/** A chain with 40 keys, of which every fourth expires, and with one session. */
+class ScrubbedChain {
+  readonly world: ChainWorld
+  /** The first reason of each member that was found damaged. */
+  readonly damaged = new Map<string, string>()
+  requestCount = 0
+
+  constructor(members: number, options: Partial<WorldOptions> = {}, limits: Partial<ChainLimits> = {}) {
+    const all = { scrubRowsMax: 8, ...limits }
+    this.world = new ChainWorld({ seed: 1, servers: members, members, limits: all, ...options })
+    this.world.onEffect = ({ id }, effect) => {
+      if (effect.type === 'damage' && !this.damaged.has(id)) this.damaged.set(id, effect.reason)
+      if (effect.type === 'send' && effect.message.type === 'scrub-request') this.requestCount++
+    }
+    for (const server of this.world.servers) this.world.tellConfig(server)
+    this.tick()
+    this.write({ type: 'open-session' })
+    for (let i = 0; i < KEYS; i++) this.put(i)
+    this.tick()
+  }
+
+  store(server: string) {
+    return this.world.server(asServerId(server)).store
+  }
+
+  get head() {
+    return this.world.server(this.world.config.members[0]?.server ?? asServerId(''))
+  }
+
+  get progress() {
+    return this.head.store.meta.scrub
+  }
+
+  write(command: WriteCommand): void {
+    const request = this.world.nextRequest()
+    this.head.iterate([{ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command }])
+  }
+
+  put(i: number): void {
+    const expiry = { type: 'set', atWallMs: i % 4 === 0 ? FAR_WALL_MS : asMillis(0) } as const
+    this.write({ type: 'put', key: keyAt(i), value: new Uint8Array(10), expiry, condition: null })
+  }
+
+  /** Lets time pass, and then delivers and syncs everything. `meanwhile` runs before each round. */
+  tick(ms = 100, meanwhile = () => {}): void {
+    const { world } = this
+    world.nowMs += ms
+    for (const server of world.servers) server.iterate([{ type: 'tick' }])
+    do {
+      meanwhile()
+      for (const link of world.busyLinks()) link.to.iterate(world.take(link, link.messages.length))
+      for (const server of world.servers.filter(({ log, up }) => up && log.unsynced > 0)) {
+        world.sync(server)
+        world.tellSynced(server)
+      }
+    } while (world.busyLinks().length > 0)
+  }
+
+  /** Orders a scrub, and lets it run until it has ended or has found a damaged member. */
+  scrub(meanwhile?: () => void): void {
+    const order = `order at ${this.world.nowMs}`
+    this.world.scrubOrder = order
+    const hasEnded = () => this.progress?.order === order && !this.progress.isRunning
+    for (let i = 0; i < 200 && !hasEnded() && this.damaged.size === 0; i++) this.tick(100, meanwhile)
+    this.world.scrubOrder = null
+    expect(hasEnded() || this.damaged.size > 0).toBe(true)
+  }
+
+  dropHead(): void {
+    const { world, head } = this
+    world.crash(head)
+    const { config } = world
+    world.publish({ ...config, epoch: asEpoch(config.epoch + 1), members: config.members.slice(1) })
+    for (const server of world.servers) world.tellConfig(server)
+  }
+}
+
+const differenceTexts = ({ progress }: ScrubbedChain) => progress?.differences.map(({ text }) => text)
+
+describe.each([
+  ['a chain', {}],
+  ['primary/backup', primaryBackup(true)],
+])('in %s', (_, protocol) => {
+  test.each([1, 2, 3])('ScrubSparesHealthy: %i members pass a scrub while keys come and go', (members) => {
+    const chain = new ScrubbedChain(members, protocol)
+    const { rng } = chain.world
+    let writesLeft = 150
+    chain.scrub(() => {
+      if (writesLeft-- <= 0) return
+      if (rng.chance(0.5)) chain.put(rng.below(2 * KEYS))
+      else chain.write({ type: 'delete', key: keyAt(rng.below(2 * KEYS)), condition: null })
+    })
+    expect([chain.damaged, differenceTexts(chain)]).toEqual([new Map(), []])
+  })
+
+  test('a scrub reads all tables, writes no entry, and tells every member of its end', () => {
+    const chain = new ScrubbedChain(3, protocol)
+    const last = chain.head.replica?.log.last
+    chain.scrub()
+    expect(chain.progress).toMatchObject({ rows: KEYS + KEYS / 4 + 1, isRunning: false })
+    expect(chain.store('n3').meta.scrub).toEqual(chain.progress)
+    expect(chain.head.replica?.log.last).toBe(last)
+  })
+
+  test.each(['n1', 'n2', 'n3'])('the majority outvotes %s, which has a stale row', (server) => {
+    const chain = new ScrubbedChain(3, protocol)
+    chain.store(server).tamperWithRow(keyAt(13), 'stale')
+    chain.scrub()
+    expect([...chain.damaged]).toEqual([[server, expect.stringContaining('outvoted')]])
+  })
+
+  test.each([1, 2, 3])('of %i members, one that lacks a row knows it by its count', (members) => {
+    const chain = new ScrubbedChain(members, protocol)
+    chain.store(`n${members}`).tamperWithRow(keyAt(KEYS - 1), 'missing')
+    chain.scrub()
+    expect([...chain.damaged]).toEqual([[`n${members}`, expect.stringContaining('should have 40 rows')]])
+  })
+})
+
+test('two members that differ are both left alone, until the key is written again', () => {
+  const chain = new ScrubbedChain(2)
+  chain.store('n2').tamperWithRow(keyAt(5), 'stale')
+  chain.scrub()
+  expect(differenceTexts(chain)).toEqual(['a key has version 7 at n1, and has version 6 at n2'])
+  chain.put(5)
+  chain.tick()
+  chain.tick(60_000)
+  expect([chain.damaged, differenceTexts(chain)]).toEqual([new Map(), []])
+})
+
+test('two copies of a stale row do not outvote the newer row', () => {
+  const chain = new ScrubbedChain(3)
+  for (const server of ['n2', 'n3']) chain.store(server).tamperWithRow(keyAt(5), 'stale')
+  chain.scrub()
+  expect([chain.damaged.size, differenceTexts(chain)?.length]).toEqual([0, 1])
+})
+
+test('two members that lack the same row do not outvote the one that has it', () => {
+  const chain = new ScrubbedChain(3)
+  for (const server of ['n1', 'n2']) chain.store(server).tamperWithRow(keyAt(5), 'missing')
+  chain.scrub()
+  expect([...chain.damaged.keys()].sort()).toEqual(['n1', 'n2'])
+})
+
+test('nobody is overwritten if each member is wrong in another row', () => {
+  const chain = new ScrubbedChain(3)
+  for (const i of [1, 2, 3]) chain.store(`n${i}`).tamperWithRow(keyAt(i), 'stale')
+  chain.scrub()
+  expect([chain.damaged.size, differenceTexts(chain)?.length]).toEqual([0, 3])
+})
+
+test('a stale session is found', () => {
+  const chain = new ScrubbedChain(3)
+  const record = { session: asSessionId(1), owner: NON_USER_SESSION_OWNER, lastSeq: asSeq(9), origins: [] }
+  for (const server of ['n1', 'n3']) chain.store(server).putSnapshotSession(record)
+  chain.scrub()
+  expect([...chain.damaged]).toEqual([['n2', expect.stringContaining('a client session')]])
+})
+
+test('a member with many more rows is found in a bounded number of steps', () => {
+  const chain = new ScrubbedChain(3)
+  const item = { value: new Uint8Array(1), version: asSeq(1), expiresAtWallMs: asMillis(0) }
+  for (let i = 0; i < 800; i++) chain.store('n2').putSnapshotItem({ ...item, key: asKey(`k10 ${i}`) })
+  chain.scrub()
+  expect([...chain.damaged.keys()]).toEqual(['n2'])
+  expect(chain.requestCount / 2).toBeLessThan(200)
+})
+
+test('a step ends with the row that reaches the limit on bytes', () => {
+  const chain = new ScrubbedChain(3, {}, { scrubBytesMax: 20, scrubDelayMs: 1000 })
+  chain.tick(1000)
+  expect(chain.progress).toMatchObject({ rows: 2 })
+})
+
+test('a scrub begins by itself, goes on at a new head, and rests for a day', () => {
+  const chain = new ScrubbedChain(3)
+  chain.tick(299_000)
+  expect(chain.requestCount).toBe(0)
+  for (let i = 0; i < 4; i++) chain.tick(1000)
+  const { beganAtWallMs } = chain.progress ?? {}
+  expect(chain.progress).toMatchObject({ isRunning: true, rows: 32 })
+  chain.dropHead()
+  chain.tick(400)
+  expect(chain.progress).toMatchObject({ beganAtWallMs, rows: 32 })
+  for (let i = 0; i < 10; i++) chain.tick(400)
+  expect(chain.progress).toMatchObject({ beganAtWallMs, isRunning: false, rows: 51 })
+  const { requestCount } = chain
+  chain.tick(23 * 3_600_000)
+  expect(chain.requestCount).toBe(requestCount)
+  chain.tick(3_600_000)
+  expect([chain.progress?.isRunning, chain.damaged.size]).toEqual([true, 0])
+})
