@@ -11,7 +11,6 @@ import {
   isReservedKey,
   MEMBER_KEY_TYPE_TAGS,
   MEMBER_NAME_HASH_BYTES,
-  RESERVED_KEYS_END,
 } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { iterateListItems } from '../../protocol/list-layout.ts'
@@ -28,15 +27,19 @@ type Member = readonly [name: string, value: Uint8Array]
  * caller can pause among many such keys.
  *
  * @param slots - the chain's own. A move may have copied keys of other slots here, or left them behind.
+ * @throws {DamagedRowError} if a row is damaged or missing. A missing row shows only after the last item.
  */
 export function* itemsToBackUp(
   snapshot: StoreSnapshot,
   slots: readonly SlotRange[],
 ): Generator<StoredItem | null, void> {
-  for (const item of itemsOfClients(snapshot)) {
+  for (const item of snapshot.items()) {
+    if (isReservedKey(item.key) || !rangesContainSlot(slots, slotOfKey(item.key))) {
+      yield null
+      continue
+    }
     const root = decodeCollectionRoot(item.value)
-    if (!rangesContainSlot(slots, slotOfKey(item.key))) yield null
-    else if (root === null) yield item
+    if (root === null) yield item
     else {
       yield buildCollectionHeaderItem(item, root)
       for (const [name, value] of membersOf(snapshot, item.key, root))
@@ -45,15 +48,8 @@ export function* itemsToBackUp(
   }
 }
 
-function* itemsOfClients(snapshot: StoreSnapshot): Generator<StoredItem, void> {
-  for (const item of itemsIn(snapshot, asKey(''), null)) {
-    if (isReservedKey(item.key)) return yield* itemsIn(snapshot, asKey(''), RESERVED_KEYS_END)
-    yield item
-  }
-}
-
-function* itemsIn(snapshot: StoreSnapshot, prefix: Key, from: Key | null): Generator<StoredItem, void> {
-  for (let after = from; ; ) {
+function* itemsIn(snapshot: StoreSnapshot, prefix: Key): Generator<StoredItem, void> {
+  for (let after: Key | null = null; ; ) {
     const page = snapshot.page(after, ITEM_BLOCK_TARGET_BYTES, prefix)
     const last = page.at(-1)
     if (last === undefined) return
@@ -82,7 +78,7 @@ function* membersOf(snapshot: StoreSnapshot, key: Key, root: CollectionRoot): Ge
     }
   } else {
     const prefix = asKey(parts + MEMBER_KEY_TYPE_TAGS[type])
-    for (const item of itemsIn(snapshot, prefix, null))
+    for (const item of itemsIn(snapshot, prefix))
       yield [item.key.slice(prefix.length + MEMBER_NAME_HASH_BYTES), item.value]
   }
 }

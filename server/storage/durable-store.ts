@@ -33,6 +33,15 @@ export interface StoreSnapshot {
    * @throws if the store was closed, or a `DamagedRowError`.
    */
   page(after: Key | null, bytesMax: number, prefix?: Key): StoredItem[]
+  /** Yields all items in byte order. @throws as `page` does, also at the end if they are not `rowCount`. */
+  items(): Generator<StoredItem, void>
+  /**
+   * Checks every row of the store's file, also the sessions, the expiry index and the position, and then their
+   * number. It pauses after each few hundred kilobytes, and yields how many bytes it has read.
+   *
+   * @throws as `page` does.
+   */
+  checkRows(): Generator<number, void>
   close(): void
 }
 
@@ -55,6 +64,7 @@ export interface CompactableFile {
    * @param beforeStep - called before each step of the copy. It may throw to abandon the compaction.
    * @param stepBytes - the size of a step. Default: 2 MiB.
    * @throws if the copy fails or is abandoned, or the store is closed. The store then keeps its file.
+   * A damaged row or a wrong number of rows gives a `DamagedRowError`.
    */
   compact(beforeStep: (step: CompactionProgress) => void, stepBytes?: number): Promise<void>
 }

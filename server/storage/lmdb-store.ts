@@ -8,16 +8,17 @@
  * consistent, but may be behind. So the write-ahead log must keep everything after the last reported
  * position.
  */
-import type {
-  ClientSessionRecord,
-  ExpiryIndexEntry,
-  ScanOptions,
-  SessionQuotaUsage,
-  SessionWriteResults,
-  StoredItem,
-  StoreMeta,
+import {
+  type ClientSessionRecord,
+  DamagedRowError,
+  type ExpiryIndexEntry,
+  type ScanOptions,
+  type SessionQuotaUsage,
+  type SessionWriteResults,
+  type StoredItem,
+  type StoreMeta,
+  withRowCounted,
 } from '../../chain/store/clean-store.ts'
-import { withRowCounted } from '../../chain/store/clean-store.ts'
 import {
   EMPTY_LOG_POSITION,
   EMPTY_STORE_META,
@@ -27,7 +28,7 @@ import {
   scanStartKey,
   takeFirstMatching,
 } from '../../chain/store/memory-store.ts'
-import { isChangefeedHintKey, isReservedKey, RESERVED_KEYS_START } from '../../protocol/collections.ts'
+import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, type KeyWrite, versionOfWrite } from '../../protocol/entry.ts'
 import {
@@ -38,6 +39,7 @@ import {
   type Key,
   type LogPosition,
   type Millis,
+  NO_SEQ,
   type Seq,
   type SessionId,
 } from '../../protocol/ids.ts'
@@ -48,12 +50,22 @@ import { WriteBatchMemoryQuota } from './lmdb/batch-memory-quota.ts'
 import { PAGE_BYTES } from './lmdb/file-options.ts'
 import { ItemReadCache } from './lmdb/item-read-cache.ts'
 import { overlaysSinceLastClear, scanOverlaysAndLmdb } from './lmdb/merged-items.ts'
+import { checkCount } from './lmdb/open-file.ts'
 import { type SealedOverlay, type UnflushedItem, UnflushedWriteOverlay } from './lmdb/overlay.ts'
 import { StoreFile } from './lmdb/store-file.ts'
 
 const NEVER = asMillis(0)
 
-type Stamp = Pick<VersionedValue, 'version' | 'expiresAtWallMs'>
+/** The version and expiry time of a stored item. */
+interface Stamp {
+  readonly version: Seq
+  readonly expiresAtWallMs: Millis | null
+}
+
+/** Stands in for a damaged row, which every write replaces. */
+const DAMAGED_ROW: Stamp = { version: NO_SEQ, expiresAtWallMs: null }
+/** Stands in for a key that was not found, but may be hidden by damage. */
+const HIDDEN_ROW: Stamp = { version: NO_SEQ, expiresAtWallMs: null }
 
 export interface LmdbStoreOptions {
   /** A directory for this store alone, used by one process. It is created if absent. */
@@ -65,6 +77,8 @@ export interface LmdbStoreOptions {
   readonly onFlushed?: (applied: LogPosition, memberEpoch: Epoch) => void
   /** Called once if a batch could not be written. Reads continue, but nothing more is written to the disk. */
   readonly onFailure?: (error: Error) => void
+  /** Called whenever the open store meets damage in its file. */
+  readonly onDamage?: (reason: string) => void
   /**
    * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
    * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `WriteBatchMemoryQuota`).
@@ -87,6 +101,7 @@ const batchShares = new Set<WriteBatchMemoryQuota>()
  */
 const COPIED_KEYS = 2048
 const SNAPSHOT_PAGE_ITEMS_MAX = 2048
+const SNAPSHOT_PAGE_BYTES = 128 * 1024
 
 /** Keeps a {@link CleanStore} in LMDB. Use {@link openLmdbStore}. */
 export class LmdbStore implements DurableStore {
@@ -119,10 +134,16 @@ export class LmdbStore implements DurableStore {
   #timer: NodeJS.Timeout | null = null
   #immediate: NodeJS.Immediate | null = null
   #failure: Error | null = null
+  /**
+   * Set while damage keeps LMDB from writing to the file. The batches then wait in memory, and the log keeps
+   * their entries. Calling it lets the writing go on.
+   */
+  #resumeWriting: (() => void) | null = null
   /** A function that closes each open snapshot. All must be called before the file is closed. */
   readonly #snapshots = new Set<() => void>()
   #closed = false
 
+  /** @throws {DamagedRowError} if LMDB cannot open the file, or its position or sessions are damaged. */
   constructor(options: LmdbStoreOptions) {
     this.#options = options
     this.#batch = {
@@ -130,10 +151,10 @@ export class LmdbStore implements DurableStore {
       keys: options.batchKeys ?? BATCH.keys,
       delayMs: options.batchDelayMs ?? BATCH.delayMs,
     }
-    this.#file = new StoreFile(options.path)
+    this.#file = new StoreFile(options.path, this.#onDamage)
     // If there is no file yet, mark the in-memory changes (the overlay) as if the store had just been
     // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
-    if (this.#file.exists) this.#load()
+    if (this.#file.exists) this.#load(this.#file.readSessions())
     else this.#active.clear()
     this.#share = new WriteBatchMemoryQuota(batchShares)
   }
@@ -146,15 +167,38 @@ export class LmdbStore implements DurableStore {
   }
 
   #readItem(key: Key): VersionedValue | null {
-    const item = this.#file.items.get(key)
-    if (item !== null) this.#recent.add(key, item)
-    return item
+    try {
+      const item = this.#file.items.get(key)
+      if (item !== null) this.#recent.add(key, item)
+      return item
+    } catch (error) {
+      const isAboutKey = error instanceof DamagedRowError && error.key === null
+      throw this.#reported(isAboutKey ? new DamagedRowError(error.message, key, { cause: error }) : error)
+    }
+  }
+
+  readonly #onDamage = ({ message }: DamagedRowError): void => {
+    if (!this.#closed) this.#options.onDamage?.(message) // every read of a closed file fails
+  }
+
+  /** Reports an error if it is about damage, and returns it. */
+  #reported(error: unknown): unknown {
+    if (error instanceof DamagedRowError) this.#onDamage(error)
+    return error
+  }
+
+  #reporting<Result>(read: () => Result): Result {
+    try {
+      return read()
+    } catch (error) {
+      throw this.#reported(error)
+    }
   }
 
   scan(options: ScanOptions): StoredItem[] {
     const layers = this.#layers()
     const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStartKey(options))
-    return scanOverlaysAndLmdb(layers, stored, options)
+    return this.#reporting(() => scanOverlaysAndLmdb(layers, stored, options))
   }
 
   apply(entry: Entry): void {
@@ -201,6 +245,7 @@ export class LmdbStore implements DurableStore {
     this.#seal()
     this.#beginNewFile.add(this.#active)
     this.clear()
+    this.#resumeWriting?.()
   }
 
   setMeta(meta: Partial<StoreMeta>): void {
@@ -223,8 +268,10 @@ export class LmdbStore implements DurableStore {
       found.push(takeFirstMatching(overlay.due(wallMs, from), limit, isNewest))
       above.push(overlay)
     }
-    if (above.at(-1)?.cleared !== true)
-      found.push(takeFirstMatching(this.#file.expiries.until(wallMs, from), limit, isNewest))
+    if (above.at(-1)?.cleared !== true && this.#file.meta?.expiryCount !== 0) {
+      const stored = this.#file.expiries.until(wallMs, from)
+      found.push(this.#reporting(() => takeFirstMatching(stored, limit, isNewest)))
+    }
     const due = found.flat().sort((a, b) => (expiresBefore(a, b) ? -1 : 1))
     return due.slice(0, limit)
   }
@@ -276,7 +323,7 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Writes everything applied so far to the disk.
+   * Writes everything applied so far to the disk. If damage prevents that, it waits for `startOver`.
    * @returns the position that is now durable: the one at the time of the call, or a later one.
    * @throws if a batch fails or has failed.
    */
@@ -292,11 +339,14 @@ export class LmdbStore implements DurableStore {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
+    this.#resumeWriting?.()
     this.#recent.close()
     this.#share.close()
     for (const end of [...this.#snapshots]) end()
     try {
       if (this.#failure === null) await this.flush()
+    } catch (error) {
+      if (!(asError(error).cause instanceof DamagedRowError)) throw error // the log has what the file lacks
     } finally {
       if (this.#timer !== null) clearTimeout(this.#timer)
       if (this.#immediate !== null) clearImmediate(this.#immediate)
@@ -334,8 +384,18 @@ export class LmdbStore implements DurableStore {
 
   #stampBelow(key: Key): Stamp | null {
     const overlaid = this.#overlaidBelow(key)
-    if (overlaid === undefined) return this.#recent.get(key) ?? this.#file.items.stamp(key)
+    if (overlaid === undefined) return this.#recent.get(key) ?? this.#readStamp(key)
     return overlaid?.value === null ? null : overlaid
+  }
+
+  #readStamp(key: Key): Stamp | null {
+    try {
+      return this.#file.items.stamp(key)
+    } catch (error) {
+      if (!(error instanceof DamagedRowError)) throw error
+      this.#onDamage(error)
+      return this.#file.items.hasRow(key) ? DAMAGED_ROW : HIDDEN_ROW
+    }
   }
 
   /** Puts or deletes a key, unless the stored version is newer. */
@@ -346,13 +406,13 @@ export class LmdbStore implements DurableStore {
     const { value } = change
     if (stored !== null ? stored.version > version : value === null) return
     this.#recent.forget(key)
-    if (value === null) this.#count(key, -1)
-    else if (stored === null) this.#count(key, 1)
+    const hadRow = stored !== null && stored !== HIDDEN_ROW
+    if (hadRow === (value === null)) this.#count(key, hadRow ? -1 : 1)
     this.#active.add(key, {
       value,
       version: value === null && stored !== null ? stored.version : version,
       expiresAtWallMs: value === null ? NEVER : change.expiresAtWallMs,
-      beneathExpiresAtWallMs: stored?.expiresAtWallMs ?? NEVER,
+      beneathExpiresAtWallMs: stored === null ? NEVER : stored.expiresAtWallMs,
     })
   }
 
@@ -394,25 +454,43 @@ export class LmdbStore implements DurableStore {
     const layers = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))
     const reading = layers.at(-1)?.cleared === true ? null : this.#file.beginReading()
     let open = true
+    /** The running calls of `checkRows`. Their cursors must be closed before the transaction. */
+    const checks: Generator<number, void>[] = []
     const close = () => {
       if (!open) return
       open = false
       this.#snapshots.delete(close)
+      for (const check of checks) check.return()
       reading?.done()
     }
     this.#snapshots.add(close)
-    return {
-      applied,
-      keyCount,
-      rowCount,
-      page: (after, bytesMax, prefix = asKey('')) => {
-        if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
-        const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
-        const stored = reading?.from(scanStartKey(options)) ?? null
-        return scanOverlaysAndLmdb(layers, stored, options)
-      },
-      close,
+    const read = <Result>(work: () => Result): Result => {
+      if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
+      return this.#reporting(work)
     }
+    const page: StoreSnapshot['page'] = (after, bytesMax, prefix = asKey('')) => {
+      const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
+      return read(() => scanOverlaysAndLmdb(layers, reading?.from(scanStartKey(options)) ?? null, options))
+    }
+    function* items(): Generator<StoredItem, void> {
+      let count = 0
+      for (let after: Key | null = null; ; ) {
+        const found = page(after, SNAPSHOT_PAGE_BYTES)
+        const last = found.at(-1)
+        if (last === undefined) return read(() => checkCount('items', count, rowCount))
+        after = last.key
+        count += found.length
+        yield* found
+      }
+    }
+    function* checkRows(): Generator<number, void> {
+      if (reading === null) return
+      const check = reading.checkRows()
+      checks.push(check)
+      for (let step = read(() => check.next()); step.done !== true; step = read(() => check.next()))
+        yield step.value
+    }
+    return { applied, keyCount, rowCount, page, items, checkRows, close }
   }
 
   #schedule(keysMax = this.#batch.keys): void {
@@ -447,7 +525,8 @@ export class LmdbStore implements DurableStore {
     if (!this.#active.dirty) return
     const overlay = this.#active
     const sessions = new Map(Array.from(overlay.sessions, (id) => [id, this.#sessions.copy(id)] as const))
-    const meta = { ...this.meta, keyCount: this.#keyCount, rowCount: this.#rowCount }
+    const { keyCount, rowCount, sessionCount } = this
+    const meta = { ...this.meta, keyCount, rowCount, sessionCount }
     this.#sealed.unshift({ overlay, sessions, meta })
     this.#sealCount++
     this.#share.onSealed()
@@ -469,13 +548,44 @@ export class LmdbStore implements DurableStore {
         if (oldest === undefined || this.#failure !== null) return
         if (this.#beginNewFile.has(oldest.overlay)) {
           await this.#file.close()
-          this.#file = new StoreFile(this.#options.path)
+          this.#file = new StoreFile(this.#options.path, this.#onDamage)
         }
-        await this.#file.write(oldest, () => this.#sealed.length > 1)
+        try {
+          await this.#file.write(oldest, () => this.#sealed.length > 1)
+        } catch (error) {
+          if (!(error instanceof DamagedRowError) || isDiskFull(this.#options.path)) throw error
+          await this.#skipToNewFile(error)
+          continue
+        }
         this.#onWritten(oldest.meta)
       }
     } catch (error) {
       this.#fail(error)
+    }
+  }
+
+  /**
+   * Handles a file that is too damaged to be written. The disk is well, and so are the server's other stores.
+   * So this is no failure: it waits for `startOver`, and drops the batches of the old file.
+   */
+  async #skipToNewFile(damage: DamagedRowError): Promise<void> {
+    const reason = `the store cannot be written: ${damage.message}`
+    this.#options.onDamage?.(reason)
+    for (;;) {
+      if (this.#beginNewFile.has(this.#active)) this.#seal()
+      const newest = this.#sealed.findIndex(({ overlay }) => this.#beginNewFile.has(overlay))
+      if (newest !== -1 && newest < this.#sealed.length - 1) {
+        this.#writtenCount += this.#sealed.splice(newest + 1).length
+        return
+      }
+      if (this.#closed) {
+        this.#failure = new Error(reason, { cause: damage })
+        return
+      }
+      await new Promise<void>((resolve) => {
+        this.#resumeWriting = resolve
+      })
+      this.#resumeWriting = null
     }
   }
 
@@ -500,14 +610,14 @@ export class LmdbStore implements DurableStore {
     this.#options.onFailure?.(this.#failure)
   }
 
-  #load(): void {
-    const meta = this.#file.readMeta()
+  #load(sessions: readonly ClientSessionRecord[]): void {
+    const { meta } = this.#file
     if (meta === null) return
     const { keyCount, rowCount, applied, memberEpoch, receivingSnapshot, scrub, countedRows } = meta
     this.#rowCount = rowCount
     this.#keyCount = keyCount
     this.storedBytes = this.#file.items.bytes
-    this.hasParts = this.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 1 }).length > 0
+    this.hasParts = rowCount > keyCount
     this.#applied = { epoch: applied.epoch, seq: asSeq(applied.seq) }
     this.#meta = {
       memberEpoch,
@@ -515,7 +625,7 @@ export class LmdbStore implements DurableStore {
       ...(scrub && { scrub }),
       ...(countedRows && { countedRows }),
     }
-    for (const session of this.#file.readSessions()) this.#sessions.put(session)
+    for (const session of sessions) this.#sessions.put(session)
   }
 }
 

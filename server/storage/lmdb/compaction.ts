@@ -15,23 +15,22 @@ import { checkDiskHasRoom, isDiskFull } from '../../../runtime/storage/disk-spac
 import { syncDirectoryAsync } from '../../../runtime/storage/wal/segments.ts'
 import type { CompactionProgress } from '../durable-store.ts'
 import { buildLmdbOpenOptions, DATA_FILE, LOCK_FILE, storeFileBytes } from './file-options.ts'
+import { OpenFile } from './open-file.ts'
 import { runInWriterThread, type WriterJobRunner, withExclusiveWriter } from './writer-thread.ts'
 
 /** The store's side of a compaction. */
-export interface StoreCompactionHooks<Opened extends { close(): Promise<void> }> {
+export interface StoreCompactionHooks {
   readonly path: string
   /** About this many bytes are copied in one transaction. */
   readonly stepBytes: number
   /** Called before each step. It may throw to abandon the compaction. */
   beforeStep(step: CompactionProgress): void
-  /** Opens the file in a folder for reading. */
-  open(path: string): Opened
   /**
    * Makes the store read from the copy, which now has the name of its file.
    *
    * @param old - the replaced file. The store must pass it to `freeReplacedFileBlocks`, and close it.
    */
-  adopt(copy: Opened, old: FileHandle): void
+  adopt(copy: OpenFile, old: FileHandle): void
   /** Called if the rename may not be durable. The store must write nothing more. */
   onBroken(error: Error): void
 }
@@ -52,9 +51,7 @@ export const deleteUnfinishedCompactionCopy = (path: string): void =>
 /**
  * @throws if the compaction is abandoned or fails. The store then keeps its file, and the copy is deleted.
  */
-export async function compactFile<Opened extends { close(): Promise<void> }>(
-  store: StoreCompactionHooks<Opened>,
-): Promise<void> {
+export async function compactFile(store: StoreCompactionHooks): Promise<void> {
   const { path, stepBytes } = store
   const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
   store.beforeStep({ share: 0, copiedBytes: 0 })
@@ -87,17 +84,15 @@ export async function compactFile<Opened extends { close(): Promise<void> }>(
  * The lock file is replaced, too. The library recognizes a file that this process has open by the inode of
  * its lock file. With the old lock file, it would answer a later `open` with the old data.
  */
-async function replaceFile<Opened extends { close(): Promise<void> }>(
-  store: StoreCompactionHooks<Opened>,
-  run: WriterJobRunner,
-): Promise<void> {
+async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): Promise<void> {
   const { path } = store
   const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
   await run({ type: 'copy', file }) // throws if the copy has missed a batch since the last step
   const old = await fs.promises.open(join(path, DATA_FILE), 'r+')
-  let copy: Opened | null = null
+  let copy: OpenFile | null = null
   try {
-    copy = store.open(copyPath)
+    copy = new OpenFile(copyPath)
+    copy.checkCounts(copy.readMeta())
     await fs.promises.rename(join(copyPath, DATA_FILE), join(path, DATA_FILE))
   } catch (error) {
     await Promise.all([copy?.close(), old.close()])

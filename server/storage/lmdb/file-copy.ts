@@ -8,12 +8,15 @@
  * So no write waits for the end of the copy, and no read transaction stays open. Once the cursor has passed
  * the last row, the files are equal after every batch.
  *
+ * Each row is checked as it is read, and is copied with its checksums. So damage is never copied.
+ *
  * LMDB has a compacting copy of its own. It would hold back all batches until it ends, cannot be stopped, and
  * keeps half-empty pages as they are.
  */
 import type * as Lmdb from 'lmdb'
+import type { RawRowChecksums } from './row-checksums.ts'
 
-export type RawLmdbDatabase = Lmdb.Database<Uint8Array, Buffer>
+export type RawLmdbDatabase = Lmdb.Database<Buffer, Buffer>
 
 /** A file as the writer thread has opened it. `databases` are those of `SUB_DATABASE_NAMES`, with binary keys. */
 export interface RawLmdbFile {
@@ -25,7 +28,7 @@ export interface RawLmdbFile {
 export interface RowChange {
   readonly database: number
   readonly key: Buffer
-  readonly value: Uint8Array | null
+  readonly value: Buffer | null
 }
 
 export interface CopyProgress {
@@ -38,7 +41,8 @@ export interface IncrementalFileCopy {
   readonly target: RawLmdbFile
   /**
    * Copies the next rows in one durable transaction.
-   * @throws if the copy cannot be written, or has missed a batch.
+   * @throws if the copy cannot be written, or has missed a batch. If the source is damaged, the error has the
+   * code `damaged`.
    */
   step(): CopyProgress
   /**
@@ -55,6 +59,7 @@ export function beginFileCopy(
   source: RawLmdbFile,
   target: RawLmdbFile,
   stepBytes: number,
+  checksums: RawRowChecksums,
 ): IncrementalFileCopy {
   /** The most that one step copies, as a multiple of `stepBytes`. */
   const STEPS_AT_ONCE_MAX = 16
@@ -62,6 +67,8 @@ export function beginFileCopy(
   /** What batches have put after the cursor since the last step. The next step must outrun it. */
   let addedBytes = 0
   let failure: unknown = null
+
+  const damage = (message: string) => Object.assign(new Error(message), { code: 'damaged' })
 
   function isCopied({ database, key }: RowChange): boolean {
     if (database !== cursor.database) return database < cursor.database
@@ -86,8 +93,12 @@ export function beginFileCopy(
     for (; cursor.database < source.databases.length; cursor = { database: cursor.database + 1, key: null }) {
       const { database, key: start } = cursor
       const range = start === null ? {} : { start, exclusiveStart: true }
+      let previous = start
       for (const row of (source.databases[database] as RawLmdbDatabase).getRange(range)) {
         const key = Buffer.from(row.key)
+        if (!checksums.isSound(database, key, row.value)) throw new Error('a row does not match its checksum')
+        if (previous !== null && key.compare(previous) <= 0) throw new Error('the rows are out of order')
+        previous = key
         rows.push({ database, key, value: row.value })
         bytes += key.length + row.value.length
         if (bytes < bytesMax) continue
@@ -106,13 +117,19 @@ export function beginFileCopy(
 
   function step(): CopyProgress {
     if (failure !== null) throw failure
-    const rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes))
+    let rows: RowChange[]
+    try {
+      rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes))
+    } catch (error) {
+      source.root.resetReadTxn()
+      throw damage(`the store cannot be copied: ${(error as Error).message}`)
+    }
     addedBytes = 0
     const all = rowCountOf(source)
     if (rows.length > 0) write(rows, { clears: false, append: true })
     const copied = rowCountOf(target)
     const isComplete = cursor.database === source.databases.length
-    if (isComplete && copied !== all) throw new Error(`the copy has ${copied} rows instead of ${all}`)
+    if (isComplete && copied !== all) throw damage(`a copy of the store has ${copied} rows instead of ${all}`)
     return { share: copied / Math.max(all, 1), isComplete }
   }
 

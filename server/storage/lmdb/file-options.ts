@@ -26,3 +26,12 @@ export const buildLmdbOpenOptions = (path: string) =>
 /** Returns the size of a file in a store's directory, or 0 if it does not exist. */
 export const storeFileBytes = (path: string, name = DATA_FILE): number =>
   fs.statSync(join(path, name), { throwIfNoEntry: false })?.size ?? 0
+
+/**
+ * LMDB's errors for a file that makes no sense: PAGE_NOTFOUND, CORRUPTED, VERSION_MISMATCH, INVALID,
+ * CURSOR_FULL, PAGE_FULL, INCOMPATIBLE, BAD_TXN (an earlier error), BAD_VALSIZE and PROBLEM.
+ */
+const DAMAGE_CODES = [-30797, -30796, -30794, -30793, -30787, -30786, -30784, -30782, -30781, -30779]
+
+/** Whether the `code` of an error from LMDB blames the file, and not permissions, memory or disk space. */
+export const isDamageErrorCode = (code: unknown): boolean => DAMAGE_CODES.includes(code as number)

@@ -1,7 +1,7 @@
 import type { ScanOptions, StoredItem } from '../../../chain/store/clean-store.ts'
 import { KEYS_ONLY_EMPTY_VALUE, scanStartKey } from '../../../chain/store/memory-store.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
-import type { OrderedTableRow } from './ordered-table.ts'
+import type { StoredRow } from './checked-database.ts'
 import type { UnflushedItem, UnflushedWriteOverlay } from './overlay.ts'
 import { decodeItemRow } from './stored-items.ts'
 
@@ -24,7 +24,7 @@ export function overlaysSinceLastClear(
  */
 export function scanOverlaysAndLmdb(
   layers: readonly UnflushedWriteOverlay[],
-  stored: Generator<OrderedTableRow, void> | null,
+  stored: Generator<StoredRow, void> | null,
   options: ScanOptions,
 ): StoredItem[] {
   const { after, limit, bytesMax = Infinity, keysOnly = false } = options
@@ -47,9 +47,9 @@ export function scanOverlaysAndLmdb(
  */
 function* newestVersions(
   layers: readonly UnflushedWriteOverlay[],
-  stored: Generator<OrderedTableRow, void> | null,
+  stored: Generator<StoredRow, void> | null,
   options: ScanOptions,
-): Generator<readonly [Key, UnflushedItem | OrderedTableRow], void> {
+): Generator<readonly [Key, UnflushedItem | StoredRow], void> {
   const heads = layers.map((overlay) => {
     const source = overlay.from(scanStartKey(options))
     return { overlay, source, key: nextOf(source) }
@@ -77,7 +77,7 @@ function* newestVersions(
 }
 
 /** Returns null for a deleted key. */
-function itemOf(key: Key, newest: UnflushedItem | OrderedTableRow, keysOnly: boolean): StoredItem | null {
+function itemOf(key: Key, newest: UnflushedItem | StoredRow, keysOnly: boolean): StoredItem | null {
   if ('key' in newest) return decodeItemRow(newest, keysOnly)
   const { value, version, expiresAtWallMs } = newest
   return value === null

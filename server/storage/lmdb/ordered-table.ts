@@ -1,27 +1,15 @@
-import type { Database, RootDatabase, RootDatabaseOptions } from 'lmdb'
+import type { CheckedDatabase, LmdbTransaction, StoredRow } from './checked-database.ts'
+import { PAGE_BYTES } from './file-options.ts'
 import {
   hashKeyThroughSegment,
   isLongKey,
   KEY_SEGMENT_BYTES,
   longKeyMarkerRowKey,
-  PHYSICAL_KEY_ENCODER,
   type PhysicalKey,
 } from './physical-keys.ts'
-import type { EncodedWriteBatch, LongKeyMarkerRow, SubDatabaseName } from './prepared-writes.ts'
-
-/** A sub-database of byte strings. */
-export type BinaryDatabase = Database<Uint8Array, PhysicalKey>
-
-/** The library does not export this type by name. */
-export type LmdbTransaction = ReturnType<RootDatabase['useReadTransaction']>
+import type { EncodedWriteBatch, LongKeyMarkerRow } from './prepared-writes.ts'
 
 type TableName = 'items' | 'expiries'
-
-/** A key with its value. The next read reuses the memory of the value. */
-export interface OrderedTableRow {
-  readonly key: string
-  readonly value: Buffer
-}
 
 /**
  * A key that is too long for LMDB is split into segments, which form a tree like the directories of a path
@@ -39,45 +27,31 @@ interface Level {
   readonly branch: string
 }
 
-/**
- * With this encoder, a cursor returns the library's own buffer. Otherwise it allocates a buffer for each
- * value.
- */
-const UNCOPIED = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
-
-export function openBinaryDatabase(
-  root: RootDatabase,
-  name: SubDatabaseName,
-  encoder?: typeof UNCOPIED,
-): BinaryDatabase {
-  // The library documents the option `keyEncoder` for every database, but its types allow it only for the
-  // root database. So use the root's type here.
-  const options: RootDatabaseOptions & { name: string } = {
-    name,
-    encoding: 'binary',
-    ...(encoder && { encoder }),
-    keyEncoder: PHYSICAL_KEY_ENCODER,
-  }
-  return root.openDB<Uint8Array, PhysicalKey>(options)
-}
-
 /** Keeps values under keys of any length, in the order of the keys. `physical-keys.ts` has the layout. */
 export class OrderedTable {
   readonly #name: TableName
-  readonly #own: BinaryDatabase
-  readonly #tails: BinaryDatabase
+  readonly #own: CheckedDatabase
+  readonly #tails: CheckedDatabase
 
-  constructor(root: RootDatabase, name: TableName) {
+  constructor(name: TableName, own: CheckedDatabase, tails: CheckedDatabase) {
     this.#name = name
-    this.#own = openBinaryDatabase(root, name, UNCOPIED)
-    this.#tails = openBinaryDatabase(root, 'tails', UNCOPIED)
+    this.#own = own
+    this.#tails = tails
   }
 
-  /** Returns the value of a key. The next read reuses its memory. */
+  /** Returns the value of a `StoredRow`. The next read reuses its memory. */
   get(key: string): Buffer | undefined {
-    return isLongKey(key)
-      ? this.#tails.getBinaryFast(pathOf(this.#name, key).row)
-      : this.#own.getBinaryFast(key)
+    return isLongKey(key) ? this.#tails.get(pathOf(this.#name, key).row) : this.#own.get(key)
+  }
+
+  /** Whether a write to this key would replace a row, sound or not. */
+  hasRow(key: string): boolean {
+    const [database, row] = isLongKey(key) ? [this.#tails, pathOf(this.#name, key).row] : [this.#own, key]
+    try {
+      return database.getUnchecked(row) !== undefined
+    } catch {
+      return false
+    }
   }
 
   /**
@@ -89,7 +63,7 @@ export class OrderedTable {
   }
 
   /** Yields everything from `start` in byte order, as it is now or as a transaction sees it. */
-  from(start: string, transaction?: LmdbTransaction): Generator<OrderedTableRow, void> {
+  from(start: string, transaction?: LmdbTransaction): Generator<StoredRow, void> {
     return this.#rows({ before: '', branch: '' }, start, transaction)
   }
 
@@ -97,14 +71,13 @@ export class OrderedTable {
     { before, branch }: Level,
     start: string,
     transaction?: LmdbTransaction,
-  ): Generator<OrderedTableRow, void> {
+  ): Generator<StoredRow, void> {
     const first = branch + (isLongKey(start) ? longKeyMarkerRowKey(start) : start)
-    const range = { start: first, ...(transaction !== undefined && { transaction }) }
-    for (const { key: row, value } of (branch === '' ? this.#own : this.#tails).getRange(range)) {
+    for (const { key: row, value } of (branch === '' ? this.#own : this.#tails).from(first, transaction)) {
       if (!row.startsWith(branch)) return
       const rest = row.slice(branch.length)
       if (!isLongKey(rest)) {
-        yield { key: before + rest, value: value as Buffer }
+        yield { key: before + rest, value }
         continue
       }
       const segment = rest.slice(0, KEY_SEGMENT_BYTES)
@@ -149,7 +122,5 @@ function pathOf(
   return { row: branch + rest, markers }
 }
 
-function bytesOf(database: BinaryDatabase): number {
-  const stats = database.getStats() as Record<'pageSize' | 'treeLeafPageCount' | 'overflowPages', number>
-  return stats.pageSize * (stats.treeLeafPageCount + stats.overflowPages)
-}
+const bytesOf = ({ stats }: CheckedDatabase): number =>
+  PAGE_BYTES * (stats.treeLeafPageCount + stats.overflowPages)

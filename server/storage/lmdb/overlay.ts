@@ -13,15 +13,16 @@ export interface UnflushedItem {
   expiresAtWallMs: Millis
   /**
    * The expiry time of the older version that this item replaces, or 0. It is needed to delete that version's
-   * row from the expiry index.
+   * row from the expiry index. It is null if that version is damaged.
    */
-  readonly beneathExpiresAtWallMs: Millis
+  readonly beneathExpiresAtWallMs: Millis | null
 }
 
 /** The store's metadata after the overlay has been written. */
 export interface StoreMetaAfterOverlay extends StoreMeta {
   readonly keyCount: number
   readonly rowCount: number
+  readonly sessionCount: number
 }
 
 const ITEM_OVERHEAD_BYTES = 150
@@ -34,6 +35,8 @@ export class UnflushedWriteOverlay {
   readonly items = new Map<Key, UnflushedItem>()
   /** Sessions that changed. */
   readonly sessions = new Set<SessionId>()
+  /** Whether some item's `beneathExpiresAtWallMs` is null. */
+  replacesDamagedRow = false
   readonly #keys = new OrderedKeys()
   readonly #expiries = new ExpiryIndex()
   #bytes = 0
@@ -58,6 +61,7 @@ export class UnflushedWriteOverlay {
   add(key: Key, item: UnflushedItem): void {
     this.#keys.add(key)
     this.items.set(key, item)
+    if (item.beneathExpiresAtWallMs === null) this.replacesDamagedRow = true
     this.#bytes += ITEM_OVERHEAD_BYTES + key.length + (item.value?.length ?? 0)
     if (item.value !== null && item.expiresAtWallMs !== 0) this.#expiries.set(key, item.expiresAtWallMs)
     this.#touched = true
@@ -87,6 +91,7 @@ export class UnflushedWriteOverlay {
     this.sessions.clear()
     this.#keys.clear()
     this.#expiries.clear()
+    this.replacesDamagedRow = false
     this.#bytes = 0
     this.#cleared = true
     this.#touched = true

@@ -8,15 +8,16 @@
  * segments. So a key is found with one lookup, and keys can be read in order one at a time, however many
  * share a prefix.
  *
- *     items:  A              the key A, which has exactly one segment
- *     items:  A, 0           marker
- *     tails:  hash(A), b     the key Ab
- *     tails:  hash(A), c     the key Ac
+ *     items:     A              the key A, which has exactly one segment
+ *     items:     A, 0           marker
+ *     tails:     hash(A), b     the key Ab
+ *     tails:     hash(A), c     the key Ac
+ *     branches:  hash(A)        one row for each marker, so that markers can be left out of a count
  */
 import { createHash } from 'node:crypto'
 
 export const KEY_SEGMENT_BYTES = 1940
-const FIRST_BYTE = 1
+export const FIRST_KEY_BYTE = 1
 
 /**
  * A byte string that LMDB accepts as a key once {@link PHYSICAL_KEY_ENCODER} has put the first byte before
@@ -73,10 +74,12 @@ export const PHYSICAL_KEY_ENCODER = {
       target.set(key, position)
       return position + key.length
     }
-    target[position] = FIRST_BYTE
+    target[position] = FIRST_KEY_BYTE
     target.write(key, position + 1, 'latin1')
     return position + 1 + key.length
   },
-  readKey: (source: Buffer, start: number, end: number): PhysicalKey =>
-    source.toString('latin1', start + 1, end),
+  readKey(source: Buffer, start: number, end: number): PhysicalKey {
+    if (source[start] !== FIRST_KEY_BYTE) throw new Error('a key has a wrong first byte')
+    return source.toString('latin1', start + 1, end)
+  },
 }

@@ -1,7 +1,8 @@
 import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
+import { PAYLOAD_OFFSET } from './row-checksums.ts'
 
 /** The sub-databases of a store's file. A prepared write names one by its index in this list. */
-export const SUB_DATABASE_NAMES = ['items', 'expiries', 'sessions', 'state', 'tails'] as const
+export const SUB_DATABASE_NAMES = ['items', 'expiries', 'sessions', 'state', 'branches', 'tails'] as const
 export type SubDatabaseName = (typeof SUB_DATABASE_NAMES)[number]
 
 /**
@@ -30,8 +31,9 @@ const MARKER_FLAG = 0x80
 /**
  * The puts and removals of one transaction, as bytes that can be handed to another thread without a copy.
  * Each write has the number of its database (1 byte), the lengths of its key (2) and its value (4; -1 for a
- * removal), the key and the value. The update of a marker has its branch as the value. The writer puts the
- * marker if any row of `tails` begins with the branch, and removes it otherwise.
+ * removal), the key and the value. A value begins with room for its checksums, which the writer computes. The
+ * update of a marker has its branch as the value. The writer puts the marker if any row of `tails` begins
+ * with the branch, and removes it otherwise.
  */
 export class EncodedWriteBatch {
   readonly #full: Uint8Array<ArrayBuffer>[] = []
@@ -50,7 +52,7 @@ export class EncodedWriteBatch {
 
   /** Adds a put. @returns the bytes that the caller must fill with the value. */
   reserve(database: SubDatabaseName, key: PhysicalKey, valueBytes: number): Buffer {
-    this.#add(SUB_DATABASE_NAMES.indexOf(database), key, valueBytes)
+    this.#add(SUB_DATABASE_NAMES.indexOf(database), key, PAYLOAD_OFFSET + valueBytes)
     return this.#chunk.subarray(this.#used - valueBytes, this.#used)
   }
 
@@ -72,10 +74,15 @@ export class EncodedWriteBatch {
     // row. Update the markers of later segments first. A marker is kept only if rows exist under it, and the
     // next segment's marker is such a row.
     for (const { database, row, branch } of [...this.#markers.values()].reverse()) {
-      this.#add(SUB_DATABASE_NAMES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
-      PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#used - 1 - branch.length)
+      this.#addMarker({ database, row, branch })
+      this.#addMarker({ database: 'branches', row: branch, branch })
     }
     return this.#used === 0 ? this.#full : [...this.#full, this.#chunk.subarray(0, this.#used)]
+  }
+
+  #addMarker({ database, row, branch }: LongKeyMarkerRow): void {
+    this.#add(SUB_DATABASE_NAMES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
+    PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#used - 1 - branch.length)
   }
 
   #add(kind: number, key: PhysicalKey, valueBytes: number): void {

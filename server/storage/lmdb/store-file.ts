@@ -1,111 +1,43 @@
 import fs from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { setImmediate as nextIteration } from 'node:timers/promises'
-import { open } from 'lmdb'
-import * as v from 'valibot'
-import type { ClientSessionRecord } from '../../../chain/store/clean-store.ts'
-import { asMillis, type Key } from '../../../protocol/ids.ts'
-import { epochSchema, parseJsonOrThrow, type Schema, seqSchema } from '../../../protocol/json.ts'
-import { countedRowsSchema, scrubProgressSchema } from '../../../protocol/scrub.ts'
+import { type ClientSessionRecord, DamagedRowError } from '../../../chain/store/clean-store.ts'
+import { EXPIRY_INDEX_START } from '../../../chain/store/memory-store.ts'
+import { asMillis, type Key, type Millis } from '../../../protocol/ids.ts'
 import { asError } from '../../../runtime/as-error.ts'
 import { checkDiskHasRoom } from '../../../runtime/storage/disk-space.ts'
-import { FormatError } from '../../../runtime/storage/format-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
+import type { StoredRow } from './checked-database.ts'
 import { compactFile, deleteUnfinishedCompactionCopy, freeReplacedFileBlocks } from './compaction.ts'
-import { buildLmdbOpenOptions, LOCK_FILE, PAGE_BYTES, storeFileBytes } from './file-options.ts'
+import { buildLmdbOpenOptions, LOCK_FILE, storeFileBytes } from './file-options.ts'
 import { replaceFileIfOrdered } from './file-replacement.ts'
-import { type BinaryDatabase, type OrderedTableRow, openBinaryDatabase } from './ordered-table.ts'
-import type { SealedOverlay, StoreMetaAfterOverlay, UnflushedItem } from './overlay.ts'
-import { encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
-import { EncodedWriteBatch, SUB_DATABASE_NAMES } from './prepared-writes.ts'
-import { decodeClientSessionRecord, encodeClientSessionRecord } from './session-codec.ts'
+import { OpenFile, putMeta, type StoredMeta } from './open-file.ts'
+import type { SealedOverlay, UnflushedItem } from './overlay.ts'
+import { encodeOrderedNumber } from './physical-keys.ts'
+import { EncodedWriteBatch } from './prepared-writes.ts'
+import { encodeClientSessionRecord } from './session-codec.ts'
 import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
 import { runInWriterThread } from './writer-thread.ts'
 
-const FORMAT = 3
 /** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
 const ENCODED_AT_ONCE = { keys: 1024, bytes: 1024 * 1024 }
-const META_KEY = 'meta'
 const NEVER = asMillis(0)
 /** One step of a compaction copies this many bytes. The batches of all stores wait for it. */
 const STEP_BYTES = 2 * 1024 * 1024
 
-/** @throws {FormatError} the file has a format that this version cannot read. It is left as it is. */
-function openFile(path: string) {
-  const root = open({ ...buildLmdbOpenOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
-  try {
-    const state = openBinaryDatabase(root, 'state')
-    metaIn(state, path) // refuses another format before the other databases are opened
-    const sessions = openBinaryDatabase(root, 'sessions')
-    const all = SUB_DATABASE_NAMES.map((name) => openBinaryDatabase(root, name))
-    return {
-      root,
-      sessions,
-      state,
-      items: new LmdbItemTable(root),
-      expiries: new LmdbExpiryIndex(root),
-      /** A promise for each open `Reading`, which resolves at its end. */
-      readings: new Set<Promise<void>>(),
-      usedBytes: () => PAGE_BYTES * all.reduce((sum, database) => sum + pagesOf(database), FIXED_PAGES),
-      close: () => root.close(),
-    }
-  } catch (error) {
-    void root.close()
-    throw error
-  }
-}
-
-type OpenFile = ReturnType<typeof openFile>
-
-/** The pages of every file: two for LMDB's own state, and one that lists the databases. */
-const FIXED_PAGES = 3
-
-function pagesOf(database: BinaryDatabase): number {
-  const stats = database.getStats() as Record<
-    'treeBranchPageCount' | 'treeLeafPageCount' | 'overflowPages',
-    number
-  >
-  return stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages
-}
-
 /** A view of the items that later batches and compactions do not change. The caller ends it with `done`. */
 interface Reading {
-  from(start: Key): Generator<OrderedTableRow, void>
+  from(start: Key): Generator<StoredRow, void>
+  checkRows(): Generator<number, void>
   done(): void
 }
-
-type StoredMeta = StoreMetaAfterOverlay & { readonly format: number }
-
-const formatSchema = v.object({ format: v.number() })
-const metaSchema: Schema<StoredMeta> = v.object({
-  applied: v.object({ epoch: epochSchema, seq: seqSchema }),
-  memberEpoch: epochSchema,
-  receivingSnapshot: v.boolean(),
-  keyCount: v.number(),
-  rowCount: v.number(),
-  scrub: v.exactOptional(scrubProgressSchema),
-  countedRows: v.exactOptional(v.nullable(countedRowsSchema)),
-  format: v.number(),
-})
-
-/** @throws {FormatError} the file has a format that this version cannot read. */
-function metaIn(state: BinaryDatabase, path: string): StoredMeta | null {
-  const bytes = state.get(META_KEY)
-  if (bytes === undefined) return null
-  const json = Buffer.from(bytes).toString()
-  const refuse = (problem: string) => new Error(`the state of the store in ${path} is corrupt: ${problem}`)
-  const { format } = parseJsonOrThrow(formatSchema, json, refuse)
-  if (format !== FORMAT) throw new FormatError(`the store in ${path}`, format, FORMAT)
-  return parseJsonOrThrow(metaSchema, json, refuse)
-}
-
-const putMeta = (meta: StoredMeta, writes: EncodedWriteBatch): void =>
-  writes.put('state', META_KEY, Buffer.from(JSON.stringify(meta)))
 
 /** The LMDB file of one store: items, expiries, client sessions, and the log position of this state. */
 export class StoreFile implements CompactableFile {
   readonly #path: string
+  readonly #onDamage: (error: DamagedRowError) => void
   #opened: OpenFile | null = null
+  #meta: StoredMeta | null = null
   size: StoreFileUsage = { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0 }
   compactions: CompactableFile['compactions'] = { count: 0, share: null, problem: null }
   /** The running compaction, and the replaced files that are not closed yet. These promises never reject. */
@@ -119,16 +51,21 @@ export class StoreFile implements CompactableFile {
    * takes several syncs, which would delay the clients of the server's other chains.
    *
    * @param path - a directory for this store alone.
+   * @param onDamage - gets the damage that writes and compactions meet. Reads only throw it.
+   * @throws as `OpenFile` does.
    */
-  constructor(path: string) {
+  constructor(path: string, onDamage: (error: DamagedRowError) => void) {
     this.#path = path
+    this.#onDamage = onDamage
     fs.mkdirSync(path, { recursive: true })
     deleteUnfinishedCompactionCopy(path)
     replaceFileIfOrdered(path)
     const fileBytes = storeFileBytes(path)
     if (fileBytes === 0 || storeFileBytes(path, LOCK_FILE) === 0) checkDiskHasRoom(path)
     if (fileBytes === 0) return
-    this.#opened = openFile(path)
+    this.#opened = new OpenFile(path)
+    this.#meta = this.#opened.readMeta()
+    this.#checkCounts()
     this.#measure(fileBytes)
   }
 
@@ -150,19 +87,25 @@ export class StoreFile implements CompactableFile {
     return this.#opened
   }
 
-  /** Reads the store's metadata. Returns null if nothing has been written to the file yet. */
-  readMeta(): StoreMetaAfterOverlay | null {
-    return metaIn(this.#file.state, this.#path)
+  /** The metadata of the last batch, or null if nothing has been written to the file yet. */
+  get meta(): StoredMeta | null {
+    return this.#meta
   }
 
-  *readSessions(): Generator<ClientSessionRecord, void> {
-    for (const { value } of this.#file.sessions.getRange({ start: '' }))
-      yield decodeClientSessionRecord(value)
+  /** @throws {DamagedRowError} after it has closed the file. */
+  readSessions(): ClientSessionRecord[] {
+    try {
+      return [...this.#file.readSessions()]
+    } catch (error) {
+      void this.#file.close()
+      throw error
+    }
   }
 
   /** Begins a read transaction, which sees the items as they are now. */
   beginReading(): Reading {
-    const { root, items, readings } = this.#file
+    const file = this.#file
+    const { root, items, readings } = file
     const transaction = root.useReadTransaction()
     let onEnded = () => {}
     const ended = new Promise<void>((resolve) => {
@@ -171,6 +114,7 @@ export class StoreFile implements CompactableFile {
     readings.add(ended)
     return {
       from: (start) => items.from(start, transaction),
+      checkRows: () => file.checkRows(transaction),
       done: () => {
         transaction.done()
         readings.delete(ended)
@@ -186,20 +130,60 @@ export class StoreFile implements CompactableFile {
    * iterations, so that requests are answered meanwhile.
    */
   async write(batch: SealedOverlay, isUrgent: () => boolean): Promise<void> {
+    let meta = this.#meta
     await runInWriterThread(async () => {
       if (this.#broken !== null) throw this.#broken
-      const chunks = await prepared(batch, isUrgent)
+      const writes = new EncodedWriteBatch()
+      const clears = batch.overlay.cleared
+      const added = await prepare(batch, await this.#findLostExpiryTimes(batch), writes, isUrgent)
+      meta = { ...batch.meta, expiryCount: (clears ? 0 : (meta?.expiryCount ?? 0)) + added }
+      putMeta(meta, writes)
       if (!this.exists) checkDiskHasRoom(this.#path)
-      return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears: batch.overlay.cleared, chunks }
+      return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
     })
-    this.#opened ??= openFile(this.#path)
-    this.#opened.root.resetReadTxn() // otherwise a read could still see the state before the commit
+    this.#opened ??= new OpenFile(this.#path)
+    this.#opened.onWritten()
+    this.#meta = meta
+    this.#checkCounts() // a write that damage has led astray adds a second row, or removes none
     this.#measure(this.size.peakUsedBytes)
+  }
+
+  /**
+   * Looks up the expiry times of the damaged rows that a batch overwrites, so that their rows in the expiry
+   * index are removed. That index is ordered by time, so all of it is read.
+   */
+  async #findLostExpiryTimes({ overlay }: SealedOverlay): Promise<Map<Key, Millis>> {
+    const found = new Map<Key, Millis>()
+    if (!overlay.replacesDamagedRow) return found
+    try {
+      let count = 0
+      for (const { key, at } of this.expiries.until(asMillis(Infinity), EXPIRY_INDEX_START)) {
+        if (overlay.items.get(key)?.beneathExpiresAtWallMs === null) found.set(key, at)
+        if (++count % ENCODED_AT_ONCE.keys === 0) await nextIteration()
+      }
+    } catch (error) {
+      this.#report(error)
+    }
+    return found
+  }
+
+  #checkCounts(): void {
+    try {
+      this.#file.checkCounts(this.#meta)
+    } catch (error) {
+      this.#report(error)
+    }
+  }
+
+  /** Reports damage, and throws any other error. */
+  #report(error: unknown): void {
+    if (!(error instanceof DamagedRowError)) throw error
+    this.#onDamage(error)
   }
 
   #measure(peakUsedBytes: number): void {
     const fileBytes = storeFileBytes(this.#path)
-    const usedBytes = Math.min(this.#file.usedBytes(), fileBytes)
+    const usedBytes = Math.min(this.#file.usedBytes, fileBytes)
     this.size = { fileBytes, usedBytes, peakUsedBytes: Math.max(peakUsedBytes, usedBytes) }
   }
 
@@ -218,7 +202,6 @@ export class StoreFile implements CompactableFile {
         this.compactions = { count, share: step.share, problem: null }
         beforeStep(step)
       },
-      open: openFile,
       adopt: (copy, handle) => {
         const old = this.#file
         this.#opened = copy
@@ -237,6 +220,7 @@ export class StoreFile implements CompactableFile {
       this.compactions = { count: count + 1, share: null, problem: null }
     } catch (error) {
       this.compactions = { count, share: null, problem: asError(error).message }
+      if (error instanceof DamagedRowError) this.#onDamage(error)
       throw error
     }
   }
@@ -254,7 +238,7 @@ export class StoreFile implements CompactableFile {
     this.#isClosed = true
     while (this.#background.size > 0) await Promise.all(this.#background)
     await runInWriterThread(async () => ({ type: 'close', file: buildLmdbOpenOptions(this.#path) }))
-    await this.#opened?.root.close()
+    await this.#opened?.close()
   }
 }
 
@@ -269,11 +253,21 @@ async function retire(old: OpenFile, handle: FileHandle): Promise<void> {
   }
 }
 
-async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: () => boolean) {
-  const writes = new EncodedWriteBatch()
-  let [keys, bytes] = [0, 0]
+/**
+ * Encodes the items and sessions of a batch.
+ *
+ * @param lostTimes - the expiry times of the damaged rows that it replaces.
+ * @returns by how many rows the expiry index grows.
+ */
+async function prepare(
+  { overlay, sessions }: SealedOverlay,
+  lostTimes: ReadonlyMap<Key, Millis>,
+  writes: EncodedWriteBatch,
+  isUrgent: () => boolean,
+): Promise<number> {
+  let [keys, bytes, added] = [0, 0, 0]
   for (const [key, item] of overlay.items) {
-    prepareItem(key, item, writes)
+    added += prepareItem(key, item, item.beneathExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER, writes)
     bytes += key.length + (item.value?.length ?? 0)
     if ((++keys < ENCODED_AT_ONCE.keys && bytes < ENCODED_AT_ONCE.bytes) || isUrgent()) continue
     keys = bytes = 0
@@ -283,15 +277,17 @@ async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: ()
     if (record === null) writes.remove('sessions', encodeOrderedNumber(session))
     else writes.put('sessions', encodeOrderedNumber(session), encodeClientSessionRecord(record))
   }
-  putMeta({ format: FORMAT, ...meta }, writes)
-  return writes.end()
+  return added
 }
 
-function prepareItem(key: Key, item: UnflushedItem, writes: EncodedWriteBatch): void {
-  const { value, version, expiresAtWallMs, beneathExpiresAtWallMs: beneath } = item
+/** @returns by how many rows the expiry index grows. */
+function prepareItem(key: Key, item: UnflushedItem, beneath: Millis, writes: EncodedWriteBatch): number {
+  const { value, version, expiresAtWallMs } = item
   const at = value === null ? NEVER : expiresAtWallMs
   if (value === null) LmdbItemTable.remove(key, writes)
   else LmdbItemTable.put(key, { value, version, expiresAtWallMs }, writes)
-  if (beneath !== NEVER && beneath !== at) LmdbExpiryIndex.remove(key, beneath, writes)
-  if (at !== NEVER && at !== beneath) LmdbExpiryIndex.put(key, at, writes)
+  if (at === beneath) return 0
+  if (beneath !== NEVER) LmdbExpiryIndex.remove(key, beneath, writes)
+  if (at !== NEVER) LmdbExpiryIndex.put(key, at, writes)
+  return Number(at !== NEVER) - Number(beneath !== NEVER)
 }

@@ -1,29 +1,32 @@
-import type { RootDatabase } from 'lmdb'
 import type { ExpiryIndexEntry, StoredItem } from '../../../chain/store/clean-store.ts'
 import { KEYS_ONLY_EMPTY_VALUE } from '../../../chain/store/memory-store.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
-import { type LmdbTransaction, OrderedTable, type OrderedTableRow } from './ordered-table.ts'
+import { checkPayload, type LmdbTransaction, type StoredRow } from './checked-database.ts'
+import { OrderedTable } from './ordered-table.ts'
 import { decodeOrderedNumber, encodeOrderedNumber, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
 import type { EncodedWriteBatch } from './prepared-writes.ts'
+import { isLargeRow, PAYLOAD_OFFSET, type ROW_LAYOUT } from './row-checksums.ts'
 
 /** The size of the version and the expiry time, which precede the value in a row. */
-const STAMP_BYTES = 16
+const STAMP_BYTES: typeof ROW_LAYOUT.headBytes = 16
 
 /**
  * The clean versions in LMDB. Reads are synchronous, and copy the value, because the next read reuses LMDB's
- * memory. Writes are only prepared here, and are applied with their transaction.
+ * memory. Writes are only prepared here, and are applied with their transaction. Every read throws a
+ * `DamagedRowError` rather than return or skip a damaged row.
  */
 export class LmdbItemTable {
   readonly #table: OrderedTable
 
-  constructor(root: RootDatabase) {
-    this.#table = new OrderedTable(root, 'items')
+  constructor(table: OrderedTable) {
+    this.#table = table
   }
 
   get(key: Key): VersionedValue | null {
     const bytes = this.#table.get(key)
     if (bytes === undefined) return null
+    checkPayload('items', bytes, key)
     return { value: valueIn(bytes), version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
   }
 
@@ -35,11 +38,18 @@ export class LmdbItemTable {
   /** Reads only version and expiry. */
   stamp(key: Key): { version: Seq; expiresAtWallMs: Millis } | null {
     const bytes = this.#table.get(key)
-    return bytes === undefined ? null : { version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
+    if (bytes === undefined) return null
+    if (!isLargeRow(bytes)) checkPayload('items', bytes, key)
+    return { version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
+  }
+
+  /** Whether a write to this key would replace a row, sound or not. It never throws. */
+  hasRow(key: Key): boolean {
+    return this.#table.hasRow(key)
   }
 
   /** Yields all rows in byte order, beginning at the key `start`. `decodeItemRow` decodes a row. */
-  from(start: Key, transaction?: LmdbTransaction): Generator<OrderedTableRow, void> {
+  from(start: Key, transaction?: LmdbTransaction): Generator<StoredRow, void> {
     return this.#table.from(start, transaction)
   }
 
@@ -59,8 +69,8 @@ export class LmdbItemTable {
 export class LmdbExpiryIndex {
   readonly #table: OrderedTable
 
-  constructor(root: RootDatabase) {
-    this.#table = new OrderedTable(root, 'expiries')
+  constructor(table: OrderedTable) {
+    this.#table = table
   }
 
   static put(key: Key, at: Millis, writes: EncodedWriteBatch): void {
@@ -73,7 +83,8 @@ export class LmdbExpiryIndex {
 
   /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
   *until(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
-    for (const { key } of this.#table.from(encodeOrderedNumber(from.at) + from.key)) {
+    for (const { key, value } of this.#table.from(encodeOrderedNumber(from.at) + from.key)) {
+      checkPayload('expiries', value)
       const at = asMillis(decodeOrderedNumber(key))
       if (at > wallMs) return
       yield { key: asKey(key.slice(ORDERED_NUMBER_BYTES)), at }
@@ -81,17 +92,20 @@ export class LmdbExpiryIndex {
   }
 }
 
-/** Copies an item out of its row. */
-export const decodeItemRow = ({ key, value }: OrderedTableRow, keysOnly: boolean): StoredItem => ({
-  key: asKey(key),
-  value: keysOnly ? KEYS_ONLY_EMPTY_VALUE : valueIn(value),
-  version: versionIn(value),
-  expiresAtWallMs: expiryIn(value),
-})
+/** Checks a row, and copies its item. The key checksum of a large row covers all but the value. */
+export function decodeItemRow({ key, value }: StoredRow, keysOnly: boolean): StoredItem {
+  if (!keysOnly || !isLargeRow(value)) checkPayload('items', value, asKey(key))
+  return {
+    key: asKey(key),
+    value: keysOnly ? KEYS_ONLY_EMPTY_VALUE : valueIn(value),
+    version: versionIn(value),
+    expiresAtWallMs: expiryIn(value),
+  }
+}
 
-const versionIn = (bytes: Buffer) => asSeq(bytes.readDoubleLE(0))
-const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(8))
-const valueIn = (bytes: Buffer) => copyOf(bytes, STAMP_BYTES)
+const versionIn = (bytes: Buffer) => asSeq(bytes.readDoubleLE(PAYLOAD_OFFSET))
+const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(PAYLOAD_OFFSET + 8))
+const valueIn = (bytes: Buffer) => copyOf(bytes, PAYLOAD_OFFSET + STAMP_BYTES)
 
 const SLAB_BYTES = 8192
 const SHORT_BYTES = 32

@@ -10,7 +10,9 @@ import { createRequire } from 'node:module'
 import type * as Os from 'node:os'
 import type * as Threads from 'node:worker_threads'
 import { Worker } from 'node:worker_threads'
+import type * as Zlib from 'node:zlib'
 import type * as Lmdb from 'lmdb'
+import { DamagedRowError } from '../../../chain/store/clean-store.ts'
 import {
   beginFileCopy,
   type CopyProgress,
@@ -19,7 +21,9 @@ import {
   type RawLmdbFile,
   type RowChange,
 } from './file-copy.ts'
+import { isDamageErrorCode } from './file-options.ts'
 import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
+import { createRawRowChecksums, type RawRowChecksums, ROW_LAYOUT } from './row-checksums.ts'
 
 /** The options of a store's file. The library shares an open file between threads. */
 type FileOptions = Lmdb.RootDatabaseOptionsWithPath & { readonly path: string }
@@ -43,10 +47,20 @@ type Job =
     }
   | { readonly type: 'copy' | 'adopt-copy' | 'drop-copy'; readonly file: FileOptions }
 
-/** Runs a job in the thread. Only the job `copy` has a result. */
+/**
+ * Runs a job in the thread. Only the job `copy` has a result.
+ * @throws {DamagedRowError} if the job has failed because the file is damaged.
+ */
 export type WriterJobRunner = (job: Job) => Promise<CopyProgress | null>
 
+/** An error that was thrown in the thread. */
+interface JobFailure {
+  readonly message: string
+  readonly code: unknown
+}
+
 interface WorkerData {
+  readonly layout: typeof ROW_LAYOUT
   readonly names: readonly string[]
   readonly busy: Int32Array<SharedArrayBuffer>
 }
@@ -88,16 +102,17 @@ async function handOver(job: Job): Promise<CopyProgress | null> {
   Atomics.store(busy, 0, 1)
   thread.postMessage(job, job.type === 'write' ? job.chunks.map(({ buffer }) => buffer) : [])
   const [result] = await once(thread, 'message').finally(() => thread.unref())
-  if (typeof result === 'string') throw new Error(result)
-  return result
+  if (result === null || !('message' in result)) return result
+  const { message, code }: JobFailure = result
+  throw code === 'damaged' || isDamageErrorCode(code) ? new DamagedRowError(message) : new Error(message)
 }
 
 function startWorker(): Worker {
   const lmdb = JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))
-  const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os')`
+  const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os'), require('node:zlib')`
   // Start the thread from a function's source text, so that a bundle needs no separate worker file.
-  const source = `(${serveJobs})(${parts}, ${writeChunks}, ${beginFileCopy})`
-  const workerData: WorkerData = { names: SUB_DATABASE_NAMES, busy }
+  const source = `(${serveJobs})(${parts}, ${writeChunks}, ${beginFileCopy}, ${createRawRowChecksums})`
+  const workerData: WorkerData = { layout: ROW_LAYOUT, names: SUB_DATABASE_NAMES, busy }
   process.on('exit', awaitJob)
   return new Worker(source, { eval: true, execArgv: [], workerData }).on('error', () => {
     process.off('exit', awaitJob)
@@ -123,6 +138,7 @@ function awaitJob(): void {
 function writeChunks(
   databases: readonly RawLmdbDatabase[],
   chunks: readonly Uint8Array<ArrayBuffer>[],
+  checksums: RawRowChecksums,
   changes?: RowChange[],
 ): void {
   const tails = databases.at(-1) as RawLmdbDatabase
@@ -135,11 +151,12 @@ function writeChunks(
       const valueBytes = chunk.readInt32LE(at + 3)
       const key = chunk.subarray(at + 7, valueAt)
       at = valueAt + Math.max(valueBytes, 0)
-      let value = valueBytes < 0 ? null : chunk.subarray(valueAt, at)
+      let value: Buffer | null = valueBytes < 0 ? null : chunk.subarray(valueAt, at)
       if (value !== null && kind >= 0x80) {
         const [next] = tails.getKeys({ start: value, limit: 1 })
-        value = next !== undefined && value.equals(next.subarray(0, valueBytes)) ? Buffer.alloc(0) : null
+        value = next !== undefined && value.equals(next.subarray(0, valueBytes)) ? checksums.emptyRow() : null
       }
+      if (value !== null) checksums.seal(kind & 0x7f, key, value)
       if (value === null) database.removeSync(key)
       else database.putSync(key, value)
       changes?.push({ database: kind & 0x7f, key, value })
@@ -155,11 +172,14 @@ function serveJobs(
   threads: typeof Threads,
   lmdb: typeof Lmdb,
   os: typeof Os,
+  zlib: typeof Zlib,
   write: typeof writeChunks,
   copy: typeof beginFileCopy,
+  createChecksums: typeof createRawRowChecksums,
 ): void {
   const port = threads.parentPort as Threads.MessagePort
-  const { names, busy }: WorkerData = threads.workerData
+  const { layout, names, busy }: WorkerData = threads.workerData
+  const checksums = createChecksums(zlib.crc32, layout)
   const files = new Map<string, RawLmdbFile>()
   /** The copies of running compactions, by the path of their source. */
   const copies = new Map<string, IncrementalFileCopy>()
@@ -199,7 +219,7 @@ function serveJobs(
         const changes: RowChange[] | undefined = copies.has(path) ? [] : undefined
         root.transactionSync(() => {
           if (job.clears) for (const database of databases) database.clearSync()
-          write(databases, job.chunks, changes)
+          write(databases, job.chunks, checksums, changes)
         })
         if (changes !== undefined) copyOf(job.file).follow(changes, job.clears)
         return null
@@ -209,7 +229,7 @@ function serveJobs(
         files.delete(path)
         return null
       case 'begin-copy':
-        copies.set(path, copy(opened(job.file), open(job.target), job.stepBytes))
+        copies.set(path, copy(opened(job.file), open(job.target), job.stepBytes, checksums))
         return null
       case 'copy':
         return copyOf(job.file).step()
@@ -228,12 +248,12 @@ function serveJobs(
   }
 
   port.on('message', (job: Job) => {
-    /** The job's result, or the message of its error. */
-    let result: CopyProgress | string | null
+    let result: CopyProgress | JobFailure | null
     try {
       result = run(job)
     } catch (error) {
-      result = error instanceof Error ? error.message : String(error)
+      const message = error instanceof Error ? error.message : String(error)
+      result = { message, code: (error as Partial<JobFailure> | null)?.code }
     }
     Atomics.store(busy, 0, 0)
     Atomics.notify(busy, 0)

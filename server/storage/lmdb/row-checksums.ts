@@ -1,0 +1,103 @@
+/**
+ * The checksums of a row. Every row in every sub-database begins with two CRC-32 values:
+ *
+ *     key checksum (4)   the number of the sub-database, and LMDB's key
+ *     row checksum (4)   continues the key checksum over the payload
+ *     payload
+ *
+ * The key has a checksum of its own, so that a damaged value casts no doubt on the order of the rows around
+ * it. In a large row, the key checksum also covers the beginning of the payload, where an item has its version
+ * and expiry time. So these can be checked without a pass over a large value.
+ */
+import { crc32 } from 'node:zlib'
+import { FIRST_KEY_BYTE, type PhysicalKey } from './physical-keys.ts'
+
+export const ROW_LAYOUT = { checksumBytes: 8, largeRowBytes: 4096, headBytes: 16 } as const
+export const PAYLOAD_OFFSET = ROW_LAYOUT.checksumBytes
+
+/** Computes and checks the checksums of rows whose keys are bytes. `database` indexes `SUB_DATABASE_NAMES`. */
+export interface RawRowChecksums {
+  /** Returns a row without a payload, which is still to be sealed. */
+  emptyRow(): Buffer
+  /** Writes the checksums into the first bytes of `row`. */
+  seal(database: number, key: Uint8Array, row: Buffer): void
+  isSound(database: number, key: Uint8Array, row: Buffer): boolean
+}
+
+/**
+ * The writer thread is started from this function's source text, so the function must not refer to anything
+ * else in this file.
+ */
+export function createRawRowChecksums(crc: typeof crc32, layout: typeof ROW_LAYOUT): RawRowChecksums {
+  const { checksumBytes, largeRowBytes, headBytes } = layout
+  function checksumsFor(database: number, key: Uint8Array, row: Buffer): [number, number] {
+    const isLarge = row.length >= largeRowBytes
+    const restAt = checksumBytes + (isLarge ? headBytes : 0)
+    let first = crc(key, database)
+    if (isLarge) first = crc(row.subarray(checksumBytes, restAt), first)
+    return [first, restAt === row.length ? first : crc(row.subarray(restAt), first)]
+  }
+  return {
+    emptyRow: () => Buffer.alloc(checksumBytes),
+    seal(database, key, row) {
+      const [first, second] = checksumsFor(database, key, row)
+      row.writeUInt32LE(first, 0)
+      row.writeUInt32LE(second, 4)
+    },
+    isSound(database, key, row) {
+      if (row.length < checksumBytes) return false
+      const [first, second] = checksumsFor(database, key, row)
+      return first === row.readUInt32LE(0) && second === row.readUInt32LE(4)
+    },
+  }
+}
+
+export const isLargeRow = (row: Buffer): boolean => row.length >= ROW_LAYOUT.largeRowBytes
+
+const restOffset = (row: Buffer): number => PAYLOAD_OFFSET + (isLargeRow(row) ? ROW_LAYOUT.headBytes : 0)
+
+/** Whether a row matches its key checksum. */
+export function hasSoundKey(database: number, key: PhysicalKey, row: Buffer): boolean {
+  if (row.length < PAYLOAD_OFFSET) return false
+  let state = nextState(~database, FIRST_KEY_BYTE)
+  for (let i = 0; i < key.length; i++) state = nextState(state, key.charCodeAt(i))
+  return crcOfRange(row, PAYLOAD_OFFSET, restOffset(row), ~state) === wordAt(row, 0)
+}
+
+/** Whether a row that has passed `hasSoundKey` matches its row checksum. */
+export const hasSoundPayload = (row: Buffer): boolean =>
+  crcOfRange(row, restOffset(row), row.length, wordAt(row, 0)) === wordAt(row, 4)
+
+/** A call of zlib costs as much as about this many bytes take in JavaScript. Most rows are shorter. */
+const NATIVE_FROM_BYTES = 256
+
+/** The four tables of the method "slicing by 4", one after another. */
+const TABLES = new Int32Array(4 * 256)
+const tableAt = (index: number): number => TABLES[index] as number
+const nextState = (state: number, byte: number): number => tableAt((state ^ byte) & 0xff) ^ (state >>> 8)
+for (let i = 0; i < 256; i++) TABLES[i] = ~crc32(Uint8Array.of(i), 0xffffffff)
+for (let i = 256; i < TABLES.length; i++) TABLES[i] = nextState(tableAt(i - 256), 0)
+
+const wordAt = (bytes: Buffer, at: number): number =>
+  (bytes[at] as number) |
+  ((bytes[at + 1] as number) << 8) |
+  ((bytes[at + 2] as number) << 16) |
+  ((bytes[at + 3] as number) << 24)
+
+/** Computes what zlib's `crc32` does, with signed numbers. */
+function crcOfRange(bytes: Buffer, from: number, to: number, before: number): number {
+  if (to - from >= NATIVE_FROM_BYTES)
+    return crc32(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), before >>> 0) | 0
+  let state = ~before
+  let at = from
+  for (; at + 4 <= to; at += 4) {
+    state ^= wordAt(bytes, at)
+    state =
+      tableAt(768 + (state & 0xff)) ^
+      tableAt(512 + ((state >>> 8) & 0xff)) ^
+      tableAt(256 + ((state >>> 16) & 0xff)) ^
+      tableAt(state >>> 24)
+  }
+  for (; at < to; at++) state = nextState(state, bytes[at] as number)
+  return ~state
+}
