@@ -220,9 +220,15 @@ export type WriteAheadLogRecord =
   | { readonly type: 'member'; readonly epoch: Epoch }
   /**
    * A record of a replication protocol other than the chain, such as Raft. Only that protocol can decode
-   * `payload`. These records are numbered consecutively in `to.seq`.
+   * `payload`. These records are numbered consecutively in `to.seq`. With `needsSync`, the record counts as
+   * durable only when it is synced, whatever the cluster's durability is.
    */
-  | { readonly type: 'encoded'; readonly to: LogPosition; readonly payload: Uint8Array }
+  | {
+      readonly type: 'encoded'
+      readonly to: LogPosition
+      readonly payload: Uint8Array
+      readonly needsSync?: boolean
+    }
 
 /** What a server knows that decides how fast its replicas scrub (see `scrub/`). */
 export interface ScrubConditions {

@@ -23,6 +23,7 @@ import { chainConfigPath, chainResetOrderPath, serverRegistrationPath } from '..
 import { packageVersion } from '../runtime/package-version.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import type { TlsFilePaths } from '../runtime/security/tls.ts'
+import { LOCK_HOLDER_FILE, lockDirectory } from '../runtime/storage/directory-lock.ts'
 import { areAllChainsFullyReplicated, areAllChainsServing } from './chain-state.ts'
 import { LOOPBACK_ADDRESS } from './forwarder.ts'
 import { type RunningDataServer, startDataServerInThisProcess } from './server-process.ts'
@@ -101,7 +102,12 @@ export async function startDevStore(options: DevStoreOptions): Promise<DevStore>
 /** @param stops - gets a function for each part that has started. */
 async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit<DevStore, 'stop'>> {
   const { directory, ports = FREE_PORTS, secret = null, tls = null, logger } = options
-  const storedCount = prepareDirectory(directory)
+  const isNew = mkdirSync(directory, { recursive: true }) !== undefined
+  const storedCount = countStoredServers(directory)
+  const lock = lockDirectory(directory)
+  stops.push(async () => lock.release())
+  if (isNew) writeFileSync(join(directory, '.gitignore'), '*\n')
+  if (!existsSync(join(directory, COORDINATOR))) writeFileSync(join(directory, UNFINISHED_FILE), '')
   const partOf = (id: string) => ({
     id,
     dataPath: join(directory, id),
@@ -176,17 +182,15 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
 }
 
 /**
- * Creates the store's directory, or checks that it holds a store.
+ * Checks that a directory is empty or holds a store.
  *
  * @returns the highest number of a data server that has a directory in it, or 0.
  */
-function prepareDirectory(directory: string): number {
-  if (mkdirSync(directory, { recursive: true }) !== undefined)
-    writeFileSync(join(directory, '.gitignore'), '*\n')
-  const names = readdirSync(directory).filter((name) => !name.startsWith('.') && name !== 'lost+found')
+function countStoredServers(directory: string): number {
+  const ignored = ['lost+found', LOCK_HOLDER_FILE]
+  const names = readdirSync(directory).filter((name) => !name.startsWith('.') && !ignored.includes(name))
   if (names.length > 0 && (!names.includes(COORDINATOR) || names.includes('coordinator-2')))
     throw new Error(`${directory} is not empty, and holds no store of \`catenary dev\`: name another folder`)
-  if (names.length === 0) writeFileSync(join(directory, UNFINISHED_FILE), '')
   return Math.max(0, ...names.map((name) => Number(/^n(\d)$/.exec(name)?.[1] ?? 0)))
 }
 
@@ -211,7 +215,7 @@ async function settleOptions(
 
 /**
  * Deletes the registration that a killed process has left, so that no server dials its old ports. That
- * process is dead, because we hold the lock of its coordinator's directory.
+ * process is dead, because we hold the lock of its directory.
  */
 async function forgetRegistration(session: CoordinatorClient, id: ServerId): Promise<void> {
   if ((await session.exists(serverRegistrationPath(id))) !== null)

@@ -113,7 +113,8 @@ export interface RunningDataServer {
 /**
  * Starts a data server. Resolves once it listens. It takes part in chains when the manager gives it one.
  *
- * @throws if the directory is another server's, a port is taken, the log is damaged, or SIGTERM came first.
+ * @throws if the directory is another server's, a port is taken, the log is damaged and the protocol cannot
+ * rebuild a member, or SIGTERM came first.
  */
 export async function startDataServerInThisProcess(
   options: ServerProcessOptions,

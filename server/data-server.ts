@@ -98,6 +98,7 @@ export class DataServer implements DataServerComponents {
     const { wal, writer, records } = ports.openWal({
       onDurable: () => this.replicas.confirmDurable(),
       beginSync: () => this.health.beginSync(),
+      onDamage: (chain, reason) => this.damage.report(chain, reason),
       onFailure: (error) => this.failStorage(error),
     })
     this.#wal = wal

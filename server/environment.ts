@@ -116,6 +116,8 @@ export interface WalCallbacks {
   onDurable(): void
   /** Called when a sync begins. @returns the function to call when it has ended. */
   beginSync(): () => void
+  /** The log is damaged, and may have lost records of this chain. It is called while `records` is read. */
+  onDamage(chain: ChainId, reason: string): void
   /** The disk has failed, so nothing more becomes durable. */
   onFailure(error: Error): void
 }
@@ -161,6 +163,8 @@ export interface ServerWal {
   readonly policy?: FsyncPolicy
   /** Changes the policy while the server runs. */
   usePolicy?(policy: FsyncPolicy): void
+  requireSync?(): void
+  syncSoon?(): void
   write(): void
   writeHints(): void
   dropBefore(walPosition: number): void

@@ -5,7 +5,7 @@ import { createHash, type Hash } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { FormatError } from '../../runtime/storage/format-error.ts'
-import { syncDirectory } from '../../runtime/storage/wal/segments.ts'
+import { createDirectoryDurably, syncDirectory } from '../../runtime/storage/wal/segments.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../raft/events.ts'
 import { asLogIndex, asTerm } from '../raft/ids.ts'
@@ -27,9 +27,8 @@ const STAGED = 'incoming.tmp'
 export class SnapshotCorruptError extends Error {
   constructor(file: string, what: string) {
     super(
-      `snapshot ${file} ${what}. What it stood for is no longer in the log, so this member refuses to go on with it. Repair: ` +
-        'check the disk; while a majority of the other members is up and has a leader, move the whole data directory away ' +
-        'and start this member with an empty one.',
+      `snapshot ${file} ${what}. What it stood for is no longer in the log, so this member refuses to go on with it. ` +
+        'Keep its directory: it may hold the last copy. "Corrupt log" in docs/OPERATIONS.md says how to replace it.',
     )
     this.name = 'SnapshotCorruptError'
   }
@@ -48,7 +47,7 @@ export class SnapshotFiles {
 
   constructor(directory: string) {
     this.#directory = directory
-    fs.mkdirSync(directory, { recursive: true })
+    createDirectoryDurably(directory)
   }
 
   /** Last index and term of the newest snapshot. Both are 0 if there is no snapshot. */

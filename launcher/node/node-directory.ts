@@ -2,16 +2,19 @@
  * The data directory of a node. `node.json` is written last, so a directory without it belongs to no node
  * yet. The data server and the coordinator have ordinary data directories inside.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { parseJsonOrThrow, portSchema, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
+import { hasWrongChecksum, withChecksum } from '../../runtime/storage/checked-json.ts'
+import { KEEP_DIRECTORY_ADVICE } from '../../runtime/storage/data-directory.ts'
 import { checkDirectoryFormat, DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
 import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
 import { restrictToOwner } from '../../runtime/storage/private-files.ts'
+import { createDirectoryDurably } from '../../runtime/storage/wal/segments.ts'
 import { createJoinToken } from './token.ts'
 
 /** The ports of a node, by the names of their options. */
@@ -65,7 +68,7 @@ const stateSchema = v.object({
 })
 
 /** These files may be in a directory without `node.json`, because a first start was interrupted. */
-const LEFTOVER = /^(lock(\..*)?|cluster\.secret|admin\.password|lost\+found|.*\.[0-9a-f]{12}\.tmp)$/
+const LEFTOVER = /^(lock|cluster\.secret|admin\.password|lost\+found|.*\.[0-9a-f]{12}\.tmp)$/
 
 export class NodeDirectory {
   readonly path: string
@@ -113,7 +116,8 @@ export class NodeDirectory {
     const found = names.filter((name) => !LEFTOVER.test(name))
     if (found.length > 0)
       throw new Error(
-        `data directory ${this.path} is not empty (${found.slice(0, 3).join(', ')}) and has no node.json. Use an empty directory.`,
+        `data directory ${this.path} is not empty (${found.slice(0, 3).join(', ')}) and has no node.json. ` +
+          `If the files are another program's, name another directory. Otherwise that file is lost. ${KEEP_DIRECTORY_ADVICE}`,
       )
   }
 
@@ -125,7 +129,7 @@ export class NodeDirectory {
 
   /** Creates and locks the directory of a new node. */
   create(state: PersistedNodeState, { secret, password }: { secret: string; password?: string }): void {
-    this.#attempt(() => mkdirSync(this.path, { recursive: true, mode: 0o700 }))
+    this.#attempt(() => createDirectoryDurably(this.path, 0o700))
     this.lock()
     this.checkEmpty()
     restrictToOwner(this.path) // if this fails, the files still have mode 0600
@@ -145,15 +149,17 @@ export class NodeDirectory {
   }
 
   #write(state: PersistedNodeState): void {
-    writeFileAtomically(this.#stateFile, `${JSON.stringify(state, null, 2)}\n`)
+    writeFileAtomically(this.#stateFile, `${JSON.stringify(withChecksum(state), null, 2)}\n`)
     this.#state = state
   }
 
   #read(): void {
     if (!existsSync(this.#stateFile)) return
-    const refuse = (problem: string) => new Error(`${this.#stateFile} is damaged: ${problem}`)
+    const refuse = (problem: string) =>
+      new Error(`${this.#stateFile} is damaged: ${problem}. ${KEEP_DIRECTORY_ADVICE}`)
     const text = this.#attempt(() => readFileSync(this.#stateFile, 'utf8'))
     checkDirectoryFormat(this.path, text)
+    if (hasWrongChecksum(text)) throw refuse('its checksum does not match')
     this.#state = parseJsonOrThrow(stateSchema, text, refuse)
   }
 

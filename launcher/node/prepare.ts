@@ -102,7 +102,7 @@ function reopen(
   const token = options.join && tokenOf(options.join)
   if (token !== null && token.cluster !== state.cluster)
     throw new Error(
-      `${path} belongs to a node of another cluster than the token. Start it without the token, or join with an empty directory`,
+      `${path} belongs to a node of another cluster than the token. Start it without the token, or name another directory`,
     )
   checkTokenFile(options, state.cluster)
   const ports = { ...state.ports }
@@ -116,7 +116,7 @@ function reopen(
   for (const [name, before, now] of fixed)
     if (before !== now)
       throw new Error(
-        `${path} belongs to a node with --${name} ${before}, which cannot be changed to ${now}. Start it as before, or join as a new node with an empty directory`,
+        `${path} belongs to a node with --${name} ${before}, which cannot be changed to ${now}. Start it as before, or join as a new node in another directory`,
       )
   readSecretFile(directory.secretFile)
   directory.lock()
@@ -182,7 +182,7 @@ async function joinCluster(directory: NodeDirectory, token: JoinToken, listening
     askToJoinCluster(token, application, tls),
   )
   if ((readTrimmedFile(directory.secretFile) ?? secret) !== secret)
-    throw new Error(`${directory.secretFile} is the secret of another cluster. Use an empty directory`)
+    throw new Error(`${directory.secretFile} is the secret of another cluster. Name another directory`)
   const access = {
     ...deriveZnodeAuthAndAcl(new ClusterSecret(Buffer.from(secret))),
     ...(tls && { tls: tls.dial }),

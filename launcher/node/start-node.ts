@@ -119,7 +119,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
 async function finishFounding(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
   const password = readTrimmedFile(directory.passwordFile)
   if (password === null)
-    throw new Error(`${directory.passwordFile} is missing: begin with an empty directory`)
+    throw new Error(`${directory.passwordFile} is missing: write a new password into that file`)
   const user = userToJson({
     grants: [{ role: 'admin', prefix: asKey('') }],
     record: await newPasswordRecord(password),

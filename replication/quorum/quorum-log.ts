@@ -23,6 +23,8 @@ export class QuorumLog implements RaftRecordLog {
   readonly #persist: (record: WriteAheadLogRecord) => void
   readonly #release: (position: number) => void
   #last = 0
+  /** The bytes of the newest record of term and vote, as text. */
+  #termAndVote = ''
   #forgetAt: number | null = null
   /**
    * Log records that are held back while a snapshot from the leader is written to the disk, with one list for
@@ -49,11 +51,22 @@ export class QuorumLog implements RaftRecordLog {
     const to = beginPayload()
     to.byte(type)
     to.copy(payload)
-    const record = payloadToWalRecord(this.#last, to.end())
+    const encoded = payloadToWalRecord(this.#last, to.end())
+    const record = this.#isNewTermOrVote(type, payload) ? { ...encoded, needsSync: true } : encoded
     const waiting = this.#replacing.at(-1)
     if (waiting === undefined) this.#persist(record)
     else waiting.push(record)
     return this.#last
+  }
+
+  /**
+   * Whether a record changes the term or the vote. It is then synced under every durability: a member that
+   * forgot its vote in a power cut could help to elect a second leader in that term (Raft §5.2).
+   */
+  #isNewTermOrVote(type: number, payload: Uint8Array): boolean {
+    if (type !== RAFT_RECORD_TYPES['hard-state'] || payload.join() === this.#termAndVote) return false
+    this.#termAndVote = payload.join()
+    return true
   }
 
   appendEntries(entries: readonly LogEntry[]): void {

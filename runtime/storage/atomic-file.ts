@@ -40,25 +40,8 @@ export async function writeJsonAtomicallyAsync(path: string, content: unknown): 
 }
 
 /** Overwrites the start of a file, or creates it, and syncs it in the background. This is not atomic. */
-export const overwriteFileStartAsync = (path: string, content: string): Promise<void> =>
+export const overwriteFileStartAsync = (path: string, content: string | Uint8Array): Promise<void> =>
   writeAndSyncAside(path, fs.constants.O_WRONLY | fs.constants.O_CREAT, content)
-
-/**
- * Creates a file atomically, so that no reader sees it half-written. Returns false if the file already
- * exists.
- */
-export function createFileAtomically(path: string, content: string): boolean {
-  const temporary = writeTemporary(path, content)
-  try {
-    fs.linkSync(temporary, path)
-    return true
-  } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'EEXIST') return false
-    throw error
-  } finally {
-    fs.unlinkSync(temporary)
-  }
-}
 
 const temporaryFor = (path: string): string => `${path}.${randomBytes(6).toString('hex')}.tmp`
 
@@ -77,7 +60,11 @@ function writeTemporary(path: string, content: string): string {
 /**
  * Only the sync runs in a pool thread. The write fills the page cache, which is quicker than the handover.
  */
-async function writeAndSyncAside(path: string, flags: 'r+' | 'wx' | number, content: string): Promise<void> {
+async function writeAndSyncAside(
+  path: string,
+  flags: 'r+' | 'wx' | number,
+  content: string | Uint8Array,
+): Promise<void> {
   const fd = fs.openSync(path, flags)
   try {
     fs.writeFileSync(fd, content)

@@ -8,9 +8,15 @@ import { lenientObjectSchema, parseJsonOrThrow, type SchemaOutput } from '../../
 import type { Logger } from '../logger.ts'
 import { packageVersion } from '../package-version.ts'
 import { writeFileAtomically, writeFileAtomicallyAsync } from './atomic-file.ts'
+import { hasWrongChecksum, withChecksum } from './checked-json.ts'
 import { checkDirectoryFormat, DIRECTORY_FORMAT_VERSION } from './directory-format.ts'
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts'
 import { restrictToOwner } from './private-files.ts'
+import { createDirectoryDurably } from './wal/segments.ts'
+import type { WalOptions } from './wal/wal.ts'
+
+export const KEEP_DIRECTORY_ADVICE =
+  'Keep the directory: it may hold the last copy. "A small file is damaged" in docs/OPERATIONS.md has the steps.'
 
 /** The content of `identity.json`. */
 type Identity = SchemaOutput<typeof identitySchema>
@@ -38,8 +44,8 @@ export interface DataDirectory {
   readonly path: string
   readonly dataId: string
   readonly clusterId: string | null
-  /** The folder of the write-ahead log, and the owner's name that is stored in that log. */
-  readonly wal: { readonly directory: string; readonly owner: string }
+  /** The files of the write-ahead log, and the owner's name that is stored in that log. */
+  readonly wal: Required<Pick<WalOptions, 'directory' | 'extentFile' | 'owner'>>
   /**
    * Binds the data to this cluster durably, if it is not bound yet.
    * @throws {Error} if the data belongs to another cluster, because the data of two clusters must never mix.
@@ -65,8 +71,8 @@ export interface DataDirectory {
 }
 
 /**
- * Opens or creates a data directory and locks it for this process. A lock left by a killed process is taken
- * over. Other accounts of the machine lose all rights to the directory.
+ * Opens or creates a data directory and locks it for this process. Other accounts of the machine lose all
+ * rights to the directory.
  *
  * @param options.id - for example `n1`; another server's directory is refused.
  * @param options.logger - gets a warning if other accounts' permissions cannot be removed.
@@ -120,7 +126,7 @@ export function openDataDirectory(options: {
 
 function takeDirectory(path: string): DirectoryLock {
   try {
-    fs.mkdirSync(path, { recursive: true, mode: 0o700 })
+    createDirectoryDurably(path, 0o700)
     return lockDirectory(path)
   } catch (cause) {
     if (!(cause instanceof Error) || !('syscall' in cause)) throw cause
@@ -152,7 +158,8 @@ class LockedDataDirectory implements DataDirectory {
 
   get wal(): DataDirectory['wal'] {
     const { kind, id, dataId } = this.#identity
-    return { directory: join(this.path, 'wal'), owner: `${kind} ${id} ${dataId}` }
+    const directory = join(this.path, 'wal')
+    return { directory, extentFile: `${directory}-extent`, owner: `${kind} ${id} ${dataId}` }
   }
 
   adoptCluster(clusterId: string): void {
@@ -213,7 +220,7 @@ class LockedDataDirectory implements DataDirectory {
   }
 }
 
-const identityText = (identity: Identity): string => `${JSON.stringify(identity, null, 2)}\n`
+const identityText = (identity: Identity): string => `${JSON.stringify(withChecksum(identity), null, 2)}\n`
 
 function writeIdentity(file: string, identity: Identity): void {
   writeFileAtomically(file, identityText(identity))
@@ -222,10 +229,8 @@ function writeIdentity(file: string, identity: Identity): void {
 function readIdentity(file: string): Identity | null {
   if (!fs.existsSync(file)) return null
   const json = readText(file)
-  const refuse = (problem: string) =>
-    new Error(
-      `${file} is damaged: ${problem}. If this server's data may be lost, move the directory away and start with an empty one.`,
-    )
+  const refuse = (problem: string) => new Error(`${file} is damaged: ${problem}. ${KEEP_DIRECTORY_ADVICE}`)
+  if (hasWrongChecksum(json)) throw refuse('its checksum does not match')
   return parseJsonOrThrow(identitySchema, json, refuse)
 }
 
@@ -254,9 +259,10 @@ function foreignOwner(file: string): string {
 function refuseForeignFiles(path: string): void {
   const found = fs
     .readdirSync(path)
-    .filter((name) => !/^(lock(\..*)?|identity\.json\..*\.tmp|lost\+found)$/.test(name))
+    .filter((name) => !/^(lock|identity\.json\..*\.tmp|lost\+found)$/.test(name))
   if (found.length === 0) return
   throw new Error(
-    `data directory ${path} is not empty (${found.slice(0, 3).join(', ')}) and has no identity.json. Use an empty directory.`,
+    `data directory ${path} is not empty (${found.slice(0, 3).join(', ')}) and has no identity.json. ` +
+      `If the files are another program's, name another directory. Otherwise that file is lost. ${KEEP_DIRECTORY_ADVICE}`,
   )
 }

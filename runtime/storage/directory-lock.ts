@@ -1,116 +1,93 @@
+// The lock of a data directory is `flock` on the directory itself. The kernel ties it to an open file
+// descriptor. So it holds between containers and while its holder is frozen, it ends with any death of the
+// holder, nobody can delete it, and taking it writes nothing.
+//
+// Node.js has no call for `flock`. On macOS and the BSDs, a flag of `open` takes the lock. On Linux the
+// program `flock` takes it on a descriptor that it inherits, and the lock stays when that program has ended.
+// Both util-linux and BusyBox have it, whereas the npm packages need a compiler or do not run on Alpine.
+import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { parseJsonWithSchema, type SchemaOutput } from '../../protocol/json.ts'
-import { createFileAtomically, writeFileAtomically } from './atomic-file.ts'
-
-/** The process that holds the lock. Its start time is stored too, because a pid can be reused. */
-type Holder = SchemaOutput<typeof holderSchema>
-const holderSchema = v.object({
-  pid: v.number(),
-  /** Boot id and start time in clock ticks (Linux), or null if the system does not report them. */
-  started: v.nullable(v.string()),
-})
+import { parseJsonWithSchema } from '../../protocol/json.ts'
 
 export interface DirectoryLock {
   release(): void
 }
 
-const ATTEMPTS_MAX = 20
+/** This file only names the holder, for operators and for the error message. */
+export const LOCK_HOLDER_FILE = 'lock'
+const holderSchema = v.object({ pid: v.number(), host: v.string() })
+
+/** `O_EXLOCK` of macOS and the BSDs, which `fs.constants` lacks. */
+const OPEN_WITH_LOCK = 0x20
 
 /**
- * Locks a data directory for this process. The lock of a process that no longer runs is taken over at once.
- * The lock does not work between processes that cannot see each other's pids, such as two containers on one
- * volume.
+ * Locks a directory for this process, against all others of this machine.
  *
  * @throws {Error} naming the process that holds it.
  */
 export function lockDirectory(directory: string): DirectoryLock {
-  const path = join(directory, 'lock')
-  const content = JSON.stringify(thisProcess())
-  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    if (createFileAtomically(path, content) || takeOver(path, content)) {
-      return {
-        release: () => {
-          if (read(path) === content) fs.unlinkSync(path)
-        },
+  const file = join(directory, LOCK_HOLDER_FILE)
+  let fd = process.platform === 'linux' ? lockOnLinux(directory) : lockOnBsd(directory)
+  if (fd === null)
+    throw new Error(
+      `data directory ${directory} is in use by ${describeHolder(file)}. ` +
+        'Stop that process, or give this one a directory of its own.',
+    )
+  try {
+    fs.rmSync(file, { force: true })
+    fs.writeFileSync(file, JSON.stringify({ pid: process.pid, host: hostname() }), { flag: 'wx' })
+  } catch {
+    // The lock holds without the file, for example on a full disk.
+  }
+  return {
+    release: () => {
+      if (fd === null) return
+      try {
+        fs.rmSync(file, { force: true })
+      } catch {
+        // The file is harmless, and the disk may be read-only by now.
       }
-    }
-    const holder = parse(read(path))
-    if (holder !== null && isRunning(holder)) {
-      throw new Error(
-        `data directory ${directory} is in use by process ${holder.pid}. ` +
-          'Stop that process, or give this one a directory of its own.',
-      )
-    }
+      fs.closeSync(fd)
+      fd = null
+    },
   }
-  throw new Error(`data directory ${directory}: other processes keep taking its lock`)
 }
 
-/**
- * Replaces the lock file of a dead process. Two processes must not do that at the same time, so a second lock
- * file is held during the replacement.
- */
-function takeOver(path: string, content: string): boolean {
-  const guard = `${path}.takeover`
-  if (!createFileAtomically(guard, content)) {
-    const other = parse(read(guard))
-    if (other === null || !isRunning(other)) fs.rmSync(guard, { force: true })
-    return false
-  }
+/** Returns the descriptor that holds the lock, or null if another one holds it. */
+function lockOnLinux(directory: string): number | null {
+  const fd = fs.openSync(directory, 'r')
+  const { status, stderr, error } = spawnSync('flock', ['-x', '-n', '3'], {
+    stdio: ['ignore', 'ignore', 'pipe', fd],
+    env: { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? '/sbin'}` },
+    encoding: 'utf8',
+  })
+  if (status === 0) return fd
+  fs.closeSync(fd)
+  if (status === 1 && stderr === '') return null
+  throw new Error(
+    `data directory ${directory} cannot be locked: ${error?.message ?? stderr.trim()}. ` +
+      'This needs the program flock, of util-linux or BusyBox, and a file system that has locks.',
+  )
+}
+
+function lockOnBsd(directory: string): number | null {
   try {
-    const found = read(path)
-    const holder = parse(found)
-    if (found === null || (holder !== null && isRunning(holder))) return false
-    writeFileAtomically(path, content)
-    return true
-  } finally {
-    fs.rmSync(guard, { force: true })
-  }
-}
-
-function thisProcess(): Holder {
-  return { pid: process.pid, started: startOf(process.pid) }
-}
-
-function isRunning(holder: Holder): boolean {
-  if (holder.started !== null) return startOf(holder.pid) === holder.started
-  try {
-    process.kill(holder.pid, 0)
-    return true
+    return fs.openSync(directory, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK | OPEN_WITH_LOCK)
   } catch (error) {
-    return error instanceof Error && 'code' in error && error.code === 'EPERM'
+    if ((error as NodeJS.ErrnoException).code === 'EAGAIN') return null
+    throw error
   }
 }
 
-/**
- * Returns when a process started, so that a reused pid is recognised. Returns null if there is no such
- * process, or the system does not report it.
- */
-function startOf(pid: number): string | null {
+function describeHolder(file: string): string {
   try {
-    const stat = fs.readFileSync(`/proc/${pid}/stat`, 'latin1')
-    // The second field is the program's name in parentheses, which may contain spaces and parentheses itself.
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    const boot = fs.readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()
-    // A zombie (state Z) is dead, although its parent has not reaped it yet.
-    return fields[0] === 'Z' || fields[19] === undefined ? null : `${boot}:${fields[19]}`
+    const holder = parseJsonWithSchema(holderSchema, fs.readFileSync(file, 'utf8'))
+    if (holder !== null) return `process ${holder.pid} of ${holder.host}, which may be another container`
   } catch {
-    return null
+    // The holder has not written the file yet.
   }
-}
-
-function read(path: string): string | null {
-  try {
-    return fs.readFileSync(path, 'utf8')
-  } catch {
-    return null
-  }
-}
-
-/**
- * Parses a lock file, or returns null if it is invalid. An invalid lock is treated as that of a dead process.
- */
-function parse(content: string | null): Holder | null {
-  return content === null ? null : parseJsonWithSchema(holderSchema, content)
+  return 'another process'
 }

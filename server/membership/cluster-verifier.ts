@@ -103,7 +103,7 @@ export class ClusterIdentityVerifier {
     const { memory, coordinators } = this.#options
     if (generation >= (memory?.options?.generation ?? 0)) return true
     this.#complain(
-      `one of the coordinators ${coordinators.join(', ')} was given up when an operator recovered this cluster, and runs again: stop it, and throw its data directory away`,
+      `one of the coordinators ${coordinators.join(', ')} was given up when an operator recovered this cluster, and runs again: stop it, and never start it again with that data directory`,
     )
     return false
   }

@@ -13,6 +13,7 @@ import { asChainId, type ChainId } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { chainConfigFromJson, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
 import { writeFileAtomicallyAsync, writeJsonAtomicallyAsync } from '../../runtime/storage/atomic-file.ts'
+import { hasWrongChecksum, withChecksum } from '../../runtime/storage/checked-json.ts'
 import { syncDirectoryAsync } from '../../runtime/storage/wal/segments.ts'
 
 const OPTIONS = 'cluster.json'
@@ -31,23 +32,21 @@ export class SavedClusterState {
   onOptions: (options: ClusterOptions) => void = () => {}
 
   /**
-   * @param directory - the data directory. A file that cannot be read counts as missing, because the
+   * @param directory - the data directory. A damaged file counts as missing, because the
    * coordinators or the other members have the same information.
    */
   constructor(directory: string) {
     this.#directory = directory
     const options = join(directory, OPTIONS)
-    if (existsSync(options)) this.#options = clusterOptionsFromJson(readFileSync(options, 'utf8'))
+    if (existsSync(options)) this.#options = clusterOptionsFromJson(readChecked(options))
     const configurations = join(directory, CONFIGURATIONS)
     for (const name of existsSync(configurations) ? readdirSync(configurations) : []) {
       const chain = asChainId(name.replace(/\.json$/, ''))
-      const config = name.endsWith('.json') ? chainConfigFromJson(chain, this.#read(name)) : null
+      const config = name.endsWith('.json')
+        ? chainConfigFromJson(chain, readChecked(join(configurations, name)))
+        : null
       if (config !== null) this.#chains.set(chain, config)
     }
-  }
-
-  #read(name: string): string {
-    return readFileSync(join(this.#directory, CONFIGURATIONS, name), 'utf8')
   }
 
   get options(): ClusterOptions | null {
@@ -60,8 +59,8 @@ export class SavedClusterState {
 
   /** Stores the options. They apply at once, and are durable before any later configuration is. */
   learnOptions(options: ClusterOptions): void {
-    const json = JSON.stringify(options)
-    if (json === JSON.stringify(this.#options)) return
+    if (JSON.stringify(options) === JSON.stringify(this.#options)) return
+    const json = JSON.stringify(withChecksum(options))
     this.#write(() => writeFileAtomicallyAsync(join(this.#directory, OPTIONS), `${json}\n`))
     this.#options = options
     this.onOptions(options)
@@ -74,7 +73,7 @@ export class SavedClusterState {
     this.#write(async () => {
       if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
       if (mkdirSync(directory, { recursive: true }) !== undefined) await syncDirectoryAsync(this.#directory)
-      await writeJsonAtomicallyAsync(join(directory, `${chain}.json`), config)
+      await writeJsonAtomicallyAsync(join(directory, `${chain}.json`), withChecksum(config))
       this.#chains.set(chain, config)
     }, onStored)
   }
@@ -96,4 +95,10 @@ export class SavedClusterState {
       })
       .catch(crashOnBug)
   }
+}
+
+/** Returns the JSON of a file without its checksum, or an empty text if the file is damaged. */
+function readChecked(file: string): string {
+  const json = readFileSync(file, 'utf8')
+  return hasWrongChecksum(json) ? '' : json.replace(/,"checksum":\d+}/, '}')
 }

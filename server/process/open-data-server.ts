@@ -15,6 +15,7 @@ import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { overwriteFileStartAsync } from '../../runtime/storage/atomic-file.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import { type DiskSpace, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
+import type { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
 import { openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
@@ -24,7 +25,7 @@ import type { ChainWalRecord, DataServerEnvironment, WalCallbacks } from '../env
 import type { SavedClusterState } from '../membership/saved-cluster-state.ts'
 import { createMessageSender, type SentTrafficCounters } from '../network/outgoing.ts'
 import { createChainRecordWriter, decodeWalRecord } from '../storage/chain-records.ts'
-import { DamageFiles } from '../storage/damage-files.ts'
+import { createAsideFolder, DamageFiles } from '../storage/damage-files.ts'
 import { isAnyStoreWritingToDisk } from '../storage/lmdb/writer-thread.ts'
 import { type LmdbStore, openLmdbStore } from '../storage/lmdb-store.ts'
 
@@ -105,6 +106,13 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
   const storePath = (chain: ChainId) => join(chainsPath, chain)
   const stores = new Map<ChainId, LmdbStore>()
   const disk = options.disk ?? (() => diskSpaceAt(options.data.path))
+  const storedChains = () => (existsSync(chainsPath) ? readdirSync(chainsPath).map(asChainId) : [])
+  const damage = new DamageFiles({
+    path: options.data.path,
+    storePath,
+    startOver: (chain) => stores.get(chain)?.startOver(),
+    disk,
+  })
   return {
     clock: new SuspendDetector({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
     stopwatchMs: () => performance.now(),
@@ -113,11 +121,11 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
     atIterationEnd: setImmediate,
     onBug: crashOnBug,
     openWal: (events) => {
-      const opened = openServerWal(options, events)
+      const opened = openServerWal(options, events, { storedChains, damage })
       wal = opened.wal
       return opened
     },
-    storedChains: () => (existsSync(chainsPath) ? readdirSync(chainsPath).map(asChainId) : []),
+    storedChains,
     openStore: (chain, events) => {
       const store = openLmdbStore({ path: storePath(chain), ...options.store, ...events })
       stores.set(chain, store)
@@ -127,12 +135,7 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
       stores.delete(chain)
       rmSync(storePath(chain), { recursive: true, force: true })
     },
-    damage: new DamageFiles({
-      path: options.data.path,
-      storePath,
-      startOver: (chain) => stores.get(chain)?.startOver(),
-      disk,
-    }),
+    damage,
     disk,
     probeDisk: (onEnded) => {
       // A failure is left to the next real write, which reports it.
@@ -153,15 +156,36 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
   }
 }
 
-function openServerWal({ data, fsync, logger, syncTimes }: OpenDataServerOptions, events: WalCallbacks) {
+function openServerWal(
+  { data, fsync, logger, syncTimes, protocol }: OpenDataServerOptions,
+  { onDamage, ...events }: WalCallbacks,
+  { storedChains, damage }: { readonly storedChains: () => ChainId[]; readonly damage: DamageFiles },
+) {
+  const loggedChains = new Set<ChainId>()
+  /** Nothing shows whose records are lost, so all chains of this server count as damaged. */
+  const markAllChains = ({ finding }: WalCorruptError): string => {
+    for (const chain of new Set([...storedChains(), ...loggedChains])) {
+      onDamage(chain, finding)
+      // The log is about to look whole. So a mark that could not be stored must stop the start.
+      if (!damage.marks().some(([marked]) => marked === chain)) damage.mark(chain, finding)
+    }
+    const path = createAsideFolder(data.path, 'log')
+    logger.error({ event: 'set-aside', path }, `${finding}. The damaged log is kept in ${path}`)
+    return path
+  }
   const { wal, replay } = openWal({
     ...data.wal,
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
+    ...(protocol.rebuildsDamagedMembers === true && { onDamage: markAllChains }),
     ...events,
   })
   function* records(): Generator<ChainWalRecord> {
-    for (const record of replay()) yield* decodeWalRecord(record)
+    for (const record of replay())
+      for (const decoded of decodeWalRecord(record)) {
+        loggedChains.add(decoded.chain)
+        yield decoded
+      }
     if (wal.tornTail !== null)
       logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was cut')
   }

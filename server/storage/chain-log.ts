@@ -124,7 +124,10 @@ export class ChainWalManager {
         track.needed.add(last, bytes, first)
         this.#bytes += bytes
         if (last.type === 'truncate' || last.type === 'reset') this.#cancelledAt = walPosition
-        if (last.type !== 'member') awaitDurable(track, last, walPosition)
+        if (last.type === 'encoded' && last.needsSync === true) this.#wal.requireSync?.()
+        // Under any durability, the chain can restart after a power cut only if some disk proves a membership.
+        if (last.type === 'member') this.#wal.syncSoon?.()
+        else awaitDurable(track, last, walPosition)
       }
       this.#runs = []
       for (const track of this.#tracks.values()) track.open = null

@@ -41,6 +41,12 @@ export class SimWal implements ServerWal, ChainRecordWriter {
   #written: number
   #timer: TimerHandle | null = null
   #failed = false
+  /** The position of the newest record that counts as durable only when it is synced. */
+  #syncRequired = 0
+  /** The last value of `durablePosition` before `#syncRequired` was raised. */
+  #durableBefore = 0
+  /** A `dropBefore` that waits until the log is synced up to `after`. */
+  #drop: { readonly before: number; readonly after: number } | null = null
 
   /** @throws {CorruptSimLogError} where the real log would find a corrupt segment. */
   constructor(options: {
@@ -60,6 +66,7 @@ export class SimWal implements ServerWal, ChainRecordWriter {
     this.#onAppend = options.onAppend
     const held = this.#log.open({
       onDurable: () => {
+        this.#dropIfSynced()
         if (!this.#failed) this.#events.onDurable()
       },
       onFailure: (error) => this.#fail(error),
@@ -70,7 +77,9 @@ export class SimWal implements ServerWal, ChainRecordWriter {
   }
 
   get durablePosition(): number {
-    return this.#policy === 'sync' ? this.#log.durablePosition : this.#written
+    const synced = this.#log.durablePosition
+    if (this.#policy === 'sync') return synced
+    return synced < this.#syncRequired ? Math.max(synced, this.#durableBefore) : this.#written
   }
 
   get syncedPosition(): number {
@@ -99,6 +108,16 @@ export class SimWal implements ServerWal, ChainRecordWriter {
     return walPosition
   }
 
+  requireSync(): void {
+    this.#durableBefore = this.durablePosition
+    this.#syncRequired = this.#log.lastPosition
+    this.syncSoon()
+  }
+
+  syncSoon(): void {
+    if (this.#policy !== 'sync' && !this.#failed) this.#log.sync()
+  }
+
   write(): void {
     if (this.#wanted <= this.#written || this.#failed) return
     this.#written = this.#log.lastPosition
@@ -116,7 +135,16 @@ export class SimWal implements ServerWal, ChainRecordWriter {
   writeHints(): void {}
 
   dropBefore(walPosition: number): void {
-    this.#log.dropBefore(walPosition)
+    if (this.#policy === 'sync') return this.#log.dropBefore(walPosition)
+    this.#drop ??= { before: walPosition, after: this.#log.lastPosition }
+    this.syncSoon()
+    this.#dropIfSynced()
+  }
+
+  #dropIfSynced(): void {
+    if (this.#drop === null || this.#log.durablePosition < this.#drop.after) return
+    this.#log.dropBefore(this.#drop.before)
+    this.#drop = null
   }
 
   /** Reports a disk failure, and marks the log as failed. A failed sync is never retried. */

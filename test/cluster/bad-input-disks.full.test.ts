@@ -89,8 +89,7 @@ describe('logs', () => {
   }
 
   test.each([
-    ['a clean stop, a few bytes short', 'stop', 3],
-    ['a clean stop, some records short', 'stop', 100],
+    ['a kill, a few bytes short', 'kill', 3],
     ['a kill, many records short', 'kill', 2000],
   ] as const)(
     'a half-written log tail after %s: the server starts, says so, and rejoins',
@@ -115,18 +114,16 @@ describe('logs', () => {
     },
   )
 
-  test('a flipped byte in the middle of a server’s log: it refuses to start, and returns with an empty directory', async () => {
+  test('a flipped byte in the middle of a server’s log: it starts, keeps the log aside, and is rebuilt', async () => {
     const server = cluster.process('n3')
     expect(await server.stop()).toBe(0)
     const segment = lastSegment(cluster, 'n3')
     flipByteInTheMiddle(segment)
-    const refusal = await refusalOf(server)
-    expect(refusal).toContain(segment)
-    expect(refusal).toMatch(/corrupt at byte \d+: .*valid one follows at \d+.*Repair: .*empty one.*rejoins/)
     await client.put('meanwhile', 'without n3')
-    rmSync(join(cluster.options.directory, 'n3'), { recursive: true })
     server.start()
     await cluster.untilWhole()
+    expect(server.output).toMatch(/c0 is damaged on this server: log segment .* is corrupt at byte \d+/)
+    expect(server.output).toMatch(/The damaged log is kept in .*aside/)
     await checkAll()
   })
 
@@ -138,7 +135,7 @@ describe('logs', () => {
     flipByteInTheMiddle(segment)
     const refusal = await refusalOf(coordinator)
     expect(refusal).toContain(segment)
-    expect(refusal).toMatch(/corrupt at byte \d+: .*Repair: /)
+    expect(refusal).toMatch(/corrupt at byte \d+: .*Keep its directory/)
     await client.put('meanwhile', `without ${name}`)
     rmSync(join(cluster.options.directory, name), { recursive: true })
     coordinator.start()

@@ -91,7 +91,10 @@ describe('ports and directories', () => {
     const elsewhere = freshDirectory()
     cpSync(join(directory, 'n2'), elsewhere, { recursive: true })
     const identity = JSON.parse(readFileSync(join(elsewhere, 'identity.json'), 'utf8')) as object
-    writeFileSync(join(elsewhere, 'identity.json'), JSON.stringify({ ...identity, clusterId: 'another one' }))
+    writeFileSync(
+      join(elsewhere, 'identity.json'),
+      JSON.stringify({ ...identity, clusterId: 'another one', checksum: undefined }),
+    )
     const foreign = freshDirectory()
     mkdirSync(foreign)
     writeFileSync(join(foreign, 'thesis.txt'), 'all but finished')
@@ -107,11 +110,11 @@ describe('ports and directories', () => {
         /holds data of cluster "another one", but the coordinator serves cluster ".*keep this directory/,
       ],
       [{ data: join(directory, 'coordinator-1') }, /coordinator-1 is in use by process \d+/],
-      [{ data: foreign }, /is not empty \(thesis\.txt\).*Use an empty directory/],
+      [{ data: foreign }, /is not empty \(thesis\.txt\).*name another directory/],
       [{ data: file }, /thesis\.txt" cannot be used: .*Name a directory/],
       [{ data: join(file, 'below') }, /below" cannot be used: ENOTDIR.*Name a directory/],
       [{ data: '' }, /data directory "" cannot be used/],
-      [{ data: damaged }, /identity\.json is damaged.*move the directory away/],
+      [{ data: damaged }, /identity\.json is damaged.*Keep the directory/],
     ]
     for (const [args, sense] of attempts) {
       const { status, stderr } = await start(serverArgs(args))

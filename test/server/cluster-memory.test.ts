@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
@@ -57,6 +57,13 @@ test('configurations of any length replace each other', async () => {
     await memory.flush()
     expect(new SavedClusterState(directory).configurations).toEqual([next])
   }
+})
+
+test('a configuration with a changed digit is not remembered', async () => {
+  await new Promise<void>((stored) => new SavedClusterState(directory).learn(config('c0', 4), stored))
+  const file = join(directory, 'configurations', 'c0.json')
+  writeFileSync(file, readFileSync(file, 'utf8').replace('"epoch":4', '"epoch":6'))
+  expect(new SavedClusterState(directory).configurations).toEqual([])
 })
 
 test('what cannot be read is not remembered, and is learnt anew', async () => {

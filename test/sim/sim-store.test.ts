@@ -132,6 +132,7 @@ describe('a simulated log', () => {
           onAppend: () => {},
           events: {
             beginSync: () => () => {},
+            onDamage: () => {},
             onDurable: () => events.push(scheduler.nowUs),
             onFailure: ({ message }) => failures.push(message),
           },

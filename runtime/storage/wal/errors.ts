@@ -1,20 +1,21 @@
-/**
- * The log is corrupt in a part that may have been acknowledged. The process must not continue with this log.
- */
+/** Records of the log that were synced, and so may have been acknowledged, cannot be read. */
 export class WalCorruptError extends Error {
   readonly file: string
   readonly offset: number
+  /** What was found and where, without the advice of the message. */
+  readonly finding: string
 
   constructor(file: string, offset: number, what: string) {
+    const finding = `log segment ${file} is corrupt at byte ${offset}: ${what}`
     super(
-      `log segment ${file} is corrupt at byte ${offset}: ${what}. Records that were already acknowledged may be lost, ` +
-        'so this server refuses to start with it. Repair: check the disk, move the whole data directory away, and start the ' +
-        'server again with an empty one: it rejoins and copies everything from the others. (A coordinator only while all others ' +
-        'are up and stay up until it has caught up: it has also forgotten how it voted. See docs/OPERATIONS.md.)',
+      `${finding}. Acknowledged records may be lost, so this process refuses to start. Keep its directory: ` +
+        'it may hold the last copy. Do not start the process empty under the same id, because it would forget ' +
+        'what it has promised. "Corrupt log" in docs/OPERATIONS.md says how to replace it.',
     )
     this.name = 'WalCorruptError'
     this.file = file
     this.offset = offset
+    this.finding = finding
   }
 }
 

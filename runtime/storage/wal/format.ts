@@ -1,12 +1,12 @@
 // The bytes of a log segment: one header, then records, then zeros that were written in advance.
 //
 // - header: magic(8) version(u32) salt(u32) firstPosition(f64) ownerBytes(u16) owner crc(u32)
-// - record: vouches(1 bit) length(31 bits), the same four bytes ^ salt(u32), crc(u32) type(u8)
+// - record: isSyncMark(1 bit) length(31 bits), the same four bytes ^ salt(u32), crc(u32) type(u8)
 //   payload(length)
 //
-// A record that *vouches* guarantees that everything before it was durable when it was written. So an invalid
-// record before it is corruption, not a torn write. The records of one unsynced write may reach the disk in
-// any order, so only the first of them vouches (see replay.ts).
+// A *sync mark* is a record of the log itself, and has no position. Its payload is a position (f64) up to
+// which the log had been synced before the mark was written. The first write after each sync begins with one.
+// So a replay can tell lost records that were synced, which is damage, from a torn write (see replay.ts).
 //
 // Numbers are little-endian. The salt is random for each log and is part of every checksum, so a payload that
 // contains log bytes (a client may store anything) is never mistaken for a record. The length has a check of
@@ -20,7 +20,7 @@ const MAGIC = Buffer.from('CATENWAL', 'latin1')
  * The format of a segment. Raise it whenever an older release would misread a new record, even if only the
  * payload has changed.
  */
-const FORMAT_VERSION = 4
+const FORMAT_VERSION = 5
 const FIXED_HEADER_BYTES = 26
 const OWNER_BYTES_MAX = 512
 
@@ -28,7 +28,9 @@ export const RECORD_HEADER_BYTES = 13
 /** A record that claims a longer payload is corrupt. */
 export const RECORD_PAYLOAD_BYTES_MAX = 512 * 1024 * 1024
 
-const VOUCHES = 0x8000_0000
+export const SYNC_MARK_BYTES = RECORD_HEADER_BYTES + 8
+
+const SYNC_MARK_BIT = 0x8000_0000
 const LENGTH = 0x7fff_ffff
 
 interface SegmentHeader {
@@ -64,14 +66,12 @@ export function decodeSegmentHeader(
   owner: string,
 ): { header: SegmentHeader; headerBytes: number } {
   if (bytes.length < FIXED_HEADER_BYTES + 4) throw new WalCorruptError(file, 0, 'the header is incomplete')
-  if (!bytes.subarray(0, 8).equals(MAGIC)) throw new WalForeignError(file, 'it is not a log segment')
-  const version = bytes.readUInt32LE(8)
   const end = FIXED_HEADER_BYTES + bytes.readUInt16LE(24)
   if (bytes.length < end + 4) throw new WalCorruptError(file, 0, 'the header is incomplete')
-  const sound = crc32(bytes.subarray(0, end)) === bytes.readUInt32LE(end)
-  if (version !== FORMAT_VERSION && (sound || version < 1000))
-    throw new FormatError(`log segment ${file}`, version, FORMAT_VERSION)
-  if (!sound) throw new WalCorruptError(file, 0, 'the checksum of the header does not match')
+  if (!bytes.subarray(0, 8).equals(MAGIC) || crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end))
+    throw new WalCorruptError(file, 0, 'the checksum of the header does not match')
+  const version = bytes.readUInt32LE(8)
+  if (version !== FORMAT_VERSION) throw new FormatError(`log segment ${file}`, version, FORMAT_VERSION)
   const header = {
     owner: bytes.toString('utf8', FIXED_HEADER_BYTES, end),
     salt: bytes.readUInt32LE(12),
@@ -86,13 +86,13 @@ export function decodeSegmentHeader(
 export function encodeRecord(
   target: Buffer,
   offset: number,
-  record: { type: number; prefix: Uint8Array; payload: Uint8Array; vouches: boolean },
+  record: { type: number; prefix: Uint8Array; payload: Uint8Array },
   salt: number,
 ): number {
-  const { type, prefix, payload, vouches } = record
+  const { type, prefix, payload } = record
   const length = prefix.length + payload.length
   const end = offset + RECORD_HEADER_BYTES + length
-  encodeLength(target, offset, vouches ? (length | VOUCHES) >>> 0 : length, salt)
+  encodeLength(target, offset, length, salt)
   target[offset + 12] = type
   target.set(prefix, offset + RECORD_HEADER_BYTES)
   target.set(payload, offset + RECORD_HEADER_BYTES + prefix.length)
@@ -105,16 +105,20 @@ function encodeLength(target: Buffer, offset: number, length: number, salt: numb
   target.writeUInt32LE((length ^ salt) >>> 0, offset + 4)
 }
 
-/**
- * Sets the `vouches` bit of the encoded record at `offset`. The bit says that all earlier records are
- * durable. It is set after encoding, because that is known only when the record is written.
- */
-export function setEarlierRecordsDurableFlag(target: Buffer, offset: number, salt: number): void {
-  encodeLength(target, offset, (target.readUInt32LE(offset) | VOUCHES) >>> 0, salt)
+/** Fills `target`, which has `SYNC_MARK_BYTES`, with a mark that says how far the log is synced. */
+export function encodeSyncMark(target: Buffer, syncedPosition: number, salt: number): void {
+  encodeLength(target, 0, SYNC_MARK_BIT + SYNC_MARK_BYTES - RECORD_HEADER_BYTES, salt)
+  target[12] = 0
+  target.writeDoubleLE(syncedPosition, RECORD_HEADER_BYTES)
+  target.writeUInt32LE(crc32(target.subarray(12), salt), 8)
 }
 
-export const hasEarlierRecordsDurableFlag = (bytes: Buffer, offset: number): boolean =>
-  (bytes.readUInt32LE(offset) & VOUCHES) !== 0
+/** Whether the valid record at `offset` is a sync mark. */
+export const isSyncMark = (bytes: Buffer, offset: number): boolean =>
+  bytes.readUInt32LE(offset) >= SYNC_MARK_BIT
+
+export const syncedPositionOfMark = (bytes: Buffer, offset: number): number =>
+  bytes.readDoubleLE(offset + RECORD_HEADER_BYTES)
 
 /** Returns the offset after the record at `offset`, or -1 if no valid record begins there. */
 export function findValidRecordEnd(bytes: Buffer, offset: number, salt: number): number {
@@ -125,16 +129,4 @@ export function findValidRecordEnd(bytes: Buffer, offset: number, salt: number):
   const end = offset + RECORD_HEADER_BYTES + length
   if (length > RECORD_PAYLOAD_BYTES_MAX || end > bytes.length) return -1
   return crc32(bytes.subarray(offset + 12, end), salt) === bytes.readUInt32LE(offset + 8) ? end : -1
-}
-
-/** Returns where the first valid record between `from` and `to` begins; -1 if there is none. */
-export function findNextValidRecordOffset(
-  bytes: Buffer,
-  { from, to }: { readonly from: number; readonly to: number },
-  salt: number,
-): number {
-  for (let offset = from; offset < to; offset++) {
-    if (findValidRecordEnd(bytes, offset, salt) !== -1) return offset
-  }
-  return -1
 }

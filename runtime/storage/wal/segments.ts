@@ -1,8 +1,7 @@
 import { randomInt } from 'node:crypto'
 import fs from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { WalCorruptError } from './errors.ts'
 import { encodeSegmentHeader } from './format.ts'
 
 /**
@@ -43,13 +42,15 @@ export interface NewSegmentOptions {
 }
 
 /**
- * Returns a random number for a new log, which is mixed into the checksum of every record. All files
- * (segments) of a log have the same salt.
+ * Returns a random number for a new log, which is mixed into the checksum of every record. A segment
+ * gets the salt of the one before it.
  */
 export const randomChecksumSalt = () => randomInt(1, 0xffffffff)
 
-const NAME = /^(\d{8,})\.wal$/
-const fileName = (number: number) => `${String(number).padStart(8, '0')}.wal`
+const NAME = /^\d{8,}\.wal$/
+
+export const segmentFile = (directory: string, number: number): string =>
+  join(directory, `${String(number).padStart(8, '0')}.wal`)
 
 /** Deletes the temporary files that a crash has left. */
 export function deleteUnfinishedSegments(directory: string): void {
@@ -57,22 +58,8 @@ export function deleteUnfinishedSegments(directory: string): void {
     if (name.endsWith('.wal.tmp')) fs.unlinkSync(join(directory, name))
 }
 
-/** Lists the segments in order. */
-export function listSegments(directory: string): { number: number; file: string }[] {
-  const found: { number: number; file: string }[] = []
-  for (const name of fs.readdirSync(directory)) {
-    const number = NAME.exec(name)?.[1]
-    if (number !== undefined) found.push({ number: Number(number), file: join(directory, name) })
-  }
-  found.sort((a, b) => a.number - b.number)
-  for (const [index, segment] of found.entries()) {
-    const expected = (found[0]?.number ?? 0) + index
-    if (segment.number !== expected) {
-      throw new WalCorruptError(join(directory, fileName(expected)), 0, 'this segment is missing')
-    }
-  }
-  return found
-}
+export const listSegmentNumbers = (directory: string): number[] =>
+  fs.readdirSync(directory).flatMap((name) => (NAME.test(name) ? [Number.parseInt(name, 10)] : []))
 
 /**
  * Creates an empty segment. It gets its name only when its header and the directory are on the disk, so after
@@ -113,7 +100,7 @@ function beginSegment(
   directory: string,
   { number, owner, firstPosition, salt }: NewSegmentOptions,
 ): WritableSegment {
-  const file = join(directory, fileName(number))
+  const file = segmentFile(directory, number)
   const header = encodeSegmentHeader({ owner, salt, firstPosition })
   const fd = fs.openSync(`${file}.tmp`, 'w')
   try {
@@ -182,6 +169,14 @@ export function writeFully(fd: number, buffers: readonly Uint8Array[], position:
     }
     if (rest[0] !== undefined && written > 0) rest[0] = rest[0].subarray(written)
   }
+}
+
+/** Creates a directory and its missing parents, so that they survive a power cut. */
+export function createDirectoryDurably(path: string, mode?: number): void {
+  const first = fs.mkdirSync(resolve(path), { recursive: true, mode })
+  if (first === undefined) return
+  for (let created = resolve(path); created.length >= first.length; created = dirname(created))
+    syncDirectory(dirname(created))
 }
 
 /** Makes creations, renames and deletions in a directory survive a power cut. */

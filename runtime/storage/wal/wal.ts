@@ -2,16 +2,21 @@
 // chains and of Raft. It does not interpret its records. Records are never changed: to cancel some, the
 // caller appends a record that says so. An appended record may be lost until `onDurable` has reported it.
 import fs from 'node:fs'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { WalFailedError } from './errors.ts'
+import { type WalCorruptError, WalFailedError } from './errors.ts'
+import { type WalExtent, WalExtentFile } from './extent.ts'
 import {
   encodeRecord,
+  encodeSyncMark,
   RECORD_HEADER_BYTES,
   RECORD_PAYLOAD_BYTES_MAX,
-  setEarlierRecordsDurableFlag,
+  SYNC_MARK_BYTES,
 } from './format.ts'
 import { replaySegments, type TornTail, type WalEndPosition, type WalRecord } from './replay.ts'
+import { keepDamagedLogAside } from './salvage.ts'
 import {
+  createDirectoryDurably,
   createSegment,
   createSegmentAsync,
   deleteUnfinishedSegments,
@@ -45,6 +50,11 @@ export interface WalOptions {
   readonly directory: string
   /** The owner of the log. Segments of another owner are refused. */
   readonly owner: string
+  /**
+   * The path of the extent file (see extent.ts). Outside `directory`, it also shows that the whole directory
+   * was lost. Default: `extent` in the directory.
+   */
+  readonly extentFile?: string
   /** A new segment begins when the current one is this long. Default: 64 MiB. */
   readonly segmentBytesMax?: number
   /** When records are reported durable. Default: `sync`. */
@@ -62,6 +72,12 @@ export interface WalOptions {
   readonly syncTimes?: { add(ms: number): void }
   /** Called once when a write or sync fails. Nothing is reported durable after that. */
   readonly onFailure?: (error: WalFailedError) => void
+  /**
+   * Called when the replay has met damage, before any file is changed. It returns an empty folder on the same
+   * file system. The segments are then kept there, and the log goes on after the records before the damage.
+   * If absent, the replay throws the error.
+   */
+  readonly onDamage?: (error: WalCorruptError) => string
 }
 
 /** Encoded records that wait to be written. */
@@ -81,7 +97,7 @@ interface Waiter {
  * Opens a log. `replay` must be exhausted before the first `append`: it finds the end of the log and cuts a
  * torn tail.
  *
- * @throws {WalCorruptError} (from `replay`) corruption in data that may have been acknowledged.
+ * @throws {WalCorruptError} (from `replay`) records that were synced are lost, and there is no `onDamage`.
  * @throws {WalForeignError} (from `replay`) another owner's log, or another format.
  *
  * @example
@@ -90,7 +106,7 @@ interface Waiter {
  * wal.append(1, bytes)
  */
 export function openWal(options: WalOptions): { wal: Wal; replay: () => Generator<WalRecord, void> } {
-  fs.mkdirSync(options.directory, { recursive: true })
+  createDirectoryDurably(options.directory)
   deleteUnfinishedSegments(options.directory)
   const wal = new Wal(options)
   return { wal, replay: () => wal.replay() }
@@ -100,12 +116,10 @@ export class Wal {
   readonly #options: WalOptions
   readonly #directory: string
   #policy: FsyncPolicy
-  /**
-   * The fsync policy that `usePolicy` last requested. It applies once the log has started its next file
-   * (segment).
-   */
+  /** The fsync policy that `usePolicy` last requested. */
   #nextPolicy: FsyncPolicy
   readonly #segmentBytesMax: number
+  readonly #extentFile: WalExtentFile
   #closedSegments: Segment[] = []
   #segment: WritableSegment | null = null
   #chunks: Chunk[] = []
@@ -118,6 +132,11 @@ export class Wal {
   #wanted = 0
   #written = 0
   #synced = 0
+  /** The position that the newest sync mark names. */
+  #marked = 0
+  readonly #mark = Buffer.alloc(SYNC_MARK_BYTES)
+  /** The position of the newest record that `requireSync` covers. */
+  #syncRequired = 0
   /** The last position reported to `onDurable`. */
   #durable = 0
   #tornTail: TornTail | null = null
@@ -125,14 +144,16 @@ export class Wal {
   #run: Promise<void> = Promise.resolve()
   #scheduled = false
   #syncAsked = false
-  /** The background fdatasync of the `interval` policy. No write waits for it. */
+  /** The background fdatasync of the policies `interval` and `never`. No write waits for it. */
   #aside: Promise<void> | null = null
+  /** Whether another sync was requested while that one ran. */
+  #syncAfterAside = false
   /**
    * The background write that extends the log file with zeros (preallocation), or null if none is running.
    */
   #reserving: Promise<void> | null = null
-  /** The background sync of the directory after segments were deleted. */
-  #dropping: Promise<void> = Promise.resolve()
+  /** The background writes of the extent file and deletions of segments, one after the other. */
+  #housekeeping: Promise<void> = Promise.resolve()
   #timer: NodeJS.Timeout | null = null
   #waiters: Waiter[] = []
   #failure: WalFailedError | null = null
@@ -144,6 +165,8 @@ export class Wal {
     this.#directory = options.directory
     this.#policy = this.#nextPolicy = options.fsync ?? 'sync'
     this.#segmentBytesMax = options.segmentBytesMax ?? 64 * 1024 * 1024
+    const { extentFile = join(options.directory, 'extent'), owner } = options
+    this.#extentFile = new WalExtentFile({ path: extentFile, owner })
   }
 
   /** All records up to this position are durable, as the fsync policy defines it. 0 if there are none. */
@@ -192,28 +215,40 @@ export class Wal {
 
   /** See {@link openWal}. */
   *replay(): Generator<WalRecord, void> {
-    const end: WalEndPosition = yield* replaySegments(this.#directory, this.#options.owner)
-    const last = end.segments.at(-1)
-    this.#closedSegments = end.segments.slice(0, -1)
+    const end: WalEndPosition = yield* replaySegments(this.#options, this.#extentFile.read())
+    const segment = this.#segmentAt(end)
+    this.#segment = segment
+    this.#closedSegments = end.segments.filter(({ number }) => number !== segment.number)
     this.#tornTail = end.tornTail
-    this.#segment =
-      last === undefined
-        ? createSegment(this.#directory, {
-            ...this.#options,
-            number: 1,
-            firstPosition: 1,
-            salt: randomChecksumSalt(),
-          })
-        : reopenSegment(last, end.lastBytes)
     syncDirectory(this.#directory)
-    this.#appended = this.#wanted = this.#written = this.#synced = this.#durable = end.lastPosition
+    this.#appended = this.#wanted = this.#written = end.lastPosition
+    this.#synced = this.#marked = this.#durable = end.lastPosition
+    this.#extentFile.write(this.#extent(segment))
     this.#setTimer()
+  }
+
+  /** Opens or creates the segment in which the log goes on after the replay. */
+  #segmentAt(end: WalEndPosition): WritableSegment {
+    const { directory, owner, onDamage } = this.#options
+    const last = end.segments.at(-1)
+    let number = 1
+    if (end.damage !== null) {
+      if (onDamage === undefined) throw end.damage
+      number = keepDamagedLogAside({ directory, aside: onDamage(end.damage) }, end, this.#extentFile)
+    } else if (last !== undefined) return reopenSegment(last, end.lastBytes)
+    const firstPosition = end.lastPosition + 1
+    return createSegment(directory, { owner, number, firstPosition, salt: randomChecksumSalt() })
+  }
+
+  #extent({ number }: Segment): WalExtent {
+    const firstSegment = this.#closedSegments[0]?.number ?? number
+    return { firstSegment, lastSegment: number, syncedPosition: this.#synced }
   }
 
   #setTimer(): void {
     if (this.#timer !== null) clearInterval(this.#timer)
     const { intervalMs = 100 } = this.#options
-    this.#timer = this.#policy === 'interval' ? setInterval(() => this.#askSync(), intervalMs) : null
+    this.#timer = this.#policy === 'interval' ? setInterval(() => this.syncSoon(), intervalMs) : null
   }
 
   /**
@@ -241,6 +276,18 @@ export class Wal {
     return this.#appended
   }
 
+  /** Reports the records appended so far as durable only after a sync, whatever the policy is. */
+  requireSync(): void {
+    this.#syncRequired = this.#appended
+  }
+
+  /** Starts a sync of the records appended so far, whatever the policy is. */
+  syncSoon(): void {
+    if (this.#synced === this.#appended) return
+    this.#syncAsked = true
+    this.#schedule()
+  }
+
   #encode(type: number, payload: Uint8Array, prefix: Uint8Array): void {
     if (this.#segment === null || this.#closed) throw new Error(`the log in ${this.#directory} is not open`)
     const payloadBytes = prefix.length + payload.length
@@ -254,12 +301,7 @@ export class Wal {
       chunk = { bytes: this.#buffer(bytes), used: 0, lastPosition: 0 }
       this.#chunks.push(chunk)
     }
-    // Set the record's `vouches` bit if finding the record after a crash proves that all earlier records are
-    // on disk too. With the policy `sync` that is not generally true, because records overwrite preallocated
-    // zeros and may reach the disk in any order. The other policies append to the file, whose pages reach the
-    // disk in order, so every record gets the bit.
-    const vouches = this.#policy !== 'sync'
-    chunk.used = encodeRecord(chunk.bytes, chunk.used, { type, prefix, payload, vouches }, this.#segment.salt)
+    chunk.used = encodeRecord(chunk.bytes, chunk.used, { type, prefix, payload }, this.#segment.salt)
     chunk.lastPosition = this.#appended
   }
 
@@ -283,13 +325,13 @@ export class Wal {
     if (!this.#running && this.#chunks.length > 0) this.#run = this.#writePending()
   }
 
-  /** Resolves when everything appended so far is synced (`never`: written). Rejects if the disk fails. */
+  /** Resolves when everything appended so far is synced, whatever the policy is. Rejects if the disk fails. */
   flush(): Promise<void> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
-    if (this.syncedPosition === this.#appended) return Promise.resolve()
+    if (this.#synced === this.#appended) return Promise.resolve()
     return new Promise((resolve, reject) => {
       this.#waiters.push({ position: this.#appended, resolve, reject })
-      this.#askSync()
+      this.syncSoon()
     })
   }
 
@@ -298,39 +340,54 @@ export class Wal {
     return this.#policy === 'never' ? this.#written : this.#synced
   }
 
-  /** Deletes the segments whose records all lie below `position`. */
+  /**
+   * Deletes the segments whose records all lie below `position`, in the background. The log is synced first,
+   * whatever the policy is, because newer records may have taken the place of the deleted ones.
+   */
   dropBefore(position: number): void {
-    try {
-      let dropped = false
-      for (;;) {
-        const next = this.#closedSegments[1] ?? this.#segment
-        const oldest = this.#closedSegments[0]
-        // Delete the oldest first, so that a crash here leaves no gap.
-        if (oldest === undefined || next === null || next.firstPosition > position) break
-        fs.unlinkSync(oldest.file)
-        this.#closedSegments.shift()
-        dropped = true
+    if (this.#closed || !this.#mayDropOldest(position)) return
+    this.#inBackground(async () => {
+      if (!this.#mayDropOldest(position)) return
+      await this.flush()
+      const dropped: Segment[] = []
+      while (this.#mayDropOldest(position)) dropped.push(...this.#closedSegments.splice(0, 1))
+      await this.#writeExtent()
+      // Delete one at a time, oldest first, so that a power cut leaves no gap.
+      for (const { file } of dropped) {
+        fs.unlinkSync(file)
+        await syncDirectoryAsync(this.#directory)
       }
-      if (!dropped) return
-      this.#dropping = this.#dropping
-        .then(() => syncDirectoryAsync(this.#directory))
-        .catch((error) => this.#fail(error))
-    } catch (error) {
-      this.#fail(error)
-    }
+    })
   }
 
-  /** Makes everything durable and closes the file. */
+  #mayDropOldest(position: number): boolean {
+    const next = this.#closedSegments[1] ?? this.#segment
+    return this.#closedSegments.length > 0 && next !== null && next.firstPosition <= position
+  }
+
+  #inBackground(work: () => Promise<void>): void {
+    this.#housekeeping = this.#housekeeping
+      .then(() => (this.#failure === null ? work() : undefined))
+      .catch((error) => this.#fail(error))
+  }
+
+  async #writeExtent(): Promise<void> {
+    if (this.#segment !== null) await this.#extentFile.writeAsync(this.#extent(this.#segment))
+  }
+
+  /** Syncs everything, notes that in the extent file (the mark of a clean close), and closes the file. */
   async close(): Promise<void> {
     if (this.#closed) return
     try {
       if (this.#segment !== null && this.#failure === null) await this.flush()
     } finally {
       this.#closed = true
+      await this.#run // a new segment may be on its way
+      this.#inBackground(() => this.#writeExtent())
+      await this.#housekeeping
       await this.#run // the file must not be closed while an fdatasync is running
       await this.#aside
       await this.#reserving
-      await this.#dropping
       if (this.#timer !== null) clearInterval(this.#timer)
       if (this.#segment !== null) {
         if (this.#failure === null) trimPreallocation(this.#segment)
@@ -350,12 +407,6 @@ export class Wal {
     })
   }
 
-  #askSync(): void {
-    if (this.syncedPosition === this.#appended) return
-    this.#syncAsked = true
-    this.#schedule()
-  }
-
   /**
    * Writes and syncs pending records in a loop, until none is left except those from `appendHint`, which can
    * wait. It never runs twice at once.
@@ -365,18 +416,21 @@ export class Wal {
     this.#running = true
     try {
       do {
-        if (this.#nextPolicy !== this.#policy) this.#segment = await this.#changePolicy(this.#segment)
+        if (this.#nextPolicy !== this.#policy) await this.#changePolicy(this.#segment)
         if (this.#segment.bytes >= this.#segmentBytesMax && this.#chunks.length > 0)
           this.#segment = await this.#nextSegment(this.#segment)
         const asked = this.#syncAsked || this.#waiters.length > 0
         this.#syncAsked = false
         if (this.#reserving !== null && !this.#fits(this.#segment)) await this.#reserving
         this.#writeChunks(this.#segment)
-        if (this.#policy === 'sync') {
+        if (this.#syncRequired > this.#synced) {
+          await this.#aside // of two syncs at once, only one would report an error of the disk
+          if (this.#failure === null) await this.#sync(this.#segment)
+        } else if (this.#policy === 'sync') {
           if (!asked && this.#wanted <= this.#synced) continue
           await this.#sync(this.#segment)
         } else {
-          if (asked && this.#policy === 'interval') this.#syncAside(this.#segment)
+          if (asked) this.#syncAside(this.#segment)
           this.#reportDurable(this.#written)
           this.#answerWaiters()
         }
@@ -390,7 +444,7 @@ export class Wal {
 
   /** Whether the pending records fit into the preallocated space. */
   #fits(segment: WritableSegment): boolean {
-    let end = segment.bytes
+    let end = segment.bytes + SYNC_MARK_BYTES
     for (const chunk of this.#chunks) end += chunk.used
     return end <= segment.reservedBytes
   }
@@ -405,8 +459,12 @@ export class Wal {
     let count = 0
     for (const chunk of this.#chunks) {
       if (count > 0 && segment.bytes >= this.#segmentBytesMax) break
-      if (count === 0 && this.#synced === this.#written)
-        setEarlierRecordsDurableFlag(chunk.bytes, 0, segment.salt)
+      if (this.#marked < this.#synced) {
+        this.#marked = this.#synced
+        encodeSyncMark(this.#mark, this.#marked, segment.salt)
+        buffers.push(this.#mark)
+        segment.bytes += SYNC_MARK_BYTES
+      }
       buffers.push(chunk.bytes.subarray(0, chunk.used))
       segment.bytes += chunk.used
       count++
@@ -447,11 +505,12 @@ export class Wal {
 
   #syncAside(segment: WritableSegment): void {
     if (this.#synced === this.#written) return // the sync was requested during an earlier one that covered it
+    this.#syncAfterAside = this.#aside !== null
     this.#aside ??= this.#sync(segment)
       .catch((error) => this.#fail(error))
       .finally(() => {
         this.#aside = null
-        if (this.#waiters.length > 0) this.#askSync() // `flush` was called during this sync
+        if (this.#syncAfterAside || this.#waiters.length > 0) this.syncSoon()
       })
   }
 
@@ -461,32 +520,22 @@ export class Wal {
     await this.#reserving
     trimPreallocation(segment)
     await this.#sync(segment, 'the last time')
-    return this.#segmentAfter(segment)
-  }
-
-  /**
-   * Switches to the new fsync policy, and starts a new file (segment) for it. A file cannot mix policies,
-   * because only `sync` preallocates zeros, and its records mark durability differently (see `vouches`).
-   * Records that were encoded under the old policy are written to the old file.
-   */
-  async #changePolicy(segment: WritableSegment): Promise<WritableSegment> {
-    await this.#aside
-    await this.#reserving
-    while (this.#chunks.length > 0) this.#writeChunks(segment)
-    this.#policy = this.#nextPolicy
-    this.#setTimer()
-    trimPreallocation(segment)
-    await this.#sync(segment, 'the last time')
-    return this.#segmentAfter(segment)
-  }
-
-  async #segmentAfter(segment: WritableSegment): Promise<WritableSegment> {
     const onEnded = this.#options.beginSync?.()
     try {
       return this.#replace(segment, await createSegmentAsync(this.#directory, this.#headerAfter(segment)))
     } finally {
       onEnded?.()
     }
+  }
+
+  /** Switches to the new fsync policy. The records so far are synced, whatever the old policy was. */
+  async #changePolicy(segment: WritableSegment): Promise<void> {
+    await this.#aside
+    await this.#reserving
+    while (this.#chunks.length > 0) this.#writeChunks(segment)
+    this.#policy = this.#nextPolicy
+    this.#setTimer()
+    await this.#sync(segment)
   }
 
   #headerAfter({ number, salt }: WritableSegment): NewSegmentOptions {
@@ -498,6 +547,7 @@ export class Wal {
     this.#segment = next
     fs.closeSync(segment.fd)
     this.#closedSegments.push(segment)
+    this.#inBackground(() => this.#writeExtent())
     return next
   }
 
@@ -509,7 +559,7 @@ export class Wal {
 
   #answerWaiters(): void {
     if (this.#failure !== null) return
-    while (this.#waiters[0] !== undefined && this.#waiters[0].position <= this.syncedPosition)
+    while (this.#waiters[0] !== undefined && this.#waiters[0].position <= this.#synced)
       this.#waiters.shift()?.resolve()
   }
 

@@ -1,5 +1,4 @@
 import fs from 'node:fs'
-import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
 import {
@@ -192,8 +191,7 @@ test('a member that cannot read an entry of its log says which one, and takes no
   const last = ensemble.at(1).status().commit
   await ensemble.down(1)
   const data = openDataDirectory({ path: ensemble.dataPath(1), kind: 'coordinator', id: 'coordinator-1' })
-  const directory = join(data.path, 'wal')
-  const { wal, replay } = openWal({ directory, owner: `coordinator coordinator-1 ${data.dataId}` })
+  const { wal, replay } = openWal(data.wal)
   let term = 0
   for (const { type, payload } of replay()) {
     const record = decodeRaftRecord(type, payload)

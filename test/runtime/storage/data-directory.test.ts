@@ -1,14 +1,16 @@
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
+import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { startDevStore } from '../../../launcher/dev-store.ts'
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
 import { DIRECTORY_FORMAT_VERSION } from '../../../runtime/storage/directory-format.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
+import { startLockHolder } from './lock-holder.ts'
 
 let path: string
 
@@ -19,8 +21,11 @@ beforeEach(() => {
 afterEach(() => fs.rmSync(path, { recursive: true, force: true }))
 
 const n1 = () => openDataDirectory({ path, kind: 'server', id: 'n1' })
-const identity = () =>
-  JSON.parse(fs.readFileSync(join(path, 'identity.json'), 'utf8')) as Record<string, unknown>
+/** Returns the identity without its checksum, as an operator would write it. */
+const identity = (): Record<string, unknown> => ({
+  ...JSON.parse(fs.readFileSync(join(path, 'identity.json'), 'utf8')),
+  checksum: undefined,
+})
 
 describe('identity', () => {
   test('is created once and kept', () => {
@@ -98,6 +103,15 @@ describe('identity', () => {
     expect(() => n1()).toThrow(/format 99 .* Start the newer version/)
   })
 
+  test('a changed digit that leaves valid JSON is found, and the advice is to keep the directory', () => {
+    n1().close()
+    const file = join(path, 'identity.json')
+    fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace('"incarnation": 0', '"incarnation": 1'))
+    expect(() => n1()).toThrow(/checksum does not match. Keep the directory/)
+    fs.renameSync(file, join(path, 'wal-extent'))
+    expect(() => n1()).toThrow(/that file is lost. Keep the directory/)
+  })
+
   const openers = {
     server: ['identity.json', n1],
     coordinator: ['identity.json', () => openDataDirectory({ path, kind: 'coordinator', id: 'n1' })],
@@ -133,35 +147,28 @@ describe('lock', () => {
     expect(fs.readdirSync(path)).toEqual(['identity.json'])
   })
 
-  test('another running process keeps it; once killed, it is taken over at once', async () => {
-    const idle = `setInterval(() => {}, 1000); console.log('up')`
-    const child = spawn(process.execPath, ['-e', idle], { stdio: ['ignore', 'pipe', 'inherit'] })
+  test('a frozen holder keeps it, even without the file that names it; its death frees it', async () => {
+    const holder = await startLockHolder(path)
     try {
-      await once(child.stdout, 'data')
-      const stat = fs.readFileSync(`/proc/${child.pid}/stat`, 'latin1')
-      const boot = fs.readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()
-      const started = `${boot}:${stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19]}`
-      fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: child.pid, started }))
-      expect(() => n1()).toThrow(`in use by process ${child.pid}`)
-      child.kill('SIGKILL')
-      await once(child, 'exit')
+      holder.kill('SIGSTOP')
+      expect(() => n1()).toThrow(`in use by process ${holder.pid}`)
+      fs.rmSync(join(path, 'lock'))
+      expect(() => n1()).toThrow('in use by another process')
+      expect(() => new NodeDirectory(path).lock()).toThrow('in use')
+      await expect(startDevStore({ directory: path, logger: pino({ level: 'silent' }) })).rejects.toThrow(
+        'in use',
+      )
+      expect(fs.readdirSync(path)).toEqual([])
+      holder.kill('SIGKILL')
+      await once(holder, 'exit')
       n1().close()
     } finally {
-      child.kill('SIGKILL')
+      holder.kill('SIGKILL')
     }
   })
 
-  test('a pid that another process has by now is no holder', () => {
-    fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, started: 'another-boot:1' }))
-    n1().close()
-  })
-
-  test('a takeover that was interrupted, and a damaged lock, do not block for ever', () => {
-    const dead = JSON.stringify({ pid: 999_999_999, started: 'another-boot:1' })
-    fs.writeFileSync(join(path, 'lock'), dead)
-    fs.writeFileSync(join(path, 'lock.takeover'), dead)
-    n1().close()
-    fs.writeFileSync(join(path, 'lock'), '')
+  test('a file that names a running process is no lock', () => {
+    fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, host: os.hostname() }))
     n1().close()
   })
 })

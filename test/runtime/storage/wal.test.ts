@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WalCorruptError, WalFailedError, WalForeignError } from '../../../runtime/storage/wal/errors.ts'
 import { openWal, type Wal, type WalOptions } from '../../../runtime/storage/wal/wal.ts'
@@ -27,7 +28,11 @@ function start(options: Partial<WalOptions> = {}) {
 
 const text = (payload: Uint8Array) => Buffer.from(payload).toString()
 const bytes = (content: string) => Buffer.from(content)
-const segmentFiles = () => fs.readdirSync(directory).sort()
+const segmentFiles = () =>
+  fs
+    .readdirSync(directory)
+    .filter((name) => name !== 'extent')
+    .sort()
 const segment = (number: number) => join(directory, `${String(number).padStart(8, '0')}.wal`)
 
 /** Writes a log with these payloads, and closes it. */
@@ -36,6 +41,9 @@ async function written(...payloads: (string | Uint8Array)[]) {
   for (const payload of payloads) wal.append(7, typeof payload === 'string' ? bytes(payload) : payload)
   await wal.close()
 }
+
+/** Removes the mark of the clean close, so that the log looks like that of a killed process. */
+const forgetClose = () => fs.rmSync(join(directory, 'extent'))
 
 describe('appending and replaying', () => {
   test('what was flushed comes back in order, with types and positions', async () => {
@@ -140,6 +148,7 @@ describe('durability', () => {
       expect([wal.durablePosition, syncs.mock.calls.length]).toEqual([1, 0])
       await wal.flush()
       expect(syncs).toHaveBeenCalledTimes(1)
+      await wal.close()
       const timed = start({ fsync: 'interval', intervalMs: 5 }).wal
       timed.append(1, bytes('x'))
       await expect.poll(() => timed.syncs).toBe(1)
@@ -194,6 +203,7 @@ describe('durability', () => {
     await Promise.all([first, second])
     await new Promise((resolve) => setImmediate(resolve))
     for (const end of finish.slice(1)) end()
+    slow.mockRestore() // the close syncs the extent file
     expect(wal.syncs).toBe(1)
   })
 
@@ -211,6 +221,19 @@ describe('durability', () => {
     expect(durable).toEqual([])
     wal.write()
     expect(durable).toEqual([1])
+  })
+
+  test.each(['interval', 'never'] as const)('%s: a required sync holds back the report', async (fsync) => {
+    const { wal } = start({ fsync, intervalMs: 3_600_000 })
+    wal.append(1, bytes('vote'))
+    wal.requireSync()
+    wal.write()
+    expect(wal.durablePosition).toBe(0)
+    await expect.poll(() => wal.durablePosition).toBe(1)
+    expect(wal.syncs).toBe(1)
+    wal.append(1, bytes('entry'))
+    wal.write()
+    expect([wal.durablePosition, wal.syncs]).toEqual([2, 1])
   })
 
   test('another policy applies once everything before it is synced', async () => {
@@ -231,7 +254,7 @@ describe('durability', () => {
     wal.usePolicy('never')
     await expect.poll(() => wal.policy).toBe('never')
     wal.append(1, bytes('d'))
-    await wal.flush() // waits until the file for the new policy exists
+    await wal.flush()
     wal.append(1, bytes('e'))
     wal.write()
     expect(wal.durablePosition).toBe(5)
@@ -299,7 +322,7 @@ describe('durability', () => {
       open.push(wal)
       for (const _ of replay()) expect([wal.durablePosition, synced]).toEqual([0, []])
       expect(wal.durablePosition).toBe(1)
-      expect(synced).toEqual([fs.statSync(segment(1)).ino, fs.statSync(directory).ino])
+      expect(synced.slice(0, 2)).toEqual([fs.statSync(segment(1)).ino, fs.statSync(directory).ino])
     } finally {
       sync.mockRestore()
     }
@@ -313,6 +336,7 @@ describe('a torn tail', () => {
     const lastRecordAt = whole.length - 'the last record, torn'.length - 13
     for (let length = lastRecordAt; length < whole.length; length++) {
       fs.writeFileSync(segment(1), whole.subarray(0, length))
+      forgetClose()
       const { wal, records } = start()
       expect(records.map((r) => text(r.payload))).toEqual(['first', 'second'])
       const torn =
@@ -331,6 +355,7 @@ describe('a torn tail', () => {
     const whole = fs.readFileSync(segment(1))
     whole.fill(0, whole.length - 3)
     fs.writeFileSync(segment(1), Buffer.concat([whole, Buffer.alloc(5000)]))
+    forgetClose()
     expect(start().records.map((r) => text(r.payload))).toEqual(['first'])
   })
 
@@ -338,9 +363,11 @@ describe('a torn tail', () => {
     await written('someone else’s record')
     const foreign = fs.readFileSync(segment(1))
     fs.rmSync(segment(1))
+    forgetClose()
     await written('first', Buffer.concat([foreign, bytes('tail')]))
     const whole = fs.readFileSync(segment(1))
     fs.writeFileSync(segment(1), whole.subarray(0, whole.length - 1))
+    forgetClose()
     expect(start().records.map((r) => text(r.payload))).toEqual(['first'])
   })
 })
@@ -363,6 +390,7 @@ describe('zeros behind the records', () => {
     await untilReserved(1)
     const whole = fs.readFileSync(segment(1))
     await wal.close()
+    forgetClose()
     return { whole, closedBytes: fs.statSync(segment(1)).size }
   }
 
@@ -383,8 +411,6 @@ describe('zeros behind the records', () => {
     const first = fs.readFileSync(segment(1))
     expect(first.length).toBeLessThan(1300)
     await untilReserved(2)
-    fs.writeFileSync(segment(1), Buffer.concat([first, Buffer.alloc(1)]))
-    expect(() => start()).toThrow('another segment follows')
   })
 
   test('of records that were written together, one whose sector is missing is cut with those behind it', async () => {
@@ -398,85 +424,104 @@ describe('zeros behind the records', () => {
     expect([records.map((r) => text(r.payload)), wal.tornTail?.offset]).toEqual([['durable'], secondAt])
   })
 
-  test('do not excuse a record with all its sectors that is broken, or one that was synced before the next was written', async () => {
+  test('do not excuse a record that was synced before the next was written', async () => {
     const random = Buffer.alloc(3000, 'x')
-    const { whole, closedBytes } = await unclosed([random, random], [random, bytes('last')])
-    for (const at of [700, 3700, 7000]) {
-      const flipped = Buffer.from(whole)
-      flipped[at] = 0
-      fs.writeFileSync(segment(1), flipped)
-      expect(() => start()).toThrow(WalCorruptError)
+    const { whole } = await unclosed([random, random], [random, bytes('last')])
+    for (const [from, to] of [
+      [700, 701],
+      [3700, 3701],
+      [512, 1024],
+    ]) {
+      fs.writeFileSync(segment(1), Buffer.from(whole).fill(0, from, to))
+      expect(() => start()).toThrow('but the log was synced up to 2')
     }
-    const missing = Buffer.from(whole)
-    missing.fill(0, 512, 1024)
-    fs.writeFileSync(segment(1), missing)
-    expect(() => start()).toThrow(WalCorruptError)
-    const closed = Buffer.from(whole.subarray(0, closedBytes))
-    closed.fill(0, 7168, 7680)
-    fs.writeFileSync(segment(1), closed)
-    expect(() => start()).toThrow(WalCorruptError)
-  })
-
-  test('records of a log that syncs no single write vouch for all before them', async () => {
-    const { wal } = start({ fsync: 'interval' })
-    for (let i = 0; i < 3; i++) wal.append(1, Buffer.alloc(3000, 'x'))
-    await wal.close()
-    const whole = fs.readFileSync(segment(1))
-    whole.fill(0, 512, 1024)
-    fs.writeFileSync(segment(1), Buffer.concat([whole, Buffer.alloc(5000)]))
-    expect(() => start()).toThrow(WalCorruptError)
   })
 })
 
 describe('corruption', () => {
-  test('any flipped byte before the last record is refused, with file, offset and repair', async () => {
+  test('after a clean close, any changed byte and any lost end is refused, with file and offset', async () => {
     await written('first', 'second', 'third')
     const whole = fs.readFileSync(segment(1))
-    const records = whole.length - (13 * 3 + 'firstsecondthird'.length)
-    const lastRecordAt = whole.length - 13 - 'third'.length
-    for (let offset = records; offset < lastRecordAt; offset++) {
-      const damaged = Buffer.from(whole)
-      damaged[offset] = (damaged[offset] ?? 0) ^ 0x40
-      fs.writeFileSync(segment(1), damaged)
-      const recordAt = offset < records + 13 + 5 ? records : records + 13 + 5
-      expect(() => start()).toThrow(WalCorruptError)
-      expect(() => start()).toThrow(`00000001.wal is corrupt at byte ${recordAt}`)
-      expect(() => start()).toThrow('rejoins')
+    const first = whole.length - (13 * 3 + 'firstsecondthird'.length)
+    const starts = [0, first, first + 13 + 5, first + 26 + 11]
+    for (let offset = 0; offset < whole.length; offset++) {
+      const flipped = Buffer.from(whole)
+      flipped[offset] = (flipped[offset] ?? 0) ^ 0x40
+      const at = starts.findLast((one) => one <= offset)
+      for (const damaged of [flipped, whole.subarray(0, offset)]) {
+        fs.writeFileSync(segment(1), damaged)
+        expect(() => start()).toThrow(
+          new RegExp(`00000001.wal is corrupt at byte ${at}:.*Keep its directory`),
+        )
+      }
     }
   })
 
-  test('a damaged header, a gap between segments, a bad end of an earlier segment', async () => {
+  /** Writes four segments with two records each, and closes the log. */
+  async function fourSegments() {
     const { wal } = start({ segmentBytesMax: 100 })
-    for (let i = 0; i < 4; i++) {
-      wal.append(1, Buffer.alloc(200, i))
-      await wal.flush()
+    for (let i = 1; i <= 8; i++) {
+      wal.append(1, Buffer.alloc(100, i))
+      if (i % 2 === 0) await wal.flush()
     }
     await wal.close()
     expect(segmentFiles().length).toBe(4)
-    const second = fs.readFileSync(segment(2))
+  }
 
-    const header = Buffer.from(second)
-    header[17] = (header[17] ?? 0) ^ 1
-    fs.writeFileSync(segment(2), header)
-    expect(() => start()).toThrow('checksum of the header')
+  const zero = (number: number, from: number, to?: number) => () =>
+    fs.writeFileSync(segment(number), fs.readFileSync(segment(number)).fill(0, from, to))
+  const remove =
+    (...numbers: number[]) =>
+    () => {
+      for (const number of numbers) fs.rmSync(segment(number))
+    }
 
-    fs.writeFileSync(segment(2), second.subarray(0, second.length - 1))
-    expect(() => start()).toThrow('another segment follows')
+  test.each([
+    ['a zeroed header', zero(2, 0, 20), 2, 'checksum of the header'],
+    ['a zeroed first header', zero(1, 0, 20), 0, 'checksum of the header'],
+    ['a bad end of an earlier segment', zero(2, 200), 3, 'record 4 is next'],
+    ['a bad end of the last segment', zero(4, 200), 7, 'synced up to 8'],
+    ['a gap', remove(2), 2, '00000002.wal is corrupt at byte 0: this segment is missing'],
+    ['no first segment', remove(1), 0, 'missing'],
+    ['no last segment', remove(4), 6, 'missing'],
+    ['no segment', remove(1, 2, 3, 4), 0, 'missing'],
+  ])('%s is refused, or kept aside while the records before it go on', async (_, damage, kept, words) => {
+    await fourSegments()
+    damage()
+    const contents = (folder: string, names: string[]) =>
+      names.map((name) => fs.readFileSync(join(folder, name)))
+    const names = segmentFiles()
+    const before = contents(directory, names)
+    expect(() => start()).toThrow(WalCorruptError)
+    expect(() => start()).toThrow(words)
 
-    fs.rmSync(segment(2))
-    expect(() => start()).toThrow('00000002.wal is corrupt at byte 0: this segment is missing')
+    const aside = fs.mkdtempSync(join(directory, 'aside'))
+    const { wal, records } = start({ onDamage: () => aside })
+    const prefix = [1, 2, 3, 4, 5, 6, 7].slice(0, kept)
+    expect(records.map(({ payload }) => payload[0])).toEqual(prefix)
+    wal.append(1, Uint8Array.of(99))
+    await wal.close()
+    expect(start().records.map(({ payload }) => payload[0])).toEqual([...prefix, 99])
+    expect(contents(aside, names)).toEqual(before)
   })
 
-  test('a segment of another owner, of another format, or of no log at all', async () => {
+  test('an extent file outside the directory shows that the whole directory is lost', async () => {
+    const options = { directory: join(directory, 'wal'), extentFile: join(directory, 'wal-extent') }
+    await start(options).wal.close()
+    fs.rmSync(options.directory, { recursive: true })
+    expect(() => start(options)).toThrow('this segment is missing')
+  })
+
+  test('a segment of another owner or of another format', async () => {
     await written('first')
     expect(() => start({ owner: 'n2/c0' })).toThrow(WalForeignError)
     expect(() => start({ owner: 'n2/c0' })).toThrow('belongs to "n1/c0", not to "n2/c0"')
     const whole = fs.readFileSync(segment(1))
     whole.writeUInt32LE(3, 8)
+    const checksumAt = 26 + 'n1/c0'.length
+    whole.writeUInt32LE(crc32(whole.subarray(0, checksumAt)), checksumAt)
     fs.writeFileSync(segment(1), whole)
     expect(() => start()).toThrow('has format 3')
-    fs.writeFileSync(segment(1), Buffer.alloc(1000, 'x'))
-    expect(() => start()).toThrow('not a log segment')
   })
 })
 
@@ -499,9 +544,9 @@ describe('segments', () => {
       await wal.flush()
     }
     wal.dropBefore(4)
-    expect(segmentFiles()).toEqual(['00000004.wal', '00000005.wal', '00000006.wal'])
+    await expect.poll(segmentFiles).toEqual(['00000004.wal', '00000005.wal', '00000006.wal'])
     wal.dropBefore(1_000)
-    expect(segmentFiles()).toEqual(['00000006.wal'])
+    await expect.poll(segmentFiles).toEqual(['00000006.wal'])
     await wal.close()
     const again = start({ segmentBytesMax: 100 })
     expect(again.records.map((r) => [r.position, r.payload[0]])).toEqual([[6, 6]])

@@ -1,0 +1,46 @@
+import fs from 'node:fs'
+import { basename, join } from 'node:path'
+import type { WalExtentFile } from './extent.ts'
+import type { WalEndPosition } from './replay.ts'
+import { listSegmentNumbers, segmentFile, syncDirectory } from './segments.ts'
+
+/**
+ * Keeps all segments of a damaged log in the folder `aside`, and leaves in the log only those that were read.
+ * The caller then creates the next segment, whose header says where the readable records end.
+ *
+ * The kept files are hard links, so this needs no room on the disk, and no segment may be written again. The
+ * extent file sees to that: from before the first deletion, it names the segment that is yet to be created.
+ * So a start after a crash finds the log damaged again, and does not take the damage for a torn tail.
+ *
+ * @returns the number of the next segment.
+ */
+export function keepDamagedLogAside(
+  { directory, aside }: { readonly directory: string; readonly aside: string },
+  { segments, lastPosition }: WalEndPosition,
+  extentFile: WalExtentFile,
+): number {
+  const files = listSegmentNumbers(directory).map((number) => segmentFile(directory, number))
+  for (const file of files) fs.linkSync(file, join(aside, basename(file)))
+  syncDirectory(aside)
+  const last = segments.at(-1)
+  // A killed process may have left the records that were read only in the page cache.
+  if (last !== undefined) syncFile(last.file)
+  const next = (last?.number ?? 0) + 1
+  extentFile.write({
+    firstSegment: segments[0]?.number ?? next,
+    lastSegment: next,
+    syncedPosition: lastPosition,
+  })
+  for (const file of files) if (!segments.some((segment) => segment.file === file)) fs.unlinkSync(file)
+  syncDirectory(directory)
+  return next
+}
+
+function syncFile(file: string): void {
+  const fd = fs.openSync(file, 'r+')
+  try {
+    fs.fsyncSync(fd)
+  } finally {
+    fs.closeSync(fd)
+  }
+}
