@@ -126,9 +126,12 @@ function begin(
 ): { head: Required<BackupChainHeader>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
   const hosted = server.hosted(asChainId(name))
   if (hosted === null) return `${server.id} has no replica of the chain "${name}"`
-  const { serving, leaving, receivingSnapshot, holdsForeign = false } = hosted.status
+  const { serving, leaving, receivingSnapshot, holdsForeign = false, members } = hosted.status
   if (!serving || leaving || receivingSnapshot)
     return `${server.id} does not serve ${name}; ask another member`
+  const isOnlyCopy = !members.some((member) => member.serving && member.server !== server.id)
+  if (server.damage.reasonFor(hosted.chain) !== null && !isOnlyCopy)
+    return `the data of ${name} on ${server.id} is damaged; ask another member`
   // Slots are moving from this chain to another one. That chain may already own them and have acknowledged
   // writes to them, which this backup would lack.
   if (hosted.isHandingOver) return `${name} is handing slots over; try again`
