@@ -51,11 +51,7 @@ export function restoreReplica(
   const { unreadable } = replayed
   if (!fits && unreadable === null) {
     out.note(`log and store do not fit together (applied ${applied.seq}): comes back empty`)
-    store.clear()
-    store.setMeta({ receivingSnapshot: false, memberEpoch: NO_EPOCH })
-    log.reset(EMPTY)
-    persistTruncateOrReset(replica, { type: 'reset', to: EMPTY }, out)
-    return
+    return becomeEmpty(replica, out)
   }
   if (!fits) log.reset(applied)
   let clean = Math.min(replayed.commit.seq, log.last)
@@ -70,6 +66,23 @@ export function restoreReplica(
   replica.walDurable = log.last
   replica.hooks.onLogReplaced(replica)
   if (replayed.memberEpoch > store.meta.memberEpoch) store.setMeta({ memberEpoch: replayed.memberEpoch })
+}
+
+/** Empties a damaged replica that is no member, and that its chain no longer needs. */
+export function discardDamagedData(replica: Replica, out: ReplicaOutbox): void {
+  out.note('deletes its damaged data, because other servers have taken its place')
+  out.setStoreAside?.('damaged')
+  replica.incoming = null
+  replica.lacksRows = false
+  replica.recounts.clear()
+  becomeEmpty(replica, out)
+}
+
+function becomeEmpty(replica: Replica, out: ReplicaOutbox): void {
+  replica.store.clear()
+  replica.store.setMeta({ receivingSnapshot: false, memberEpoch: NO_EPOCH })
+  replica.log.reset(EMPTY)
+  persistTruncateOrReset(replica, { type: 'reset', to: EMPTY }, out)
 }
 
 /**

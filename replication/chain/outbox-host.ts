@@ -7,7 +7,7 @@ import type {
   WriteAheadLogRecord,
 } from '../../chain/events.ts'
 import { hasCorruptLog } from '../../chain/recovery/decode-failures.ts'
-import { buildCheckpointRecords, restoreReplica } from '../../chain/recovery/restore.ts'
+import { buildCheckpointRecords, discardDamagedData, restoreReplica } from '../../chain/recovery/restore.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { CrossChainRecipient } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -40,6 +40,7 @@ export abstract class ChainOutboxHost
   /** Whether this iteration has had a reader that needs the server's lease, and one that wants to cache. */
   #needsLease = false
   #isCaching = false
+  #isDiscarding = false
 
   constructor(options: ReplicaHostOptions) {
     super(options, CHAIN_MESSAGES)
@@ -49,6 +50,38 @@ export abstract class ChainOutboxHost
     if (needsLease(event, this.replica)) this.#needsLease = true
     if (event.type === 'read' && event.holder !== undefined) this.#isCaching = true
     super.step(event)
+    if (event.type === 'tick' && this.replica.damage !== null) this.#discardIfReplaced()
+  }
+
+  /**
+   * Deletes damaged data that will not be rebuilt, because other servers have brought the chain to full
+   * strength. Otherwise the mark would stay for ever.
+   */
+  #discardIfReplaced(): void {
+    const { replica, server } = this
+    const isReplaced = () => {
+      const wanted = Math.max(2, server.ports.memory?.options?.replicationFactor ?? Infinity)
+      const { members = [], joining = null, epoch = 0 } = this.config ?? {}
+      // A configuration from the disk may be older than this replica's last time as a member.
+      if (epoch <= this.store.meta.memberEpoch) return false
+      const areOthers = members.every((member) => member.serving && member.server !== server.id)
+      return areOthers && joining === null && members.length >= wanted
+    }
+    if (this.#isDiscarding || !isReplaced()) return
+    this.#isDiscarding = true
+    discardDamagedData(replica, this)
+    this.store
+      .flush()
+      .then(
+        () => {
+          this.#isDiscarding = false
+          if (!isReplaced() || replica.incoming !== null || replica.log.last > 0) return
+          replica.damage = null
+          server.damage.forget(this.chain)
+        },
+        (error) => server.failStorage(error),
+      )
+      .catch(server.ports.onBug)
   }
 
   override flush(): void {
