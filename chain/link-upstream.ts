@@ -269,8 +269,8 @@ export function onSnapshotPage(
 }
 
 /**
- * Makes a complete snapshot durable, or asks for another one if rows are missing. The sender then first counts
- * its own rows. So if its second snapshot is incomplete too, the fault is on this side.
+ * Makes a complete snapshot durable, or asks for another one if rows are missing. The sender then first
+ * counts its own rows. So if its second snapshot is incomplete too, the fault is on this side.
  */
 function endSnapshotIfChecked(replica: Replica, out: ReplicaOutbox): void {
   const { incoming, upstream } = replica
@@ -283,7 +283,7 @@ function endSnapshotIfChecked(replica: Replica, out: ReplicaOutbox): void {
   out.reportDamage?.(`${problem}, although ${incoming.from} has recounted its own`)
 }
 
-/** Notes that this replica's data is damaged. Unless it serves, it asks for a snapshot in place of that data. */
+/** Notes that this replica's data is damaged. Unless it serves, it asks for a snapshot. */
 export function onDamaged(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.damage = reason
   if (replica.reportState === 'synced') replica.reportState = 'member'

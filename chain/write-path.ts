@@ -94,7 +94,9 @@ class HeadContext implements WriteEvaluationContext {
     this.session = nextSeq
     this.seq = asSeq(nextSeq + replica.hooks.versionShift(replica))
     this.keepsResult = identity !== null
-    this.#overwrites = (command.type === 'put' || command.type === 'delete') && command.condition === null
+    const needsNoExpiry =
+      command.type === 'delete' || (command.type === 'put' && command.expiry.type !== 'keep')
+    this.#overwrites = needsNoExpiry && command.condition === null
   }
 
   get wallMs(): Millis {

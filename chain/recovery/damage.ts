@@ -2,8 +2,8 @@
  * What a replica does when its own data is damaged (docs/architecture/damage.md).
  *
  * A store throws `DamagedRowError` instead of returning a damaged row, and tells the server, which sends the
- * event `damaged`. The replica catches the error where nothing has changed yet: around one request, and around
- * one piece of its own work. Both read first, and only then append or send.
+ * event `damaged`. The replica catches the error where nothing has changed yet: around one request, and
+ * around one piece of its own work. Both read first, and only then append or send.
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, NO_SEQ } from '../../protocol/ids.ts'
@@ -21,7 +21,8 @@ const isOnlyCopy = ({ config, self }: Replica): boolean =>
  * Checksums do not show a row that is missing or stale, and such damage seldom comes alone. The replica still
  * passes entries and acks on, until the manager drops it.
  */
-export const isStoreDistrusted = (replica: Replica): boolean => replica.damage !== null && !isOnlyCopy(replica)
+export const isStoreDistrusted = (replica: Replica): boolean =>
+  replica.damage !== null && !isOnlyCopy(replica)
 
 export const distrustedStoreFailure = ({ self, chain }: Replica): Failure =>
   newFailure('NOT_SERVING', `the data of ${chain} on ${self} is damaged; ask another replica`)
@@ -69,7 +70,11 @@ export function runUnlessDamaged(
   }
 }
 
-const UNKNOWN_VERSION: VersionedValue = { value: new Uint8Array(0), version: NO_SEQ, expiresAtWallMs: asMillis(0) }
+const UNKNOWN_VERSION: VersionedValue = {
+  value: new Uint8Array(0),
+  version: NO_SEQ,
+  expiresAtWallMs: asMillis(0),
+}
 
 /**
  * Returns what a write sees of a damaged row that it replaces whatever it holds: an empty value. So such a

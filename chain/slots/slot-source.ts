@@ -214,7 +214,7 @@ function pageFor(
 
 const recountName = (move: number): string => `move ${move}`
 
-/** Stops counting the rows of moves that have ended, or in which this replica is no longer the source's head. */
+/** Stops counting the rows of moves that have ended, or whose source this replica no longer leads. */
 export function endRecountsOfOtherMoves(replica: Replica): void {
   const move = isHead(replica) ? replica.config?.moving : undefined
   for (const name of replica.recounts.keys())

@@ -143,7 +143,8 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
 
 /**
  * Returns by how much this page changes the number and the size of the copied keys. Internal keys, such as
- * the parts of a hash, count only for the rows and the size. A result is negative if the page deletes more than it adds.
+ * the parts of a hash, count only for the rows and the size. A result is negative if the page deletes more
+ * than it adds.
  */
 function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; rows: number; bytes: number } {
   let [keys, rows, bytes] = [0, 0, 0]

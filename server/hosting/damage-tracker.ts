@@ -1,6 +1,6 @@
 /**
- * Keeps track of which replicas of this server are damaged (docs/architecture/damage.md). Whoever finds damage
- * calls `report`. The mark stays, also across restarts, until a checked snapshot has replaced the data.
+ * Keeps track of which replicas of this server are damaged (docs/architecture/damage.md). Whoever finds
+ * damage calls `report`. The mark stays, also across restarts, until a checked snapshot replaces the data.
  */
 import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId } from '../../protocol/ids.ts'

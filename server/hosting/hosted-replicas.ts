@@ -79,7 +79,9 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   /**
    * Opens a replica, and restores it if `records` are given. A store that is too damaged to be opened is set
-   * aside, and the replica starts with an empty one. @returns null if the replica stays out (see `#staysOut`).
+   * aside, and the replica starts with an empty one.
+   *
+   * @returns null if the replica stays out (see `#staysOut`).
    */
   #openUnlessDamaged(chain: ChainId, records: readonly WriteAheadLogRecord[] | null): ReplicaHost | null {
     const { damage } = this.#server
@@ -97,7 +99,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       damage.report(chain, error.message)
     }
     if (this.#staysOut(chain)) return null
-    // Without their store, the log's entries may be of no use to the replica. An operator may still want them.
+    // Without their store, the log's entries may be of no use to the replica, but perhaps to an operator.
     const entries = (records ?? []).flatMap((record) => (record.type === 'entry' ? record.entry : []))
     damage.setAside(chain, 'unopenable', entries)
     return open()
