@@ -23,6 +23,7 @@ export const INVARIANTS = {
   HandoverOnOrder:
     'a chain gives slots up only after the manager has ordered it for a copy that has caught up',
   OneCluster: 'what belongs to one cluster never enters another one',
+  DamageStaysLocal: 'the content of a damaged row never reaches a log entry or another store',
   ServingNeverEmpty: 'a configuration never loses its last serving member',
   TwoServeOn: 'a member is demoted for slowness only if two others go on serving',
   HandoffBeforeServing: 'a joiner serves only after its predecessor handed off in that epoch',

@@ -2,6 +2,7 @@ import type { CleanStore, ClientSessionRecord, StoredItem, StoreMeta } from '../
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asKey, asSeq, asSessionId, type Key } from '../../protocol/ids.ts'
+import { DamageableStore } from './damageable-store.ts'
 
 export type DeferredStoreWrite = (store: MemoryStore) => void
 
@@ -20,7 +21,7 @@ export interface AtomicStoreWriteBatch {
  * visible at once, and reaches the disk later as part of a batch. Batches reach the disk in order. A crash
  * keeps the flushed batches, and any prefix of the rest.
  */
-export class CrashableStore extends MemoryStore {
+export class CrashableStore extends DamageableStore {
   #flushed = new MemoryStore()
   #open: DeferredStoreWrite[] = []
   #sealed: AtomicStoreWriteBatch[] = []
@@ -99,6 +100,7 @@ export class CrashableStore extends MemoryStore {
 
   /** Empties the store. */
   wipe(): void {
+    this.mend()
     this.#flushed = new MemoryStore()
     this.#sealed = []
     this.forget(0)
@@ -127,6 +129,7 @@ export class CrashableStore extends MemoryStore {
 
   override clear(): void {
     this.#lostRowCount = 0
+    this.mend()
     super.clear()
     this.wrote((store) => store.clear())
   }

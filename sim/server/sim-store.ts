@@ -35,7 +35,9 @@ export class SimStore extends CrashableStore implements DurableStore {
 
   /** Opens the store for a new incarnation of its process. */
   begin(events: DurableStoreCallbacks & { onApply(entry: Entry): void }): this {
+    this.checkAtOpen()
     this.#events = events
+    this.onDamage = events.onDamage
     this.onApply = events.onApply
     this.#writing = false
     this.#failed = false
@@ -60,6 +62,7 @@ export class SimStore extends CrashableStore implements DurableStore {
     this.#waiters = []
     this.#timer = null
     this.#events = null
+    this.onDamage = () => {}
   }
 
   protected override wrote(write: DeferredStoreWrite): void {

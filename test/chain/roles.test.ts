@@ -343,7 +343,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'expiry-verdict': '-',
     'scrub-request': '-',
     'scrub-reply': '-',
-    'scrub-verdict': 'damage',
+    'scrub-verdict': 'damage link-request:n3 report:member',
     'scrub-ended': '-',
   },
   waiting: {
@@ -382,7 +382,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'expiry-verdict': '-',
     'scrub-request': '-',
     'scrub-reply': '-',
-    'scrub-verdict': 'damage',
+    'scrub-verdict': 'damage link-request:n3 report:member',
     'scrub-ended': '-',
   },
   head: {
@@ -421,7 +421,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'expiry-verdict': '-',
     'scrub-request': 'scrub-request:n2',
     'scrub-reply': '-',
-    'scrub-verdict': 'damage',
+    'scrub-verdict': 'damage report:member',
     'scrub-ended': '-',
   },
   middle: {
@@ -460,7 +460,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'expiry-verdict': '-',
     'scrub-request': 'scrub-request:n3',
     'scrub-reply': '-',
-    'scrub-verdict': 'damage',
+    'scrub-verdict': 'damage report:member',
     'scrub-ended': '-',
   },
   tail: {
@@ -499,7 +499,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'expiry-verdict': '-',
     'scrub-request': '-',
     'scrub-reply': '-',
-    'scrub-verdict': 'damage',
+    'scrub-verdict': 'damage report:member',
     'scrub-ended': '-',
   },
   only: {
@@ -538,7 +538,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'expiry-verdict': '-',
     'scrub-request': '-',
     'scrub-reply': '-',
-    'scrub-verdict': 'damage',
+    'scrub-verdict': 'damage report:member',
     'scrub-ended': '-',
   },
   retired: OUTSIDE,

@@ -9,7 +9,6 @@ import { createReplica } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
-import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -26,13 +25,16 @@ import {
   NO_SEQ,
 } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
+import { DamageableStore } from '../../sim/server/damageable-store.ts'
 
 const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asKey('k'), asKey('other')]
 const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOfKey(key)]] }
 
 /** Creates the only member of a chain. Its disk writes finish at once. */
 function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
-  const replica = createReplica({ chain, self, incarnation, store: new MemoryStore(), limits })
+  const store = new DamageableStore()
+  const replica = createReplica({ chain, self, incarnation, store, limits })
+  const damage: string[] = []
   const told: ChainMessage[] = []
   const [sent, replies]: [string[], unknown[]] = [[], []]
   const out: ReplicaOutbox = {
@@ -40,6 +42,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     report() {},
     flushStore() {},
     note() {},
+    reportDamage: (reason) => damage.push(reason),
     send: (_to, { type }) => sent.push(type),
     reply: (_request, result) => replies.push(result),
     tellChain: (_chain, _to, message) => told.push(message),
@@ -60,6 +63,8 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   configure(1, { moving: MOVE })
   return {
     replica,
+    store,
+    damage,
     told,
     sent,
     replies,
@@ -379,4 +384,69 @@ test("a head keeps the entries that a move needs, also when the server's other c
   source.configure(2, { moved: { number: 1, with: MOVE.to } })
   trimLogToBytes(source.replica, 1)
   expect(source.replica.log.retainedBytes).toBe(0)
+})
+
+/** Lets two heads exchange requests and pages, with a second between the rounds. */
+function exchange(source: ReturnType<typeof headOf>, target: ReturnType<typeof headOf>, rounds = 12): void {
+  for (let round = 0; round < rounds; round++) {
+    source.hear(target)
+    target.hear(source)
+    for (const { replica, iterate } of [source, target]) {
+      iterate({ type: 'clock', nowMs: asMillis(replica.nowMs + 1000), wallMs: replica.wallMs })
+      iterate({ type: 'tick' })
+    }
+  }
+}
+
+/** Creates a source with keys that all move, and its target. */
+function sourceWithKeys(count: number) {
+  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const keys = Array.from({ length: count }, (_, i) => asKey(`{k}${String(i).padStart(4, '0')}`))
+  for (const counter of keys) source.increment(1, counter)
+  return { source, target, keys }
+}
+
+test('a move waits at a damaged row, and goes on when that is overwritten', () => {
+  const { source, target } = sourceWithKeys(3)
+  source.store.damageRow('item', asKey('{k}0001'))
+  exchange(source, target)
+  expect(target.store.keyCount).toBe(0)
+  source.store.mend()
+  exchange(source, target)
+  expect([target.store.keyCount, target.replica.slots.kept?.move]).toEqual([3, 1])
+})
+
+test('a source that skips a row finds itself damaged, and never gives its slots up', () => {
+  const { source, target } = sourceWithKeys(3)
+  source.store.damageRow('skipped', asKey('{k}0001'))
+  exchange(source, target)
+  expect(source.damage).toEqual(['the store should have 3 rows, but 2 can be read'])
+  expect(source.store.get(SLOT_HANDOVER_KEY)).toBeNull()
+  expect(target.replica.slots.kept).toBeNull()
+})
+
+test('a copy begins again if an earlier head of the source has skipped a row', () => {
+  const { source, target } = sourceWithKeys(1200)
+  source.store.damageRow('skipped', asKey('{k}0001'))
+  source.hear(target)
+  target.hear(source)
+  expect(target.store.keyCount).toBe(511)
+  // The next head has a whole store, and has counted nothing yet.
+  source.store.mend()
+  source.replica.recounts.clear()
+  exchange(source, target, 30)
+  expect([target.store.keyCount, target.replica.slots.kept?.move]).toEqual([1200, 1])
+  expect([...source.damage, ...target.damage]).toEqual([])
+})
+
+test('the count of the moving rows stays exact while keys are added before and behind the copy', () => {
+  const { source, target } = sourceWithKeys(1200)
+  for (let round = 0; round < 3; round++) {
+    for (const name of ['{k} ', '{k}z', 'a', 'z']) source.increment(1, asKey(`${name}${round}`))
+    exchange(source, target, 1)
+  }
+  exchange(source, target, 3)
+  // A copy that had to begin again would not have come so far.
+  expect(source.store.get(SLOT_HANDOVER_KEY)).not.toBeNull()
+  expect(source.damage).toEqual([])
 })

@@ -89,12 +89,15 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   readonly synced: Extract<ReplicaEvent, { type: 'durable' }>[] = []
   readonly reports: ReplicaReport[] = []
   readonly requests = new Set<RequestId>()
+  /** The damage mark on the disk. */
+  mark: string | null = null
   readonly #world: ChainWorld
 
   constructor(world: ChainWorld, self: ServerId, { limits = {}, core }: WorldOptions) {
     super({ chain: CHAIN, self, store: new IterationStore(), limits, core })
     this.#world = world
     this.store.onApply = (entry) => world.watcher?.onCommitted(this, entry)
+    this.store.onDamage = (reason) => this.reportDamage(reason)
   }
 
   protected get clock() {
@@ -116,6 +119,8 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   }
 
   override endIteration(): void {
+    if (this.mark !== null && this.replica?.damage === null)
+      this.handle({ type: 'damaged', reason: this.mark })
     super.endIteration()
     this.store.endIteration()
     this.#world.afterIteration(this)
@@ -148,6 +153,10 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     this.#show({ type: 'report', report }, () => `reports ${report.state} in epoch ${report.epoch}`)
   }
 
+  reportRepair(): void {
+    this.mark = null
+  }
+
   recall(holder: CacheDelegationHolder, key: Key): void {
     this.#show({ type: 'recall', holder, key }, () => `asks ${holder.client} to return ${key}`)
   }
@@ -157,6 +166,8 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   }
 
   reportDamage(reason: string): void {
+    if (this.mark !== null) return
+    this.mark = reason
     this.#show({ type: 'damage', reason }, () => `is damaged: ${reason}`)
   }
 

@@ -29,6 +29,7 @@ import {
 } from '../../protocol/ids.ts'
 import type { ScrubRange } from '../../protocol/scrub.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
+import type { RowDamageKind } from '../../sim/server/damageable-store.ts'
 import { type ChainServer, ChainWorld, type Effect, type WorldOptions } from './chain-world.ts'
 
 /** An rng for the worst case: everything that may be lost is lost. */
@@ -170,6 +171,8 @@ export class ScenarioWorld {
           asKey(words[1] ?? ''),
           verb === 'row-stale' ? 'stale' : 'missing',
         )
+      case 'damage-row':
+        return this.#server(first).store.damageRow(words[1] as RowDamageKind, asKey(words[2] ?? ''))
       case 'settle':
         return this.#settle()
       case 'show':
@@ -399,7 +402,7 @@ export class ScenarioWorld {
       case 'reply':
         return `answers ${this.#names.get(effect.request)} ${describeResult(effect.result)}`
       case 'report':
-        return `reports ${effect.report.state} epoch=${effect.report.epoch}${effect.report.suspects === null ? '' : ` suspects=${effect.report.suspects}`}`
+        return `reports ${effect.report.state} epoch=${effect.report.epoch}${effect.report.suspects === null ? '' : ` suspects=${effect.report.suspects}`}${effect.report.damage === undefined ? '' : ' damaged'}`
       case 'recall':
         return `asks ${effect.holder.client}/${effect.holder.call} to return ${effect.key}`
       case 'flush-store':

@@ -1,0 +1,81 @@
+/** Tests what the scenarios do not show about damaged rows, such as the head's own work. */
+import { expect, test } from 'vitest'
+import { createReplica } from '../../chain/extensions.ts'
+import { step } from '../../chain/step.ts'
+import { ScenarioWorld } from '../support/scenario-world.ts'
+
+function run(world: ScenarioWorld, ...commands: string[]): string {
+  return commands.map((command) => world.run(command)).join('\n')
+}
+
+test('the only copy deletes its other expired keys, and keeps the damaged one', () => {
+  const world = new ScenarioWorld()
+  run(world, 'cluster n1', ...['a', 'b', 'c'].map((key) => `write n1 put ${key} 1 ttl=50`), 'settle')
+  expect(run(world, 'damage-row n1 item b', 'tick 100')).toContain('{a=- c=-}')
+})
+
+test('a damaged index of expiries stops neither the writes nor the expiry of a key that is read', () => {
+  const world = new ScenarioWorld()
+  run(world, 'cluster n1', 'write n1 put a 1 ttl=50', 'settle', 'damage-row n1 expiry a')
+  expect(run(world, 'tick 100', 'tick 100').trim()).toBe('n1 is damaged: a row fails its checksum\nn1 reports member epoch=1 damaged')
+  expect(run(world, 'read n1 a as read', 'write n1 put b 2 as write', 'settle')).toMatch(
+    /answers write written[\s\S]*answers read \S*none|answers read \S*none[\s\S]*answers write written/,
+  )
+})
+
+test('a head that another member can replace deletes nothing by itself once it is damaged', () => {
+  const world = new ScenarioWorld()
+  run(world, 'cluster n1 n2', 'write n1 put a 1', 'write n1 put b 1 ttl=50', 'settle')
+  run(world, 'damage-row n1 item a', 'read n1 a')
+  expect(run(world, 'tick 100 n1')).not.toContain('persist')
+})
+
+test.each([
+  'read n2 a eventual',
+  'read n2 a age=1000',
+  'read n2 a for=ann/7',
+  'scan n2 *',
+  'scan n2 * eventual',
+])('%s is sent elsewhere if it meets a damaged row', (read) => {
+  const world = new ScenarioWorld()
+  run(world, 'cluster n1 n2', 'write n1 put a 1', 'settle', 'damage-row n2 item a')
+  expect(run(world, `${read} as read`)).toContain('n2 answers read NOT_SERVING')
+})
+
+test('a put that keeps the expiry does not heal a damaged key, because that expiry is unknown', () => {
+  const world = new ScenarioWorld()
+  run(world, 'cluster n1', 'write n1 put a 1 ttl=5000', 'settle', 'damage-row n1 item a')
+  expect(run(world, 'write n1 put a 2 keep-ttl as put')).toContain('answers put DAMAGED')
+})
+
+test('a write that has met a damaged row happens once at the next head', () => {
+  const world = new ScenarioWorld()
+  run(world, 'cluster n1 n2', 'write n1 open-session', 'write n1 put a 41', 'settle', 'damage-row n1 item a')
+  const increment = (at: string) => `write ${at} increment a 1 from 1/1/1`
+  expect(run(world, increment('n1'))).toContain('NOT_SERVING')
+  run(world, 'config n2', 'tell', increment('n2'), 'settle', increment('n2'), 'settle')
+  expect(run(world, 'read n2 a')).toContain('42@')
+})
+
+test('a joiner that loses rows of two snapshots in a row finds itself damaged, and stops asking', () => {
+  const world = new ScenarioWorld({
+    core: (options) => {
+      if (options.self === 'n2') options.store.putSnapshotItem = () => {}
+      const replica = createReplica(options)
+      return { replica, step: (event, out) => step(replica, event, out) }
+    },
+  })
+  run(world, 'cluster n1 + n2 retainedBytesMax=1', 'write n1 put a 1', 'write n1 put b 2', 'settle')
+  const reports = run(world, 'config n1 joining n2', 'tell', 'settle', 'tick 100', 'settle')
+  expect(reports).toContain('n2 reports failed epoch=2 damaged')
+  expect(reports).not.toMatch(/synced|n1 reports .* damaged/)
+  expect(run(world, 'tick 100', 'settle', 'tick 100')).not.toContain('link-request')
+})
+
+test('DamageStaysLocal: the content of a damaged row reaches no other store', () => {
+  const world = new ScenarioWorld()
+  run(world, 'cluster n1 n2 + n3 retainedBytesMax=1', 'write n1 put a 1', 'write n1 put b 2', 'settle')
+  run(world, 'damage-row n2 item a', 'config n1 n2 joining n3', 'tell')
+  expect(run(world, 'settle')).toBe('n2 is damaged: a row fails its checksum\nn2 reports member epoch=2 damaged')
+  expect(run(world, 'show n3')).toContain('keys=0')
+})

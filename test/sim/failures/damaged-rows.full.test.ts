@@ -1,0 +1,66 @@
+/** A member meets a damaged row while clients work, in virtual time (docs/architecture/damage.md). */
+import { describe, expect, test } from 'vitest'
+import { asChainId } from '../../../protocol/ids.ts'
+import type { SimDataServer } from '../../../sim/server/sim-data-server.ts'
+import { Bench, POSITIONS, type Position } from './bench.ts'
+
+const C0 = asChainId('c0')
+
+/** A rebuild takes a few milliseconds, so this looks more often than `cluster.until`. */
+async function untilSeen(bench: Bench, holds: () => boolean): Promise<void> {
+  for (let ms = 0; ms < 10_000 && !holds(); ms++) await bench.seconds(0.001)
+  expect(holds()).toBe(true)
+}
+
+/** Makes all items of a member unreadable, and waits until it has noticed that. */
+async function damage(bench: Bench, position: Position): Promise<SimDataServer> {
+  const { name } = bench.at(position)
+  const victim = bench.cluster.servers.find((server) => server.name === name) ?? expect.fail(name)
+  bench.inject()
+  victim.stores.get(C0)?.damageRow('file')
+  await untilSeen(bench, () => victim.damage.marks().has(C0))
+  return victim
+}
+
+async function expectWhole({ cluster }: Bench, victim: SimDataServer): Promise<void> {
+  expect(await cluster.until(() => victim.damage.marks().size === 0 && cluster.isWhole, 20)).toBe(true)
+  expect([victim.damage.listAside(), victim.stores.get(C0)?.damage ?? null]).toEqual([[], null])
+}
+
+describe.each([
+  ...POSITIONS.map((position) => ['craq', position] as const),
+  ['primary-backup', 'head'] as const,
+])('%s: a damaged %s', (replication, position) => {
+  test('keeps its store aside until it is rebuilt, and clients get their answers elsewhere', async () => {
+    const bench = await Bench.begin({ shape: { servers: 3, replication } })
+    const victim = await damage(bench, position)
+    await untilSeen(bench, () => victim.damage.listAside().some(({ cause }) => cause === 'damaged'))
+    await expectWhole(bench, victim)
+    await bench.seconds(1)
+    expect([bench.dropped, victim.server?.damage.status.repairs]).toEqual([[victim.name], 1])
+    expect(bench.latenciesMs('read', 0).at(-1)).toBeLessThan(1_000)
+    expect(bench.longestStallMs).toBeLessThan(1_000)
+    await bench.check()
+  })
+})
+
+test('a member that dies during its rebuild still knows of its damage, and begins again', async () => {
+  const bench = await Bench.begin({ shape: { servers: 3 } })
+  const victim = await damage(bench, 'tail')
+  await untilSeen(bench, () => victim.damage.listAside().length > 0)
+  bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [500] })
+  expect(victim.damage.marks().has(C0)).toBe(true)
+  await expectWhole(bench, victim)
+  expect(victim.server?.damage.status.repairs).toBe(1)
+  await bench.check()
+})
+
+test('a damaged server deletes its data if a spare has taken its place', async () => {
+  const bench = await Bench.begin()
+  const victim = await damage(bench, 'tail')
+  bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [8_000] })
+  await expectWhole(bench, victim)
+  expect(bench.cluster.members()).not.toContain(victim)
+  expect(victim.stores.get(C0)?.keyCount ?? 0).toBe(0)
+  await bench.check()
+})
