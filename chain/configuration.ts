@@ -10,6 +10,7 @@ import type { PreviousConfigAndRole } from './hooks.ts'
 import { reconnectUpstream } from './link-upstream.ts'
 import { cancelQueriesOfOldEpoch, failAllWaitingReads } from './read-path.ts'
 import { hasCorruptLog } from './recovery/decode-failures.ts'
+import { logFirstEntryOfRestorer, serveOrStandBy } from './recovery/second-member.ts'
 import {
   downstreamServer,
   isHead,
@@ -28,6 +29,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
   const previous: PreviousConfigAndRole = { config: replica.config, wasHead: isHead(replica) }
   replica.config = config
   replica.reportState = 'member'
+  replica.joinRefusal = null
   replica.suspects = null
   if (!hasCorruptLog(replica)) replica.unreadable = null // a new neighbour may send a readable copy
   replica.isOvertaken = hooks.isOvertaken(replica, previous)
@@ -48,6 +50,12 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
 /** Starts or stops serving, according to the new configuration. */
 function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void {
   const member = ownMemberRecord(replica)
+  const { serving: wasServing, standsBy } = replica
+  replica.serving ||= standsBy // for the choice below; `serveOrStandBy` decides again at the end
+  replica.standsBy = false
+  // A replica that has missed an epoch may have been replaced in it, and chosen again since.
+  const hasLed =
+    replica.serving && previous.wasHead && previous.config?.epoch === (replica.config?.epoch ?? 0) - 1
   if (member === null) {
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
   } else if (replica.isOvertaken) {
@@ -65,13 +73,17 @@ function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: Replic
     failWaitingWrites(replica, 'is no longer the head', out)
     replica.upstreamDurable = replica.log.commit.seq // committed entries are durable at every member
   }
+  if (!replica.serving) return
+  if (!hasLed) logFirstEntryOfRestorer(replica, out)
+  serveOrStandBy(replica)
+  if (wasServing && replica.standsBy) stopServing(replica, 'waits for a second member', out)
 }
 
 /**
  * Starts serving with the data on the replica's own disk, without first catching up with a predecessor. This
  * is safe only if no other replica can have committed an entry that this one lacks. That holds in three
- * cases: it is a member of the chain's first configuration, it was the last serving member before a restart,
- * or an operator has chosen it.
+ * cases: it is a member of the chain's first configuration, the manager has chosen it to restore the chain,
+ * or an operator has.
  */
 function beginServing(replica: Replica, out: ReplicaOutbox): void {
   const { config } = replica
@@ -111,8 +123,13 @@ function awaitMark(replica: Replica, before: ChainConfig | null, out: ReplicaOut
 }
 
 function leaveChain(replica: Replica, reason: string, out: ReplicaOutbox): void {
-  replica.serving = false
+  replica.standsBy = false
   replica.upstreamDurable = NO_SEQ
+  stopServing(replica, reason, out)
+}
+
+function stopServing(replica: Replica, reason: string, out: ReplicaOutbox): void {
+  replica.serving = false
   replica.hooks.beforeLeave(replica, out)
   failWaitingWrites(replica, reason, out)
   failAllWaitingReads(replica, reason, out)
@@ -129,7 +146,7 @@ function updateLinks(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, downstream } = replica
   const same =
     upstream !== null && source?.server === upstream.server && source.incarnation === upstream.incarnation
-  if (!same || !replica.serving || !upstream.linked) reconnectUpstream(replica, out)
+  if (!same || !(replica.serving || replica.standsBy) || !upstream.linked) reconnectUpstream(replica, out)
   const target = downstreamServer(replica)
   if (
     downstream !== null &&
@@ -147,7 +164,7 @@ function updateLinks(replica: Replica, out: ReplicaOutbox): void {
 export function suspectSilentNeighbours(replica: Replica): void {
   const { upstream, downstream, limits, nowMs } = replica
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
-  const expected = replica.serving ? downstreamServer(replica) : null
+  const expected = replica.serving || replica.standsBy ? downstreamServer(replica) : null
   const below =
     downstream !== null && expected !== null && nowMs - downstream.heardAt >= limits.stallMs
       ? downstream.server
@@ -200,6 +217,7 @@ export function beginOwnIncarnation(replica: Replica, incarnation: Incarnation, 
 export function describeChainRole(replica: Replica): string {
   if (isJoiner(replica)) return 'joining'
   if (ownMemberRecord(replica) === null) return 'none'
+  if (replica.standsBy) return 'member, waiting until two serve'
   if (!replica.serving) return isTail(replica) ? 'tail, not serving yet' : 'member, not serving yet'
   if (isHead(replica)) return isTail(replica) ? 'head and tail' : 'head'
   return isTail(replica) ? 'tail' : 'middle'

@@ -12,7 +12,9 @@ import type { ReplicaOutbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
 import { answerReadsOfCommittedVersions } from './read-path.ts'
 import { hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
+import { lacksCommittedEntry } from './recovery/diverged.ts'
 import { beginRecount, WHOLE_STORE } from './recovery/recount.ts'
+import { mayLinkDownstream } from './recovery/second-member.ts'
 import {
   beginOutgoingSnapshot,
   joinerSendWindowFactor,
@@ -170,7 +172,7 @@ export function onLinkRequest(
 ): void {
   const target = downstreamServer(replica)
   if (target === null || target.server !== from || target.incarnation !== message.incarnation) return
-  if (!replica.serving || replica.config === null) return // the successor will retry
+  if (!mayLinkDownstream(replica) || replica.config === null) return // the successor will retry
   if (hasRepeatedDecodeFailure(replica, from)) return
   const old = replica.downstream
   if (old !== null && old.incarnation === message.incarnation && message.attempt <= old.attempt) {
@@ -201,7 +203,7 @@ export function onLinkRequest(
     transfer: snapshot?.transfer ?? 0,
     // Mutant: handoff-to-commit
     last: log.last,
-    serving: replica.serving,
+    ...(lacksCommittedEntry(log, message.commit) && { lacksCommit: true }),
   }
   replica.downstream = {
     server: from,
@@ -231,16 +233,20 @@ export function onLinkRequest(
 }
 
 /**
- * Returns the position from which to send entries to a new successor: the newest one that both logs are known
- * to share. That is the successor's last entry if this log has it, and otherwise the successor's commit
- * point.
+ * Returns the position from which to send entries to a new successor: the newest one that both logs may share.
+ * If the successor does not have it, it asks again with an earlier one. So it drops only entries from the first
+ * that differs. Its commit point would not do, because that lags: it would drop acknowledged writes, and a
+ * second outage could leave them on one disk.
  *
- * Returns null if the successor needs a snapshot. It does if it is too far behind, has different entries, or
- * is ahead of this replica (docs/PROTOCOL.md, trap 8).
+ * Returns null if the successor needs a snapshot. It does if it is too far behind, or has committed an entry
+ * that this replica lacks (docs/PROTOCOL.md, trap 8).
  */
-function commonPosition(replica: Replica, message: LinkRequest): LogPosition | null {
-  if (replica.log.has(message.last)) return message.last
-  return replica.log.has(message.commit) ? message.commit : null
+function commonPosition({ log }: Replica, { last, commit }: LinkRequest): LogPosition | null {
+  if (log.has(last)) return last
+  if (lacksCommittedEntry(log, commit)) return null
+  // Mutant: joiner-drops-to-commit
+  const shared = log.newestPossiblyShared(last)
+  return shared !== null && shared.seq >= commit.seq ? shared : null
 }
 
 // Throttling the traffic to a joiner.

@@ -13,7 +13,9 @@ import type { ReplicaOutbox } from './events.ts'
 import { readsPerSecondFromHereToTail } from './group-commit.ts'
 import { needsRebuild } from './recovery/damage.ts'
 import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
+import { outranksMemberThatWentOnAlone, setAsideIfDiverged } from './recovery/diverged.ts'
 import { persistTruncateOrReset } from './recovery/rewrite.ts'
+import { serveOrStandBy } from './recovery/second-member.ts'
 import {
   beginIncomingSnapshot,
   flushSnapshotIfComplete,
@@ -146,7 +148,6 @@ export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
     requestedAt: replica.nowMs,
     heardAt: replica.upstream?.server === source.server ? replica.upstream.heardAt : replica.nowMs,
     target: null,
-    handsOff: false,
     told: false,
     echo: asMillis(-1),
     aboveMs: replica.upstream?.server === source.server ? replica.upstream.aboveMs : 0,
@@ -159,7 +160,12 @@ export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
   requestUpstreamLink(replica, out)
 }
 
-export function requestUpstreamLink(replica: Replica, out: ReplicaOutbox): void {
+/** @param last - the newest entry that the predecessor may have, too. */
+export function requestUpstreamLink(
+  replica: Replica,
+  out: ReplicaOutbox,
+  last = replica.log.lastPosition,
+): void {
   const { upstream, config, log } = replica
   if (upstream === null || config === null || hasRepeatedDecodeFailure(replica, upstream.server)) return
   upstream.requestedAt = replica.nowMs
@@ -168,7 +174,7 @@ export function requestUpstreamLink(replica: Replica, out: ReplicaOutbox): void 
     epoch: config.epoch,
     incarnation: replica.incarnation,
     attempt: upstream.attempt,
-    last: log.lastPosition,
+    last,
     commit: log.commit,
     transfer: wantedTransfer(replica),
   })
@@ -179,7 +185,8 @@ function wantedTransfer(replica: Replica): number {
   const { upstream, incoming } = replica
   if (incoming?.isComplete === false)
     return incoming.from === upstream?.server ? NEW_SNAPSHOT_AFTER_RECOUNT : NEW_SNAPSHOT
-  if (hasCorruptLog(replica) || needsRebuild(replica)) return NEW_SNAPSHOT
+  if (hasCorruptLog(replica) || needsRebuild(replica) || outranksMemberThatWentOnAlone(replica))
+    return NEW_SNAPSHOT
   // This replica has all keys if it receives no snapshot, or if the last page has arrived. Then only entries
   // are missing, and any predecessor can send those.
   if (incoming === null || incoming.upTo !== null) return 0
@@ -195,12 +202,24 @@ export function onLinkAccept(
   const { upstream, log } = replica
   if (upstream === null || upstream.server !== from || upstream.incarnation !== message.incarnation) return
   if (upstream.attempt !== message.attempt || upstream.linked) return // it answers an earlier handshake
+  if (message.transfer === 0 && !log.has(message.from)) {
+    // The logs differ at `from` or before it.
+    const shared = log.newestPossiblyShared(message.from)
+    upstream.attempt = ++replica.attempts
+    return requestUpstreamLink(
+      replica,
+      out,
+      shared !== null && shared.seq > log.commit.seq ? shared : log.commit,
+    )
+  }
   if (message.transfer !== 0 && !resumes(replica, message.transfer)) {
     invariant(
       'CleanMeansCommitted',
       !replica.serving,
       () => `${replica.chain}: a snapshot is offered to serving ${replica.self}`,
     )
+    if (!setAsideIfDiverged(replica, message, out)) return
+    replica.standsBy = false
     beginIncomingSnapshot(replica, message, out)
   } else {
     if (message.transfer !== 0 && replica.incoming !== null) replica.incoming.nextPage = 0
@@ -209,7 +228,6 @@ export function onLinkAccept(
   upstream.linked = true
   upstream.heardAt = replica.nowMs
   upstream.target = message.last
-  upstream.handsOff = message.serving
   upstream.ackWanted = true
   advanceCommitAndRecovery(replica, out)
   out.note(`linked to ${from} at seq ${log.last}, epoch ${message.epoch}`)
@@ -316,10 +334,10 @@ function caughtUp(replica: Replica, out: ReplicaOutbox): void {
     if (replica.reportState === 'synced') return
     replica.reportState = 'synced'
     out.note(`has caught up with ${upstream.server} at seq ${replica.log.last}, epoch ${config.epoch}`)
-  } else if (!replica.serving && upstream.handsOff && ownMemberRecord(replica)?.leaving === false) {
+  } else if (!replica.serving && !replica.standsBy && ownMemberRecord(replica)?.leaving === false) {
     // The condition above excludes a replica that is leaving. It may already have told the manager that it
     // has left, so it must not start to serve.
-    replica.serving = true
+    serveOrStandBy(replica)
     replica.reportState = 'serving'
     out.persist({ type: 'member', epoch: config.epoch })
     replica.store.setMeta({ memberEpoch: config.epoch })

@@ -117,6 +117,21 @@ export class InMemoryChainLog {
     return mine !== null && isSameLogPosition(mine, position)
   }
 
+  /**
+   * Returns the newest position of this log that may also be in another log, which ends at `last`. Returns null
+   * if there is none among the entries in memory.
+   *
+   * The two ends of a link use this in turns to find the first entry that differs (Raft §5.3 backs up by terms
+   * in the same way). A few rounds are enough, because for each epoch a log holds a prefix of that epoch's entries.
+   */
+  newestPossiblyShared(last: LogPosition): LogPosition | null {
+    for (let seq = Math.min(last.seq, this.last); seq >= this.#base.seq; seq--) {
+      const mine = this.positionAt(asSeq(seq))
+      if (mine !== null && mine.epoch <= last.epoch) return mine
+    }
+    return null
+  }
+
   push(entry: Entry, receivedAt: Millis): void {
     if (entry.seq !== this.last + 1) throw new RangeError(`log: entry ${entry.seq} behind ${this.last}`)
     this.#entries.push(entry)

@@ -18,6 +18,7 @@ export function sendReplicaReportIfChanged(replica: Replica, out: ReplicaOutbox)
     state: replica.reportState,
     suspects: replica.suspects,
     ...(replica.damage !== null && { damage: replica.damage }),
+    ...(replica.joinRefusal !== null && { refusal: replica.joinRefusal }),
   })
   if (lastReport !== null && isSameReport(lastReport, report)) return
   replica.lastReport = report

@@ -42,14 +42,9 @@ interface UpstreamLink {
   heardAt: Millis
   /**
    * The predecessor's last seq at the handshake, or null until `link-accept`. This replica has caught up when
-   * that entry is durable here.
+   * that entry is durable here. A new member then starts to serve, which is called the handoff.
    */
   target: Seq | null
-  /**
-   * Whether the predecessor already serves clients. If so, a new member starts to serve as soon as it has the
-   * predecessor's entries up to `target` on its disk. That step is called the handoff.
-   */
-  handsOff: boolean
   /**
    * Whether an append has arrived since the handshake, so that the predecessor's `upstreamDurable` is known.
    */
@@ -230,6 +225,11 @@ export interface Replica extends ReplicaExtensionState {
    */
   serving: boolean
   /**
+   * Whether this replica would serve, but its chain was down and waits for a second member
+   * (`recovery/second-member.ts`). It passes its log on meanwhile, and does nothing else.
+   */
+  standsBy: boolean
+  /**
    * False after the coordinator session has expired or the disk has failed. It becomes true again with the
    * next incarnation, when the server has a new session.
    */
@@ -244,6 +244,8 @@ export interface Replica extends ReplicaExtensionState {
   isOvertaken: boolean
   /** The state that this replica reports to the manager. `lastReport` is the last report that it has sent. */
   reportState: ReplicaReport['state']
+  /** Why this replica has failed to join in this epoch, if an operator must know. */
+  joinRefusal: string | null
   lastReport: ReplicaReport | null
 
   // Recovery.
@@ -328,11 +330,13 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     config: null,
     selfCache: { config: null, incarnation: options.incarnation, member: null },
     serving: false,
+    standsBy: false,
     alive: true,
     servedAs: null,
     storageFailed: false,
     isOvertaken: false,
     reportState: 'member',
+    joinRefusal: null,
     lastReport: null,
     damage: null,
     lacksRows: false,

@@ -63,7 +63,7 @@ const FREE_PORTS: DevPorts = { native: 0, http: 0, redis: 0, coordinator: 0 }
 
 /**
  * The settings of a new store. All its members share one thread, so none can be silent or slow alone, and
- * replacing one would not help.
+ * replacing one would not help. They all start together, so none that is missing will return.
  */
 const NEW_STORE: Omit<ClusterOptions, 'clusterId'> = {
   chainCount: 1,
@@ -73,6 +73,7 @@ const NEW_STORE: Omit<ClusterOptions, 'clusterId'> = {
   sessionTimeoutMs: 30_000,
   silenceMs: 30_000,
   demoteSlow: false,
+  aloneAfterMs: 3_000,
 }
 
 /**

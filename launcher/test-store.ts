@@ -1,7 +1,7 @@
 /** The store behind `startStore`: a coordinator and data servers, each in a child process of this one. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatStoreUrl } from '../client/url.ts'
-import type { ChainConfig } from '../protocol/chain-config.ts'
+import { type ChainConfig, lastMembersOf } from '../protocol/chain-config.ts'
 import { areAllChainsFullyReplicated, newestChainConfigs } from './chain-state.ts'
 import { LOOPBACK_ADDRESS, openPortForwarder } from './forwarder.ts'
 import { type LocalCluster, prepareLocalCluster } from './local-cluster.ts'
@@ -145,7 +145,10 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
       if (statuses.length === 0) return null
       const config = newestChainConfigs(statuses).get('c0') ?? null
       if (config !== null && statuses.every((status) => status?.admitted)) {
-        if (servingIn(config).every((name) => !cluster.process(name).isRunning)) return null
+        const last = lastMembersOf(config)
+        const back = last.filter((name) => cluster.process(name).isRunning).length
+        const isServed = statuses.some((status) => status?.replicas.some(({ serving }) => serving))
+        if (back === 0 || (back === 1 && last.length > 1 && !isServed)) return null
         if (areAllChainsFullyReplicated(statuses, { chainCount: 1, members: statuses.length })) return config
       }
       if (performance.now() > untilMs) {

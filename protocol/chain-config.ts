@@ -1,5 +1,5 @@
 import * as v from 'valibot'
-import type { ChainId, Epoch, Incarnation, ServerId } from './ids.ts'
+import { asSeq, type ChainId, type Epoch, type Incarnation, type LogPosition, type ServerId } from './ids.ts'
 import {
   chainIdSchema,
   countSchema,
@@ -72,6 +72,17 @@ export interface ChainConfig {
   readonly joining: ServerIncarnation | null
   readonly slots: readonly SlotRange[]
   /**
+   * The *last members* of a chain that was down: the servers that served it before. It is set from the return
+   * of one member until two serve again. If it names several, the chain serves no client meanwhile. If it names
+   * one, that member goes on alone. Read it with `lastMembersOf` and `awaitsSecondMember`.
+   */
+  readonly lastMembers?: readonly ServerId[]
+  /**
+   * The last time that the chain went on with a log that may lack acknowledged writes: the epoch in which it
+   * did, and where that log ended. A server whose log from before is newer keeps its data aside when it joins.
+   */
+  readonly wentOnAlone?: { readonly epoch: Epoch; readonly last: LogPosition }
+  /**
    * Set during a planned change of the head, as opposed to a failover. The head must hold new writes back,
    * because the next configuration may make it the tail.
    */
@@ -130,6 +141,12 @@ export const protocolVersionOf = (of: { readonly protocolVersion?: number }): nu
 export const toServerIds = (list: readonly { readonly server: ServerId }[]): ServerId[] =>
   list.map(({ server }) => server)
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
+/** Returns the servers that had every acknowledged write when they last served the chain. */
+export const lastMembersOf = (config: ChainConfig): readonly ServerId[] =>
+  config.lastMembers ?? toServerIds(servingMembers(config))
+/** Whether one member has restored the chain, which serves no client until a second one has its log. */
+export const awaitsSecondMember = ({ lastMembers }: ChainConfig): boolean =>
+  lastMembers !== undefined && lastMembers.length > 1
 
 /** Returns the members after one rotation of their chain, in which the head becomes the tail. */
 export const rotateHeadToTail = (members: readonly Member[]): Member[] => [
@@ -174,6 +191,13 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
     members: v.array(memberSchema),
     joining: v.nullish(joinerSchema, null),
     slots: slotRangesSchema,
+    lastMembers: v.exactOptional(v.pipe(v.array(serverIdSchema), v.nonEmpty())),
+    wentOnAlone: optionalIfValid(
+      v.object({
+        epoch: epochSchema,
+        last: v.object({ epoch: epochSchema, seq: v.pipe(countSchema, v.transform(asSeq)) }),
+      }),
+    ),
     yielding: optionalIfValid(v.literal(true)),
     moving: optionalIfValid(slotMoveSchema),
     moved: optionalIfValid(v.object({ number: countSchema, with: chainIdSchema })),

@@ -67,11 +67,8 @@ export type ChainMessage =
        * has this entry.
        */
       readonly last: Seq
-      /**
-       * Whether the sender already answers requests as a member, and has adopted this epoch. If so, a new
-       * successor may start to answer requests once it has the entries up to `last`. Otherwise it may not.
-       */
-      readonly serving: boolean
+      /** Set if the sender lacks the entry that the successor has named as committed. */
+      readonly lacksCommit?: true
     }
   /**
    * Predecessor to successor: the entries after `previous`. `upstreamDurable` is the highest seq that is

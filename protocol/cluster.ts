@@ -68,6 +68,11 @@ export interface ClusterOptions {
    */
   readonly silenceMs?: number
   /**
+   * How long the only member that has returned to a chain waits for a second one, before it goes on alone. Read
+   * it with `goOnAloneAfterMs`.
+   */
+  readonly aloneAfterMs?: number | 'never'
+  /**
    * How many times an operator has recovered the cluster on a new set of coordinators. A server ignores
    * coordinators that report a lower generation than it knows, because they belong to an abandoned set.
    * Absent means 0.
@@ -91,6 +96,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   replication: v.optional(v.picklist(REPLICATION_PROTOCOL_NAMES), 'craq'),
   sessionTimeoutMs: countSchema,
   silenceMs: optionalIfValid(positiveCountSchema),
+  aloneAfterMs: optionalIfValid(v.union([countSchema, v.literal('never')])),
   autoBalance: optionalIfValid(v.literal(true)),
   demoteSlow: optionalIfValid(v.literal(false)),
   autoCompact: optionalIfValid(v.literal(false)),
@@ -108,6 +114,10 @@ export const DEFAULT_SERVER_SILENCE_TIMEOUT_MS = 500
 export const serverSilenceTimeoutMs = ({
   silenceMs = DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
 }: Pick<ClusterOptions, 'silenceMs'>): number => silenceMs
+
+/** How long a member waits before it goes on alone, in milliseconds. It is infinite for `never`. */
+export const goOnAloneAfterMs = ({ aloneAfterMs = 300_000 }: Pick<ClusterOptions, 'aloneAfterMs'>): number =>
+  aloneAfterMs === 'never' ? Number.POSITIVE_INFINITY : aloneAfterMs
 
 /** Number of members that this chain should have now. */
 export const desiredChainLength = (
@@ -242,6 +252,8 @@ export interface ReplicaReport {
   readonly suspects: ServerId | null
   /** Why the replica's data is damaged. The manager then drops the member, and lets it join again. */
   readonly damage?: string
+  /** Why a joiner has `failed`, if an operator must know. It continues a sentence that begins with its id. */
+  readonly refusal?: string
   /**
    * This replica's progress in a move of slots (hash ranges of keys) from one chain to another.
    * - A replica of the new chain sets it once all moved keys are on its disk. `epoch` and `version` say when

@@ -25,6 +25,8 @@ export const INVARIANTS = {
   OneCluster: 'what belongs to one cluster never enters another one',
   DamageStaysLocal: 'the content of a damaged row never reaches a log entry or another store',
   ServingNeverEmpty: 'a configuration never loses its last serving member',
+  SecondCopyFirst:
+    'a chain that was down keeps its last members and commits nothing until two serve, or one goes on alone',
   TwoServeOn: 'a member is demoted for slowness only if two others go on serving',
   HandoffBeforeServing: 'a joiner serves only after its predecessor handed off in that epoch',
   ScrubSparesHealthy: 'a scrub finds no difference between healthy members, and accuses no healthy member',

@@ -188,6 +188,9 @@ export const isLinearizable = (replication: ReplicationProtocolName): boolean =>
 export const isLeaderless = (replication: ReplicationProtocolName): boolean =>
   (REPLICATION_PROTOCOLS[replication] as ReplicationProtocolTraits).writers === 'any'
 
+export const rebuildsDamagedMembers = (replication: ReplicationProtocolName): boolean =>
+  (REPLICATION_PROTOCOLS[replication] as ReplicationProtocolTraits).rebuildsDamagedMembers ?? false
+
 export const supportsFeature = (
   { operations }: ReplicationProtocolTraits,
   operation: ReplicationFeature,

@@ -210,6 +210,7 @@ const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   state: v.picklist(['member', 'synced', 'serving', 'left', 'yielded', 'failed']),
   suspects: v.fallback(v.nullable(anyServer), null),
   damage: optionalIfValid(v.string()),
+  refusal: optionalIfValid(v.string()),
   took: optionalIfValid(
     lenientObjectSchema({ move: countSchema, epoch: epochSchema, version: optionalIfValid(countSchema) }),
   ),

@@ -1,4 +1,5 @@
 import type { ChainConfig } from '../protocol/chain-config.ts'
+import { rebuildsDamagedMembers } from '../protocol/replication.ts'
 import { SLOT_COUNT, slotOfKey } from '../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
 import { UnrelatedSimCluster } from './foreign-cluster.ts'
@@ -43,6 +44,10 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
       server(name)?.rot()
       coordinator(name)?.rot('log')
     },
+    /** Returns the data server with this name, if its protocol rebuilds a damaged member by itself. */
+    repairableServer: (name: string) =>
+      rebuildsDamagedMembers(cluster.shape.replication) ? server(name) : undefined,
+    atlas: cluster.atlas,
     /** Empties all disks of a process that is down. */
     wipe: (name: string) => {
       server(name)?.wipe()

@@ -27,6 +27,7 @@ import {
 import type { SimProcessAndNetwork } from './control/session-platform.ts'
 import { SimChainManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
+import { FaultAtlas, PromiseSuspended } from './faults/fault-atlas.ts'
 import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
 import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
 import { HermesInvariantObserver } from './hermes-observer.ts'
@@ -64,6 +65,8 @@ const MANAGER_ROUND_MS = 250
 const LINGER_MS = 300
 /** The longest probation. It is short, so that a run does not wait long for its chains to be whole again. */
 const PROBATION_MAX_MS = 16_000
+/** How long a member waits before it goes on alone. It is short, so that many outages outlast it. */
+const ALONE_AFTER_MS = 8_000
 /** The manager's times for a stalled slot move. They are short, so that many faults outlast them. */
 export const slotMoveTimeouts = (pace: number) => ({
   moveStalledMs: 3_000 * pace,
@@ -107,6 +110,8 @@ interface SimClusterOptions {
    * different chains, and such positions cannot be compared. Default: true.
    */
   readonly slotsStay?: boolean
+  /** Default: `ALONE_AFTER_MS`. */
+  readonly aloneAfterMs?: number | 'never'
   /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
   readonly makeHost?: SimReplicaHostFactory
   /**
@@ -185,6 +190,7 @@ export class SimCluster extends SimWorld {
   readonly operator: SimHumanOperator
   readonly history: HistoryRecorder
   readonly groups: WorkloadKeyGroupPool
+  readonly atlas: FaultAtlas = new FaultAtlas(this)
   readonly harsh = new AdjustableMessageFaultRates()
   readonly view: ObservedCluster
   readonly diskModel: DiskLatencyModel
@@ -265,6 +271,7 @@ export class SimCluster extends SimWorld {
       durability,
       replication,
       sessionTimeoutMs,
+      aloneAfterMs: this.#options.aloneAfterMs ?? ALONE_AFTER_MS,
       ...(this.#options.measured && { demoteSlow: this.#options.measured.demoteSlow }),
     }
   }
@@ -567,6 +574,7 @@ export class SimCluster extends SimWorld {
       this.copies?.look(process.name)
       for (const server of this.servers)
         if (server.process === process) checkNoFalseAlarm(server, this.servers)
+      this.atlas.look()
     })
   }
 
@@ -587,7 +595,14 @@ export class SimCluster extends SimWorld {
   }
 
   protected override get isOver(): boolean {
-    return this.failure !== null
+    return this.failure !== null || this.atlas.suspension !== null
+  }
+
+  /** @throws {PromiseSuspended} a member that has lost files goes on alone, so nothing more can be checked. */
+  override async seconds(count: number): Promise<void> {
+    await super.seconds(count)
+    if (this.failure === null && this.atlas.suspension !== null)
+      throw new PromiseSuspended(this.atlas.suspension)
   }
 }
 

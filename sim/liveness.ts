@@ -101,6 +101,7 @@ function carrierOf(cluster: SimCluster, { chain, members }: ChainConfig): string
   const carrier = members.find(
     (member) =>
       member.serving &&
+      !cluster.atlas.isDamaged(cluster.server(member.server), chain) &&
       isHealthy(cluster.server(member.server)) &&
       (!member.leaving || hasItsData(cluster, chain, member)) &&
       hasClique(reachedBy(member.server, healthy), majority),

@@ -1,16 +1,11 @@
 /** Orders scrubs in the simulator, and injects a fault that only a scrub can find. */
 import { asKey, type ChainId } from '../protocol/ids.ts'
-import { REPLICATION_PROTOCOLS, type ReplicationProtocolTraits } from '../protocol/replication.ts'
+import { rebuildsDamagedMembers } from '../protocol/replication.ts'
 import type { SimCluster } from './cluster.ts'
 import { advanceTimeUntilOrFail } from './finish.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 const SCRUB_WITHIN_S = 180
-
-function rebuildsMembers({ shape }: SimCluster): boolean {
-  const traits: ReplicationProtocolTraits = REPLICATION_PROTOCOLS[shape.replication]
-  return traits.rebuildsDamagedMembers === true
-}
 
 /**
  * Orders a scrub as `catenary scrub` does. Waits until it has ended in every chain, and until the members that
@@ -18,7 +13,7 @@ function rebuildsMembers({ shape }: SimCluster): boolean {
  */
 export async function scrubAllChains(cluster: SimCluster): Promise<void> {
   const order = `at ${cluster.scheduler.nowUs}`
-  const isFixed = !rebuildsMembers(cluster)
+  const isFixed = !rebuildsDamagedMembers(cluster.shape.replication)
   const hasEnded = (member: SimDataServer, chain: ChainId) => {
     if (member.server?.damage.reasonFor(chain)) return isFixed
     const progress = member.hosted(chain)?.store.scrubProgress
@@ -42,7 +37,7 @@ export async function scrubAllChains(cluster: SimCluster): Promise<void> {
  * row. Clients could see such a row, so this runs after they have stopped.
  */
 export async function checkScrubRepairsRow(cluster: SimCluster): Promise<void> {
-  if (cluster.failure !== null || !rebuildsMembers(cluster)) return
+  if (cluster.failure !== null || !rebuildsDamagedMembers(cluster.shape.replication)) return
   await advanceTimeUntilOrFail(cluster, 'the chains are whole', SCRUB_WITHIN_S, () => cluster.isWhole)
   const rng = cluster.rng.fork('row for the scrub')
   const chain = rng.pick(cluster.chains)

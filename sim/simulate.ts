@@ -3,6 +3,7 @@ import {
   isLeaderless,
   REPLICATION_PROTOCOLS,
   type ReplicationProtocolName,
+  rebuildsDamagedMembers,
   supportsFeature,
 } from '../protocol/replication.ts'
 import type { LinearizabilityVerdict } from './checker/verdict.ts'
@@ -11,6 +12,7 @@ import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
 import { type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
 import { generateElectionStormPlan } from './faults/election-storm.ts'
+import { PromiseSuspended } from './faults/fault-atlas.ts'
 import { generateFaultPlan } from './faults/generate-plan.ts'
 import {
   DEFAULT_FAULT_KINDS,
@@ -111,7 +113,11 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     ...(usesRedis && { extend: createRedisExtensionFactory(isProxy) }),
   })
   const redis = usesRedis ? new RedisWorkload(cluster, rng.fork('redis clients'), isProxy) : null
-  const faults = await live(cluster, plan, redis)
+  const faults = { faultsDone: 0, faultsFromSeconds: 0 }
+  await live(cluster, plan, redis, faults).catch((error) => {
+    if (!(error instanceof PromiseSuspended)) throw error
+    cluster.trace.add(cluster.scheduler.nowUs, 'nemesis', `the run ends early: ${error.message}`)
+  })
   const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
   // The coordinators' history is always checked, even if the store's guarantees do not apply in this run.
   const verdicts = [
@@ -334,18 +340,26 @@ function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds
   const lacking = [
     ...(supportsFeature(REPLICATION_PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
     ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
+    ...(rebuildsDamagedMembers(replication) ? [] : ['lost-files']),
   ]
   if (lacking.length === 0) return faults === undefined ? {} : { kinds: faults }
   return { kinds: (faults ?? DEFAULT_FAULT_KINDS).filter((kind) => !lacking.includes(kind)) }
 }
 
-type FaultsDone = Pick<SimulationResult, 'faultsDone' | 'faultsFromSeconds'>
+type FaultsDone = { -readonly [Field in 'faultsDone' | 'faultsFromSeconds']: SimulationResult[Field] }
 
 /**
- * Runs the phases of a simulation: the faults, the check of progress, and the recovery. @returns the faults
- * that happened.
+ * Runs the phases of a simulation: the faults, the check of progress, and the recovery. It notes the faults
+ * that happened in `done`.
+ *
+ * @throws {PromiseSuspended} a member that has lost files goes on alone.
  */
-async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload | null): Promise<FaultsDone> {
+async function live(
+  cluster: SimCluster,
+  plan: FaultPlan,
+  redis: RedisWorkload | null,
+  done: FaultsDone,
+): Promise<void> {
   cluster.boot()
   await advanceTimeUntilOrFail(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
   const nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
@@ -355,10 +369,13 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload |
   const expiring = redis === null ? startExpiryWorkload(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
-  await cluster.seconds(plan.durationMs / 1000)
-  // A failure ends the run early.
-  const lastedMs = cluster.failure === null ? plan.durationMs : (cluster.scheduler.nowUs - beganUs) / 1000
-  const faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
+  done.faultsFromSeconds = beganUs / 1e6
+  try {
+    await cluster.seconds(plan.durationMs / 1000)
+  } finally {
+    const lastedMs = Math.ceil((cluster.scheduler.nowUs - beganUs) / 1000) // the run may have ended early
+    done.faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
+  }
   for (const workload of cluster.workloads) workload.rest(REST_MS)
   // Only a manager can take a faulty member out, and it needs the tree. The members of a quorum are fixed.
   const { treeStays, writesStay } = guaranteesUnderFaultPlan(plan)
@@ -386,7 +403,6 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload |
   if (expiring !== null) await checkExpiredKeysDeleted(cluster)
   await redis?.flushAll()
   if (cluster.shape.scrubsOften && cluster.shape.servers > 0) await checkScrubRepairsRow(cluster)
-  return { faultsDone, faultsFromSeconds: beganUs / 1e6 }
 }
 
 function resultOf(

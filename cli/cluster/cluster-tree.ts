@@ -86,7 +86,7 @@ async function readSlotOrders(client: CoordinatorClient): Promise<SlotMoveOrder[
   return names.flatMap((name, i) => slotMoveOrderFromJson(name, texts[i] ?? '') ?? [])
 }
 
-async function textAt(client: CoordinatorClient, path: string): Promise<string | null> {
+export async function textAt(client: CoordinatorClient, path: string): Promise<string | null> {
   const znode = await nullIfNoNode(client.getData(path))
   return znode === null ? null : new TextDecoder().decode(znode.data)
 }

@@ -1,7 +1,12 @@
 import { underfilledSites } from '../../coordinator/manager/sites.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { toServerIds } from '../../protocol/chain-config.ts'
-import { type ClusterOptions, DURABILITY_MODES, serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
+import {
+  type ClusterOptions,
+  DURABILITY_MODES,
+  goOnAloneAfterMs,
+  serverSilenceTimeoutMs,
+} from '../../protocol/cluster.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../cluster/cluster-tree.ts'
@@ -10,6 +15,7 @@ import { describeSessionTimeoutMismatches } from '../cluster/session-timeouts.ts
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
 import { numberOption, stringOption } from '../options/option-kinds.ts'
+import { UsageError } from '../options/parse-values.ts'
 import { checkPlacementFitsReplicaCount, parsePlacement } from '../options/placement.ts'
 import {
   confirmWeakerDurabilityOption,
@@ -33,6 +39,9 @@ export const settingsCommand = defineCommand({
     'session-timeout': numberOption('Milliseconds after which a server that reaches no coordinator leaves'),
     'silence-timeout': numberOption(
       'Milliseconds after which a member that does not answer the others leaves',
+    ),
+    'alone-after': stringOption(
+      'Milliseconds after which the only member that has returned to a chain goes on alone, or never',
     ),
     placement: stringOption(
       'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
@@ -61,7 +70,7 @@ export const settingsCommand = defineCommand({
     '$0 settings --session-timeout 5000': 'applies to each server from its next start',
   },
   epilogue: [
-    'placement, auto-balance and demote-slow: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
+    'placement, auto-balance, demote-slow and alone-after: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
     'silence-timeout and auto-compact: at each server as soon as it hears of the change. Four round trips are added to the timeout.',
     'catenary scale changes the number of replicas.',
@@ -70,12 +79,14 @@ export const settingsCommand = defineCommand({
   handler: async (args) => {
     const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
     const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
+    const aloneAfterMs = args['alone-after'] === undefined ? undefined : parseAloneAfter(args['alone-after'])
     await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
       const before = await readClusterMetadata(client)
       const change: Partial<ClusterOptions> = {
         ...(durability !== undefined && { durability }),
         ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
         ...(args['silence-timeout'] !== undefined && { silenceMs: args['silence-timeout'] }),
+        ...(aloneAfterMs !== undefined && { aloneAfterMs }),
         ...(placement !== undefined && { placement }),
         ...(balance !== undefined && { autoBalance: balance === 'on' }),
         ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
@@ -98,6 +109,12 @@ export const settingsCommand = defineCommand({
     })
   },
 })
+
+function parseAloneAfter(text: string): number | 'never' {
+  if (text === 'never') return text
+  if (/^\d{1,15}$/.test(text)) return Number(text)
+  throw new UsageError(`--alone-after needs a number of milliseconds, or never, not "${text}"`)
+}
 
 /** @throws if the cluster's replication protocol or its placement does not allow this change. */
 function checkChange({ options: now }: ClusterMetadata, change: Partial<ClusterOptions>): void {
@@ -132,6 +149,7 @@ export function formatClusterSettings(tree: ClusterMetadata): string {
     autoBalance = false,
     durability,
   } = tree.options
+  const aloneMs = goOnAloneAfterMs(tree.options)
   const single = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
   return formatTable(
     ['setting', 'value', 'remarks'],
@@ -144,6 +162,7 @@ export function formatClusterSettings(tree: ClusterMetadata): string {
       ['durability', durability, describePendingDurabilityChange(tree) ?? ''],
       ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, describeSessionTimeoutMismatches(tree)],
       ['silence-timeout', `${serverSilenceTimeoutMs(tree.options)} ms`, ''],
+      ['alone-after', Number.isFinite(aloneMs) ? `${aloneMs} ms` : 'never', ''],
     ],
   )
 }

@@ -1,13 +1,15 @@
 import {
+  awaitsSecondMember,
   type ChainConfig,
   hasNeverOwnedSlots,
+  lastMembersOf,
   type Member,
   rotateHeadToTail,
   servingMembers,
 } from '../../protocol/chain-config.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { countSlots, mergeRanges } from '../../protocol/slots.ts'
-import { hasHungDisk } from './health-reports.ts'
+import { isOutOfService } from './health-reports.ts'
 import {
   type ChainConfigProposal,
   currentReplicaReport,
@@ -54,6 +56,7 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
     const handedOff = was !== null && currentReplicaReport(reports, before, member)?.state === 'serving'
     invariant('HandoffBeforeServing', handedOff || isReturn(view, before, member), () => story(proposal))
   }
+  checkLastMembers(proposal, before)
   checkDropped(view, proposal, before)
   checkSlots(view, proposal, before)
   if (after.moving?.handover && !before.moving?.handover) {
@@ -62,6 +65,17 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
     )
     invariant('HandoverOnOrder', isCaughtUp, () => `the copy has not caught up: ${story(proposal)}`)
   }
+}
+
+/** Checks that a chain that waits for a second member forgets no last member, unless one goes on alone. */
+function checkLastMembers(proposal: ChainConfigProposal, before: ChainConfig): void {
+  const { config: after, step } = proposal
+  if (!awaitsSecondMember(before) && !awaitsSecondMember(after)) return
+  const isKept = lastMembersOf(after).join() === lastMembersOf(before).join() && awaitsSecondMember(after)
+  const goesAlone = (step === 'go-alone' || step === 'return') && after.lastMembers?.length === 1
+  invariant('SecondCopyFirst', isKept || goesAlone || servingMembers(after).length >= 2, () =>
+    story(proposal),
+  )
 }
 
 /** Checks that a proposal drops a member only while that server's fence is raised. */
@@ -105,7 +119,7 @@ function checkSlots(view: ManagerClusterView, proposal: ChainConfigProposal, bef
 
 /**
  * Checks two rules. The order of members changes only by a rotation, in which the head becomes the tail. And
- * each dropped member is dead, was marked as leaving, or has a hung disk and gives way to one that returns.
+ * each dropped member is dead, was marked as leaving, or is out of service and gives way to one that returns.
  */
 function checkDropped(view: ManagerClusterView, proposal: ChainConfigProposal, before: ChainConfig): void {
   const after = proposal.config
@@ -119,7 +133,7 @@ function checkDropped(view: ManagerClusterView, proposal: ChainConfigProposal, b
     JSON.stringify(after.members) === JSON.stringify(rotateHeadToTail(before.members))
   invariant('UpdatePropagation', inOrder || isRotation, () => `members changed positions: ${story(proposal)}`)
   for (const member of before.members) {
-    const givesWay = proposal.step === 'return' && hasHungDisk(view, member)
+    const givesWay = proposal.step === 'return' && isOutOfService(view, before, member)
     const mayGo = remaining.includes(member) || member.leaving || !isMemberAlive(view, member) || givesWay
     invariant('ReadUnderLease', mayGo, () => `${member.server} was not asked to leave: ${story(proposal)}`)
   }
@@ -129,16 +143,14 @@ function checkDropped(view: ManagerClusterView, proposal: ChainConfigProposal, b
 }
 
 /**
- * Whether `member` is a former serving member that has come back, for example after a restart, while no
- * serving member is alive and has a working disk. Only then may it serve without a handoff from a
- * predecessor.
+ * Whether `member` is a last member that has come back, for example after a restart, while no serving member
+ * can carry the chain. Only then may it serve without a handoff from a predecessor.
  */
 function isReturn(view: ManagerClusterView, before: ChainConfig, member: Member): boolean {
-  const served = servingMembers(before)
   const held = view.servers.get(member.server)?.holds[before.chain]
   return (
-    served.some(({ server }) => server === member.server) &&
-    !served.some((other) => isMemberAlive(view, other) && !hasHungDisk(view, other)) &&
+    lastMembersOf(before).includes(member.server) &&
+    servingMembers(before).every((other) => isOutOfService(view, before, other)) &&
     isMemberAlive(view, member) &&
     (held === undefined ? hasNeverOwnedSlots(before) : held.epoch >= 1)
   )
@@ -146,14 +158,15 @@ function isReturn(view: ManagerClusterView, before: ChainConfig, member: Member)
 
 /**
  * Checks that a chain is created only on empty servers or by an operator's reset, and never while a serving
- * member is alive.
+ * member can carry it.
  */
 function checkSeed(
   view: ManagerClusterView,
   proposal: ChainConfigProposal,
   before: ChainConfig | null,
 ): void {
-  const alone = before === null || !servingMembers(before).some((member) => isMemberAlive(view, member))
+  const alone =
+    before === null || servingMembers(before).every((member) => isOutOfService(view, before, member))
   invariant('ServingNeverEmpty', alone, () => `a seed beside a living member: ${story(proposal)}`)
   if (proposal.step === 'reset') return
   const empty = [...view.servers.values()].every(({ holds }) => holds[proposal.chain] === undefined)

@@ -1,6 +1,7 @@
 /** The input and output types of the rules that decide a chain's next configuration (see chain-rules.ts). */
 import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength, type ReplicaReport } from '../../protocol/cluster.ts'
+import type { LogPosition, ServerId } from '../../protocol/ids.ts'
 import { hasHungDisk } from './health-reports.ts'
 import type { ServerRoleCounts, SpareServerCriteria } from './placement.ts'
 import {
@@ -34,6 +35,10 @@ export interface ChainConfigChange {
   readonly members?: readonly Member[]
   readonly joining?: ServerIncarnation | null
   readonly protocolVersion?: number
+  /** The new list of last members. Absent if it does not change. It ends by itself when two members serve. */
+  readonly lastMembers?: readonly ServerId[]
+  /** Where the log of a member ends that goes on alone although it may lack acknowledged writes. */
+  readonly aloneFrom?: LogPosition
   readonly step: ChainConfigChangeKind
   readonly reason: string
 }
@@ -65,6 +70,19 @@ export const servingMembersNotLeaving = ({ liveServing }: ChainPlanningContext):
 export function areAllServingDisksHung(chain: ChainPlanningContext): boolean {
   const members = servingMembersNotLeaving(chain)
   return members.length > 0 && members.every((member) => hasHungDisk(chain.view, member))
+}
+
+/** Whether every plan of the last `waitMs` milliseconds has found this incarnation of a server in this state. */
+export function hasLasted(
+  { view, state, config }: ChainPlanningContext,
+  { server, incarnation }: ServerIncarnation,
+  what: string | null,
+  waitMs: number,
+): boolean {
+  const key = `${config.chain}/${server}/${incarnation}/${what}`
+  const sinceMs = state.hearings.get(key)?.sinceMs ?? view.nowMs
+  state.hearings.set(key, { sinceMs, isOpen: true })
+  return view.nowMs - sinceMs >= waitMs
 }
 
 export const proposeMemberLeave = (

@@ -28,7 +28,7 @@ import {
   evictSlowMember,
   replaceHungMembers,
 } from './health-rules.ts'
-import { restoreDeadChain } from './last-member.ts'
+import { goOnAloneIfDue, isChainDown, restoreDeadChain } from './last-member.ts'
 import { chooseSpareServer, whyNoSpareServer } from './placement.ts'
 import { proposeProtocolVersionUpgrade } from './protocol-version.ts'
 import {
@@ -49,6 +49,7 @@ type Rule = (chain: ChainPlanningContext) => ChainConfigChange | null
  */
 const RULES: readonly Rule[] = [
   markServing,
+  goOnAloneIfDue,
   cancelLeavesIfAllMembersLeave,
   markDeadMembersAsLeaving,
   evictFailedNewMember,
@@ -74,7 +75,7 @@ const RULES: readonly Rule[] = [
 /** Returns the next change for one chain, or null if there is nothing to do now. */
 export function nextChainConfigChange(chain: ChainPlanningContext): ChainConfigChange | null {
   // Mutant: last-one-dropped
-  if (chain.liveServing.length === 0) return markServing(chain) ?? restoreDeadChain(chain)
+  if (isChainDown(chain)) return markServing(chain) ?? restoreDeadChain(chain)
   for (const rule of RULES) {
     const change = rule(chain)
     if (change) return change

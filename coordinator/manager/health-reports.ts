@@ -1,8 +1,13 @@
 /** Reads the servers' health reports. A missing report or link is unknown, and counts as healthy. */
-import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
+import {
+  awaitsSecondMember,
+  type ChainConfig,
+  type Member,
+  type ServerIncarnation,
+} from '../../protocol/chain-config.ts'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { isMemberAlive, type ManagerClusterView } from './view.ts'
+import { isMemberAlive, type ManagerClusterView, reportedDamage } from './view.ts'
 
 export const reportedHealth = (view: ManagerClusterView, server: ServerId): HealthReport | undefined =>
   view.health?.get(server)
@@ -31,6 +36,14 @@ export const isLinkCut = (
 
 export const hasHungDisk = (view: ManagerClusterView, { server }: ServerIncarnation): boolean =>
   reportedHealth(view, server)?.isDiskHung === true
+
+/** Whether a member cannot carry its chain: it is dead, hung or damaged, or it waits for a second member. */
+export const isOutOfService = (view: ManagerClusterView, config: ChainConfig, member: Member): boolean =>
+  !isMemberAlive(view, member) ||
+  hasHungDisk(view, member) ||
+  reportedDamage(view.chains.get(config.chain)?.reports ?? [], member) !== null ||
+  view.servers.get(member.server)?.holds[config.chain]?.damage !== undefined ||
+  awaitsSecondMember(config)
 
 /** Returns the members that are registered and were not asked to leave, head first. */
 export const registeredMembersNotLeaving = (view: ManagerClusterView, { members }: ChainConfig): Member[] =>

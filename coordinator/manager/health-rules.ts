@@ -1,8 +1,14 @@
 /** Rules that take a dead, unreachable, hung or slow server out of a chain (docs/architecture/health.md). */
-import { headOf, type Member, type ServerIncarnation } from '../../protocol/chain-config.ts'
+import {
+  awaitsSecondMember,
+  headOf,
+  type Member,
+  type ServerIncarnation,
+} from '../../protocol/chain-config.ts'
 import {
   type ChainConfigChange,
   type ChainPlanningContext,
+  hasLasted,
   hasLeavingMember,
   isDamaged,
   otherServingMembers,
@@ -21,7 +27,7 @@ import {
   findWorstMemberFault,
 } from './fault-evidence.ts'
 import { hasHungDisk, isChainStalled, registeredMembersNotLeaving } from './health-reports.ts'
-import { bestRestartedMember, restoreChainFromMember } from './last-member.ts'
+import { chooseRestorerForHungMembers, restoreChainFromMember } from './last-member.ts'
 import { beginRejoinProbation, SERVING_MEMBERS_MIN } from './probation.ts'
 import { describeSlowServer } from './slow-members.ts'
 
@@ -72,19 +78,19 @@ const couldCarry = (chain: ChainPlanningContext, member: Member): boolean =>
 
 /**
  * Lets a restarted member restore the chain if the disks of all live ones hang. That is as safe as if their
- * sessions had ended (see `restoreDeadChain`). With a weaker durability than `sync` the chain waits: a power
- * cut may have cost the restarted member writes that the others still have.
+ * sessions had ended, and has the same rules (see last-member.ts). With a weaker durability than `sync` the
+ * chain waits: a power cut may have cost the restarted member writes that the others still have.
  */
 // Mutant: restarted-member-waits
 export function replaceHungMembers(chain: ChainPlanningContext): ChainConfigChange | null {
-  const { liveServing, view } = chain
-  if (view.options.durability !== 'sync' || !liveServing.every((member) => hasHungDisk(view, member)))
-    return null
-  const heir = bestRestartedMember(chain)
+  const { config, liveServing, view } = chain
+  const mayHaveMore = view.options.durability !== 'sync' && !awaitsSecondMember(config)
+  if (mayHaveMore || !liveServing.every((member) => hasHungDisk(view, member))) return null
+  const heir = chooseRestorerForHungMembers(chain)
   if (heir === null) return null
-  const charges = liveServing.map((member) => findReplaceableHungMember(chain, heir, member))
+  const charges = liveServing.map((member) => findReplaceableHungMember(chain, heir.registration, member))
   if (!areHeard(chain, charges)) return null
-  const change = restoreChainFromMember(chain, heir, 'is back with its data')
+  const change = restoreChainFromMember(chain, heir)
   return { ...change, reason: `${convictAll(chain, charges)}: ${change.reason}` }
 }
 
@@ -145,15 +151,10 @@ function slowCharge<Who extends ServerIncarnation>(
 
 /** Whether the same server has been charged for the same cause during the whole hearing. */
 function isHeard<Who extends ServerIncarnation>(
-  { view, state, config }: ChainPlanningContext,
+  chain: ChainPlanningContext,
   charge: FaultEvidence<Who> | null,
 ): charge is FaultEvidence<Who> {
-  if (charge === null) return false
-  const { server, incarnation } = charge.who
-  const key = `${config.chain}/${server}/${incarnation}/${charge.cause}`
-  const sinceMs = state.hearings.get(key)?.sinceMs ?? view.nowMs
-  state.hearings.set(key, { sinceMs, isOpen: true })
-  return view.nowMs - sinceMs >= charge.waitMs
+  return charge !== null && hasLasted(chain, charge.who, charge.cause, charge.waitMs)
 }
 
 /** Whether all charges are heard. Their hearings run at the same time. */

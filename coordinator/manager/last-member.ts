@@ -1,125 +1,267 @@
+/**
+ * Restores a chain that has lost all its serving members, for example in a power cut
+ * (docs/architecture/failover.md). No member is removed while the chain is down.
+ *
+ * Each of the *last members* had every acknowledged write on its disk when it stopped. But the files of one of
+ * them may have been cut short, deleted or set back since, and it need not know that. So the manager waits for
+ * two of them, and chooses the one with the newer log. The chain serves again when a second member has that
+ * log. Only a member that *goes on alone* is trusted by itself.
+ */
 import {
+  awaitsSecondMember,
+  findMember,
   hasNeverOwnedSlots,
+  lastMembersOf,
   type Member,
   protocolVersionOf,
   type ServerIncarnation,
-  servingMembers,
   toServerIds,
 } from '../../protocol/chain-config.ts'
-import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { ChainConfigChange, ChainPlanningContext } from './chain-context.ts'
+import { goOnAloneAfterMs, type ServerRegistration, type StoredChainData } from '../../protocol/cluster.ts'
+import { asSeq, type LogPosition, NO_EPOCH, type ServerId } from '../../protocol/ids.ts'
+import { rebuildsDamagedMembers } from '../../protocol/replication.ts'
+import {
+  type ChainConfigChange,
+  type ChainPlanningContext,
+  hasLasted,
+  isDamaged,
+  reportedReplicaState,
+  targetMemberCount,
+} from './chain-context.ts'
 import { hasHungDisk } from './health-reports.ts'
-import { compareTuples, formatServerIds, isMemberAlive } from './view.ts'
+import { compareTuples, isMemberAlive } from './view.ts'
+
+/** The last member that is to restore a chain. */
+export interface Restorer {
+  readonly registration: ServerRegistration
+  /**
+   * Why its log is good enough:
+   * - `compared`: it is the newest of two or more. The chain serves when a second member has it.
+   * - `trusted`: it never stopped, or no other server was meant to have the chain's writes.
+   * - `alone`: no second last member has returned in time, so it may lack acknowledged writes.
+   */
+  readonly basis: 'compared' | 'trusted' | 'alone'
+}
 
 /**
- * Restores a chain that has lost all its serving members, for example in a power cut. No member is removed
- * while the chain is down. The first member that restarts with its data continues alone, in a new epoch. The
- * others rejoin behind it.
- *
- * Any serving member is safe to choose, because a write committed only when *every* serving member had it on
- * disk. The epoch on the member's disk may be older than the coordinators' epoch: the member may have died
- * before it saw the newest configurations. But it must not be *newer*. That would show that the coordinators
- * have lost changes, and that their list of serving members is outdated.
+ * Whether the chain must be restored from its last members. A member that knows of damage cannot stand in for
+ * a last member that is away, because that one has the same writes and may be whole.
  */
+export function isChainDown(chain: ChainPlanningContext): boolean {
+  const { config, liveServing } = chain
+  // Mutant: damaged-member-restores
+  const allGiveWay = liveServing.every((member) => givesWay(chain, member))
+  return liveServing.length === 0 || (allGiveWay && lastMembersOf(config).length > liveServing.length)
+}
+
+const givesWay = (chain: ChainPlanningContext, member: Member): boolean =>
+  isDamaged(chain, member) ||
+  (awaitsSecondMember(chain.config) && reportedReplicaState(chain, member) === 'failed')
+
+/** Lets the best of the last members restore a chain that is down. The others join behind it. */
 export function restoreDeadChain(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config } = chain
-  const serving = servingMembers(config)
-  const back = restarted(chain)
-  // A special case: the chain was just added, and its first members died before they had stored anything. The
-  // chain was never used, so it can start again without data.
-  const beginsAnew =
-    hasNeverOwnedSlots(config) &&
-    back.length === serving.length &&
-    back.every(({ registration }) => registration.holds[config.chain] === undefined)
-  const [best] = back
-    .filter(({ registration }) => beginsAnew || mayReturn(chain, registration))
-    .sort((a, b) => compareTuples(rank(chain, a), rank(chain, b)))
-  if (!best) {
-    const awaited = formatServerIds(serving, ' or ')
-    const empty = back.map(
-      ({ registration }) => `${registration.server} is back, but ${whyNot(chain, registration)}`,
-    )
+  const back = lastMembersBack(chain)
+  const restorer = newBeginning(chain, back) ?? chooseRestorer(chain, back)
+  if (restorer === null) return null
+  if (chain.inGrace && lastMembersOf(config).length > 1) {
     chain.wait(
-      [`${config.chain} is down: it waits for ${awaited} to return with its data`, ...empty].join('; '),
+      `${config.chain} is down: ${restorer.registration.server} may return once the new manager has looked for the others`,
     )
     return null
   }
-  if (chain.inGrace && serving.length > 1) {
-    chain.wait(
-      `${config.chain} is down: ${best.member.server} may return once the new manager has looked for the others`,
-    )
-    return null
-  }
-  return restoreChainFromMember(chain, best.registration, `is back${beginsAnew ? '' : ' with its data'}`)
+  return restoreChainFromMember(chain, restorer)
 }
 
-/** Returns the restarted member that could best carry the chain in place of members whose disks hang. */
-export function bestRestartedMember(chain: ChainPlanningContext): ServerRegistration | null {
-  const [best] = restarted(chain)
-    .filter(({ registration }) => mayReturn(chain, registration) && !hasHungDisk(chain.view, registration))
-    .sort((a, b) => compareTuples(rank(chain, a), rank(chain, b)))
-  return best?.registration ?? null
+/** Returns the last member that may carry the chain in place of members whose disks hang, or null. */
+export function chooseRestorerForHungMembers(chain: ChainPlanningContext): Restorer | null {
+  const back = lastMembersBack(chain).filter((registration) => !hasHungDisk(chain.view, registration))
+  return back.length === 0 ? null : chooseRestorer(chain, back)
 }
 
-/** Makes a restarted member the only one that serves. `how` continues a sentence that begins with its id. */
+/** Lets the member that has restored a chain go on alone, if no second one has begun to serve in time. */
+export function goOnAloneIfDue(chain: ChainPlanningContext): ChainConfigChange | null {
+  const { config, view } = chain
+  const [member] = chain.liveServing
+  if (!awaitsSecondMember(config) || member === undefined || hasHungDisk(view, member)) return null
+  if (hasWaitedAlone(chain, member, 'restored'))
+    return {
+      step: 'go-alone',
+      lastMembers: [member.server],
+      reason: `${member.server} goes on alone in ${config.chain}: no second member has begun to serve`,
+    }
+  chain.wait(
+    `${config.chain} is down: it waits until a second member has copied the log of ${member.server}; ${describeGoingAlone(chain, member.server)}`,
+  )
+  return null
+}
+
+/** Makes a last member the only one that serves. */
 export function restoreChainFromMember(
-  { config, view }: ChainPlanningContext,
-  { server, incarnation }: ServerIncarnation,
-  how: string,
+  chain: ChainPlanningContext,
+  { registration, basis }: Restorer,
 ): ChainConfigChange {
-  const others = toServerIds(servingMembers(config)).filter((other) => other !== server)
-  const behind = config.members.filter((member) => !member.serving && isMemberAlive(view, member))
+  const { config, view } = chain
+  const { server, incarnation } = registration
+  const held = registration.holds[config.chain]
+  const last = lastMembersOf(config)
+  const others = last.filter((other) => other !== server).join(', ')
+  const staysBehind = (who: ServerIncarnation) => who.server !== server && isMemberAlive(view, who)
+  const isChainOfOne = last.length === 1 && targetMemberCount(chain) === 1
+  const hasList = rebuildsDamagedMembers(view.options.replication) && !isChainOfOne
+  const isShared = basis === 'compared' && targetMemberCount(chain) > 1
+  // Mutant: one-copy-commits
+  const lastMembers = isShared ? last : [server]
+  const back = `${server} is back${held === undefined ? '' : ' with its data'}`
   return {
     step: 'return',
-    members: [{ server, incarnation, serving: true, leaving: false }, ...behind],
-    joining: config.joining && isMemberAlive(view, config.joining) ? config.joining : null,
-    reason: `${server} ${how} and serves ${config.chain} again${
-      others.length > 0 ? `; ${others.join(', ')} must rejoin` : ''
-    }`,
+    members: [
+      { server, incarnation, serving: true, leaving: false },
+      ...config.members.filter((member) => !member.serving && staysBehind(member)),
+    ],
+    joining: config.joining && staysBehind(config.joining) ? config.joining : null,
+    ...(hasList && { lastMembers }),
+    ...(basis === 'alone' && { aloneFrom: lastEntryOf(held) }),
+    reason:
+      basis === 'alone'
+        ? `${back} and GOES ON ALONE in ${config.chain}: writes that only ${others} held are lost`
+        : isShared
+          ? `${back}, and has the newest log of ${config.chain}; the chain serves when a second member has it`
+          : `${back} and serves ${config.chain} again${others === '' ? '' : `; ${others} must rejoin`}`,
   }
 }
 
-/** Returns the serving members whose servers have registered again, as another incarnation. */
-const restarted = ({ config, view }: ChainPlanningContext): Returned[] =>
-  servingMembers(config).flatMap((member) => {
-    const registration = view.servers.get(member.server)
-    return registration === undefined || isMemberAlive(view, member) ? [] : [{ member, registration }]
-  })
+export const lastEntryOf = (held: StoredChainData | undefined): LogPosition => ({
+  epoch: held?.lastEpoch ?? held?.epoch ?? NO_EPOCH,
+  seq: asSeq(held?.last ?? 0),
+})
 
-interface Returned {
-  readonly member: Member
-  readonly registration: ServerRegistration
+/** Returns the last members that are registered, in the order of the chain. No other server counts. */
+const lastMembersBack = ({ config, view }: ChainPlanningContext): ServerRegistration[] =>
+  lastMembersOf(config).flatMap((server) => view.servers.get(server) ?? [])
+
+/**
+ * Handles a chain that was just added, and whose first members died before they had stored anything. The chain
+ * was never used, so it can start again without data.
+ */
+function newBeginning(
+  { config }: ChainPlanningContext,
+  back: readonly ServerRegistration[],
+): Restorer | null {
+  const [registration] = back
+  const beginsAnew =
+    hasNeverOwnedSlots(config) &&
+    back.length === lastMembersOf(config).length &&
+    back.every(({ holds }) => holds[config.chain] === undefined)
+  return beginsAnew && registration !== undefined ? { registration, basis: 'trusted' } : null
+}
+
+/** Chooses among the last members that are back. If none may restore the chain yet, it says why. */
+function chooseRestorer(chain: ChainPlanningContext, back: readonly ServerRegistration[]): Restorer | null {
+  const { config, view } = chain
+  const candidates = back
+    .filter((one) => whyNotChosen(chain, one) === null)
+    .sort((a, b) => compareTuples(rank(chain, a), rank(chain, b)))
+  const survivor = candidates.find((one) => hasNeverStopped(chain, one, back))
+  if (survivor !== undefined) return { registration: survivor, basis: 'trusted' }
+  const [registration] = candidates
+  if (registration !== undefined) {
+    if (lastMembersOf(config).length === 1 || !rebuildsDamagedMembers(view.options.replication))
+      return { registration, basis: 'trusted' }
+    // An empty or damaged member counts: if only one disk is bad, it is that one, and the chosen one is whole.
+    // A server that is too old does not, because its log may be the only whole one.
+    // Mutant: first-back-restores
+    const areTwoBack = back.filter((one) => !isTooOld(chain, one)).length >= 2
+    if (areTwoBack) return { registration, basis: 'compared' }
+    if (hasWaitedAlone(chain, registration, 'returned')) return { registration, basis: 'alone' }
+  }
+  chain.wait(describeWait(chain, back, registration))
+  return null
 }
 
 /**
- * Whether a server's data may restore the chain. It may not if the directory was wiped, if its log is
- * corrupt, if the server never was a member, or if it has seen a newer epoch than the configuration. Nor may
- * a server with an older protocol version than the chain's, because no other member could follow it.
+ * Returns the sort key that puts the newest log first. The last entry decides, as in Raft (§5.4.1). The length
+ * alone would not do, because an old copy may have many entries that never committed. Nor does the epoch in
+ * which the server became a member count, because a log that was cut short may still have that record.
  */
-const mayReturn = ({ config }: ChainPlanningContext, registration: ServerRegistration) => {
-  if (protocolVersionOf(registration) < protocolVersionOf(config)) return false
-  const held = registration.holds[config.chain]
-  return held !== undefined && held.unreadable === undefined && held.epoch >= 1 && held.epoch <= config.epoch
+// Mutant: longest-log-restores
+function rank({ config }: ChainPlanningContext, { holds }: ServerRegistration): number[] {
+  const { epoch, seq } = lastEntryOf(holds[config.chain])
+  return [-epoch, -seq]
 }
 
-const whyNot = ({ config }: ChainPlanningContext, registration: ServerRegistration) => {
-  if (protocolVersionOf(registration) < protocolVersionOf(config))
-    return 'with an older version of the protocol: upgrade it'
+/**
+ * Whether a server has served until its coordinator session expired, and has run ever since. It then has every
+ * acknowledged write, whatever its disk holds. A machine that was set back together with its memory believes
+ * that too, so no other member may have committed more.
+ */
+function hasNeverStopped(
+  { config }: ChainPlanningContext,
+  { server, holds }: ServerRegistration,
+  back: readonly ServerRegistration[],
+): boolean {
+  const held = holds[config.chain]
+  if (held?.servedAs === undefined || awaitsSecondMember(config)) return false
+  const isBehind = back.some((other) => (other.holds[config.chain]?.commit ?? 0) > held.last)
+  return held.servedAs === findMember(config, server)?.incarnation && !isBehind
+}
+
+/** The wait begins when this incarnation is first seen in this state. A chain of one has nobody to wait for. */
+const hasWaitedAlone = (
+  chain: ChainPlanningContext,
+  who: ServerIncarnation,
+  state: 'returned' | 'restored',
+): boolean =>
+  targetMemberCount(chain) === 1 || hasLasted(chain, who, state, goOnAloneAfterMs(chain.view.options))
+
+/** No other member could follow a server with an older protocol version than the chain's. */
+const isTooOld = ({ config }: ChainPlanningContext, registration: ServerRegistration): boolean =>
+  protocolVersionOf(registration) < protocolVersionOf(config)
+
+/**
+ * Returns why a server's data may not restore the chain, or null if it may. The epoch on its disk may be older
+ * than the configuration's, because it may have died before it saw the newest ones. But it must not be newer.
+ */
+function whyNotChosen(chain: ChainPlanningContext, registration: ServerRegistration): string | null {
+  const { config, liveServing, view } = chain
+  if (isTooOld(chain, registration)) return 'with an older version of the protocol: upgrade it'
   const held = registration.holds[config.chain]
   if (!held || held.epoch < 1) return 'without the data'
   if (held.unreadable !== undefined) return `cannot read entry ${held.unreadable} of its log`
-  return `its data has seen epoch ${held.epoch}, newer than the configuration (${config.epoch}): the coordinator has lost changes`
+  if (held.epoch > config.epoch)
+    return `its data has seen epoch ${held.epoch}, newer than the configuration (${config.epoch}): the coordinator has lost changes`
+  // The only last member serves its other keys, because no other server has every acknowledged write.
+  const isBestCopy = lastMembersOf(config).length === 1 && !held.mayLackWrites
+  if (held.damage !== undefined && !isBestCopy && rebuildsDamagedMembers(view.options.replication))
+    return `its data is damaged (${held.damage})`
+  return toServerIds(liveServing).includes(registration.server) ? 'cannot carry the chain' : null
 }
 
-/**
- * Returns the sort key that decides which restarted member restores a chain that is down. The member with the
- * newest data comes first.
- */
-function rank({ config }: ChainPlanningContext, { registration }: Returned): (number | string)[] {
-  const held = registration.holds[config.chain]
+function describeWait(
+  chain: ChainPlanningContext,
+  back: readonly ServerRegistration[],
+  best: ServerRegistration | undefined,
+): string {
+  const { config } = chain
+  const last = lastMembersOf(config)
+  const away = last.filter((server) => !toServerIds(back).includes(server))
+  const awaited = (away.length > 0 ? away : last).join(' or ')
+  const damaged = back.find(({ holds }) => holds[config.chain]?.damage !== undefined)
   return [
-    -(held?.epoch ?? 0),
-    -(held?.last ?? 0),
-    config.members.findIndex(({ server }) => server === registration.server),
-  ]
+    `${config.chain} is down: it waits for ${awaited} to return with its data`,
+    ...back.flatMap((one) => (one === best ? [] : `${one.server} is back, but ${whyNotChosen(chain, one)}`)),
+    ...(best === undefined ? [] : [describeGoingAlone(chain, best.server)]),
+    ...(best === undefined && damaged
+      ? [`${resetCommand(chain, damaged.server)} goes on with what is left`]
+      : []),
+  ].join('; ')
 }
+
+function describeGoingAlone(chain: ChainPlanningContext, server: ServerId): string {
+  const waitMs = goOnAloneAfterMs(chain.view.options)
+  const byItself = Number.isFinite(waitMs) ? `after a wait of ${waitMs / 1000} s, or ` : 'only '
+  return `${server} goes on alone ${byItself}by ${resetCommand(chain, server)}`
+}
+
+const resetCommand = ({ config }: ChainPlanningContext, server: ServerId): string =>
+  `\`catenary chain reset ${config.chain} --to ${server}\``

@@ -1,6 +1,8 @@
 import {
+  awaitsSecondMember,
   type ChainConfig,
   findMember,
+  lastMembersOf,
   type Member,
   protocolVersionOf,
   toServerIds,
@@ -304,7 +306,10 @@ const isTooOld = ({ config }: SpareServerCriteria, server: ServerRegistration) =
 /** Returns why a server may not join this chain for the time being, or null if it may. */
 function whyKeptOut(search: SpareServerCriteria, server: ServerRegistration): string | null {
   const { view, state, config } = search
-  if (state.backoffs.has(`${config.chain}/${server.server}`)) return 'could not join, and will be tried again'
+  if (state.backoffs.has(`${config.chain}/${server.server}`)) {
+    const report = view.chains.get(config.chain)?.reports.find((one) => one.server === server.server)
+    return `${report?.refusal ?? 'could not join'}, and will be tried again`
+  }
   const unfit = whyUnfitToJoin(view, state, config, server)
   if (unfit !== null) return unfit === 'hung' ? 'has a hung disk' : `is ${unfit}`
   return joinsInVain(search, server) ? 'would not make the chain much faster' : null
@@ -342,18 +347,25 @@ export function whyNoSpareServer(search: SpareServerCriteria): string {
 /**
  * Returns the best server to add to the chain, among those that are not busy with too many other joins. It
  * prefers, in this order:
- * 1. a server that is not slow;
- * 2. a server in a site that lacks members;
- * 3. the member that has left only to change its position;
- * 4. a server in a failure zone that the chain does not use yet;
- * 5. a server with the chain's data on disk, because it copies only the missing entries.
+ * 1. a whole last member, if the chain is down until a second member serves, because it copies the least;
+ * 2. a server that is not slow;
+ * 3. a server in a site that lacks members;
+ * 4. the member that has left only to change its position;
+ * 5. a server in a failure zone that the chain does not use yet;
+ * 6. a server with the chain's data on disk, because it copies only the missing entries.
  */
 export function chooseSpareServer(search: SpareServerCriteria): ServerRegistration | null {
   const { view, state, load, config, staying } = search
   const members = toServerIds(staying)
   const homes = registrationsOf(view, members)
   const rejoins = state.rejoins.get(config.chain)
+  const endsWaitSoon = ({ server, holds }: ServerRegistration) =>
+    awaitsSecondMember(config) &&
+    lastMembersOf(config).includes(server) &&
+    holds[config.chain] !== undefined &&
+    holds[config.chain]?.damage === undefined
   const rank = (candidate: ServerRegistration) => [
+    endsWaitSoon(candidate) ? 0 : 1,
     Number(wouldJoinerSlowChain(view, state.limits, staying, candidate)),
     countMembersMissingInSites(view, [...members, candidate.server]),
     candidate.server === rejoins ? 0 : 1,

@@ -24,6 +24,7 @@ import {
 } from './chain-context.ts'
 import { nextChainConfigChange } from './chain-rules.ts'
 import { deferDropsUntilLeasesExpire, recordLeaseFenceTimes } from './fences.ts'
+import { isChainDown } from './last-member.ts'
 import {
   currentSlotMoveStatus,
   isSlotMoveOverdue,
@@ -344,7 +345,7 @@ function planChange(
     endMove: (reason) => draft.endedMoves.push({ chain: config.chain, reason }),
   }
   const change = nextChainConfigChange(chainCase)
-  if (chainCase.liveServing.length > 0 && !areAllServingDisksHung(chainCase))
+  if (!isChainDown(chainCase) && !areAllServingDisksHung(chainCase))
     for (const { server, leaving } of change?.members ?? config.members)
       if (leaving) draft.leaving.push(server)
   const crowded = change ? null : (sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
@@ -372,11 +373,19 @@ function propose(
   draft.proposals.push(proposal)
 }
 
-const applied = ({ yielding: _, ...config }: ChainConfig, change: ChainConfigChange): ChainConfig => ({
-  ...config,
-  ...(change.step === 'yield' && { yielding: true }),
-  ...(change.protocolVersion !== undefined && { protocolVersion: change.protocolVersion }),
-  epoch: asEpoch(config.epoch + 1),
-  members: change.members ?? config.members,
-  joining: change.joining === undefined ? config.joining : change.joining,
-})
+function applied(before: ChainConfig, change: ChainConfigChange): ChainConfig {
+  const { yielding: _, lastMembers: listed, ...config } = before
+  const { members = config.members, lastMembers = listed, aloneFrom } = change
+  const epoch = asEpoch(config.epoch + 1)
+  const areTwoServing = members.filter(({ serving }) => serving).length >= 2
+  return {
+    ...config,
+    ...(change.step === 'yield' && { yielding: true }),
+    ...(change.protocolVersion !== undefined && { protocolVersion: change.protocolVersion }),
+    ...(lastMembers !== undefined && !areTwoServing && { lastMembers }),
+    ...(aloneFrom !== undefined && { wentOnAlone: { epoch, last: aloneFrom } }),
+    epoch,
+    members,
+    joining: change.joining === undefined ? config.joining : change.joining,
+  }
+}

@@ -3,7 +3,7 @@
  * records are stored at the coordinators. The clocks are not: a new manager starts them again, so a change of
  * the manager can only make a probation longer.
  */
-import type { ChainConfig, ServerIncarnation } from '../../protocol/chain-config.ts'
+import { awaitsSecondMember, type ChainConfig, type ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import type { ChainStatusNote } from '../../protocol/orders.ts'
@@ -134,7 +134,7 @@ export function whyUnfitToJoin(
   const takesSlow = (serving.length < SERVING_MEMBERS_MIN && needsCopy) || !isSlowMemberEvictionEnabled(view)
   const flaw = flawOf(view, state, config, server)
   if (flaw === 'hung' || flaw === 'unreachable') return flaw
-  if (isChainStalled(view, config)) return null
+  if (isChainStalled(view, config) || awaitsSecondMember(config)) return null
   const probation = runningProbation(state, config.chain, server.server)
   if (probation !== null && !(probation.cause === 'slow' && takesSlow)) return 'on probation'
   return takesSlow ? null : flaw

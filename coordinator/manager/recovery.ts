@@ -12,10 +12,11 @@
  * 3. All members of C have reported, and none remembers one. So there was no newcomer, D has only members of
  *    C, and by (1) these would remember D. They do not.
  *
+ * The last members of a chain that was down count as members of C, because any of them may restore it.
  * An operator's reset is the only exception to (2): it makes a server the seed without a handoff. It is
  * refused while a member is alive.
  */
-import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastMembersOf, toServerIds } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 
@@ -97,9 +98,10 @@ export function withChainCountCoveringKnownChains(
     : { ...options, chainCount, revision: (options.revision ?? 0) + 1 }
 }
 
-function doubtsAbout({ chain, epoch, members }: ChainConfig, heard: readonly ServerChainsReport[]): string[] {
+function doubtsAbout(newest: ChainConfig, heard: readonly ServerChainsReport[]): string[] {
+  const { chain, epoch, members } = newest
   const doubts: string[] = []
-  for (const { server } of members) {
+  for (const server of new Set([...toServerIds(members), ...lastMembersOf(newest)])) {
     const one = heard.find((other) => other.server === server)
     const remembers = one?.held.has(chain) || one?.configurations.some((config) => config.chain === chain)
     if (remembers) continue

@@ -1,6 +1,8 @@
-import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastMembersOf } from '../../protocol/chain-config.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
-import { hasFixedMembers, isLeaderless } from '../../protocol/replication.ts'
+import { hasFixedMembers, isLeaderless, rebuildsDamagedMembers } from '../../protocol/replication.ts'
+import { isOutOfService } from './health-reports.ts'
+import { lastEntryOf } from './last-member.ts'
 import { initialHashSlots } from './placement.ts'
 import {
   type ChainView,
@@ -13,10 +15,10 @@ import {
 type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | { readonly refused: string }
 
 /**
- * Carries out an operator's reset. This is the only way to restore a chain from a server that was not among
- * its last serving members. Data that only the replaced members had is lost. A reset is refused while a
- * member is alive, because that member may have newer data. It waits for the leases of the former members,
- * like every drop.
+ * Carries out an operator's reset: the named server goes on alone, with whatever it holds. This is the only way
+ * to restore a chain from a damaged server, or from one that was not among its last members. Data that only
+ * the replaced members had is lost. A reset is refused while a member can carry the chain, because that member
+ * may have newer data. It waits for the leases of the former members, like every drop.
  */
 export function planForcedChainReset(
   view: ManagerClusterView,
@@ -37,8 +39,12 @@ export function planForcedChainReset(
       refused: `reset of ${chain}: ${reset.server} has restarted since (incarnation ${seed.incarnation}, not ${reset.incarnation})`,
     }
   }
+  const isLastMember = config !== null && lastMembersOf(config).includes(seed.server)
   const alive = config?.members.find(
-    (member) => isMemberAlive(view, member) && (member.serving || member.server !== seed.server),
+    (member) =>
+      isMemberAlive(view, member) &&
+      (member.serving || member.server !== seed.server) &&
+      !(isLastMember && isOutOfService(view, config, member)),
   )
   if (alive)
     return { refused: `reset of ${chain}: member ${alive.server} is alive; stop or drain it instead` }
@@ -46,14 +52,24 @@ export function planForcedChainReset(
   const what = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NOTHING of it'
   // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
   const epochs = [...view.servers.values()].map((server) => newestEpochSeen(server, chain))
-  const lost = config ? formatServerIds(config.members) : 'nobody'
+  const epoch = asEpoch(Math.max(config?.epoch ?? 0, ...epochs) + 1)
+  const lost = config ? (config.lastMembers?.join(', ') ?? formatServerIds(config.members)) : 'nobody'
+  // A member that has served until now, or that the manager has chosen, lacks no acknowledged write.
+  const hasAll = config?.members.some(
+    (member) => member.serving && member.server === seed.server && isMemberAlive(view, member),
+  )
+  const wentOnAlone = hasAll ? config?.wentOnAlone : { epoch, last: lastEntryOf(held) }
   return {
     config: {
       chain,
-      epoch: asEpoch(Math.max(config?.epoch ?? 0, ...epochs) + 1),
+      epoch,
       members: [{ server: seed.server, incarnation: seed.incarnation, serving: true, leaving: false }],
       joining: null,
       slots: config?.slots ?? initialHashSlots(view, index),
+      ...(rebuildsDamagedMembers(view.options.replication) && {
+        lastMembers: [seed.server],
+        ...(wentOnAlone && { wentOnAlone }),
+      }),
       ...(config?.moving !== undefined && { moving: config.moving }),
       ...(config?.moved !== undefined && { moved: config.moved }),
       ...(config?.givenUpTo !== undefined && { givenUpTo: config.givenUpTo }),

@@ -81,6 +81,7 @@ export type ChainConfigChangeKind =
   | 'rotate'
   | 'raise-version'
   | 'return'
+  | 'go-alone'
   | 'reset'
   | 'begin-move'
   | 'hand-over'
@@ -227,8 +228,8 @@ export interface PlannerState {
   /** Since when each chain that is to be removed has had no slots. */
   readonly emptySinceMs: Map<ChainId, number>
   /**
-   * When the manager first saw each charge against a server (see fault-evidence.ts). `isOpen` says whether
-   * the last plan has seen it too.
+   * When the manager first saw each charge against a server (see fault-evidence.ts), and each member that may
+   * go on alone. `isOpen` says whether the last plan has seen it too.
    */
   readonly hearings: Map<string, { readonly sinceMs: number; isOpen: boolean }>
   /** The servers that make each chain slow, or did so a moment ago. */

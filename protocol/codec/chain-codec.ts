@@ -179,7 +179,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       writeCounts(to, message.incarnation, message.attempt)
       to.integer(message.transfer)
       to.count(message.last)
-      to.flag(message.serving)
+      to.flag(message.lacksCommit === true)
       writeLogPositions(to, message.from)
       break
     case 'snapshot-page':
@@ -343,9 +343,18 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
     }
     case KIND['link-accept']: {
       const [incarnation, attempt] = [asIncarnation(reader.count()), reader.count()]
-      const [transfer, last, serving] = [reader.integer(), readSeq(reader), reader.flag()]
+      const [transfer, last, lacksCommit] = [reader.integer(), readSeq(reader), reader.flag()]
       const from = readLogPosition(reader)
-      return { type: 'link-accept', epoch, incarnation, attempt, from, transfer, last, serving }
+      return {
+        type: 'link-accept',
+        epoch,
+        incarnation,
+        attempt,
+        from,
+        transfer,
+        last,
+        ...(lacksCommit && { lacksCommit }),
+      }
     }
     case KIND['snapshot-page']:
       return readSnapshotPage(reader, epoch)

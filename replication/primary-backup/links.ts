@@ -5,13 +5,12 @@
 import { advanceCommitPoint } from '../../chain/commit.ts'
 import type { ReplicaOutbox } from '../../chain/events.ts'
 import { onLinkRequest, sendEntriesDownstream, updateLinkFromAck } from '../../chain/link-downstream.ts'
-import type { InMemoryChainLog } from '../../chain/log.ts'
 import { isStoreDistrusted } from '../../chain/recovery/damage.ts'
 import { onSnapshotAck, sendSnapshotPages } from '../../chain/recovery/snapshot-outgoing.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { asSeq, type LogPosition, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
+import { asSeq, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
 import { configAsChain, type PrimaryBackupState } from './state.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
@@ -72,33 +71,12 @@ export function onBackupLinkRequest(
   if (link === undefined) return
   const before = link.downstream
   link.transfers = replica.transfers
-  onLinkRequest(
-    link,
-    from,
-    { ...message, last: newestPossiblySharedLogPosition(replica.log, message.last) },
-    out,
-  )
+  // `sendEntriesToBackups` gives a link a `walDurable` of its own, and does so again before it sends anything.
+  if (replica.standsBy) link.walDurable = replica.walDurable
+  onLinkRequest(link, from, message, out)
   replica.transfers = link.transfers // all links share one counter of snapshots
   // The backup may have entries only in memory. In primary/backup, only durable entries count as received.
   if (link.downstream !== null && link.downstream !== before) link.downstream.received = NO_SEQ
-}
-
-/**
- * Returns the newest position of this log that may also be in another member's log, which ends at `last`.
- *
- * Primary and backup use this in turns to find where their logs diverge (Raft §5.3 backs up by terms in the
- * same way). A few rounds are enough, because for each epoch a log holds a prefix of the entries of that
- * epoch's primary.
- *
- * No entry that both logs have is dropped. Such an entry may be committed, and would be lost if a backup
- * dropped it and then became the primary.
- */
-export function newestPossiblySharedLogPosition(log: InMemoryChainLog, last: LogPosition): LogPosition {
-  for (let seq = Math.min(last.seq, log.last); seq >= log.base.seq; seq--) {
-    const mine = log.positionAt(asSeq(seq))
-    if (mine !== null && mine.epoch <= last.epoch) return mine
-  }
-  return last
 }
 
 /** Handles a backup's ack. Its `received` is the last entry that is durable at that backup. */

@@ -41,7 +41,6 @@ import { onVersionReply, startVersionQueryForReads, transmitPendingVersionQuery 
 import {
   commitDurableEntries,
   forgetBackupAcks,
-  newestPossiblySharedLogPosition,
   onBackupAck,
   onBackupLinkRequest,
   onBackupSnapshotAck,
@@ -244,15 +243,7 @@ function onPrimaryAccept(
   message: Extract<ChainMessage, { type: 'link-accept' }>,
   out: ReplicaOutbox,
 ): void {
-  const { upstream, log, config, serving } = replica
-  if (message.transfer === 0 && upstream !== null && config !== null && !log.has(message.from)) {
-    if (upstream.server !== from || upstream.attempt !== message.attempt || upstream.linked) return
-    upstream.attempt = ++replica.attempts
-    const { incarnation } = replica
-    const last = newestPossiblySharedLogPosition(log, message.from)
-    const request = { epoch: config.epoch, incarnation, attempt: upstream.attempt, last, transfer: 0 }
-    return out.send(from, { type: 'link-request', ...request, commit: log.commit })
-  }
+  const { serving } = replica
   replica.serving = false
   onLinkAccept(replica, from, message, out)
   // A backup that receives a snapshot starts from an empty store, and serves again only when the snapshot is

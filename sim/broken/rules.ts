@@ -9,6 +9,7 @@ import { BREAKABLE_WRITE_ORDER_RULES } from './order-rules.ts'
 import { BREAKABLE_PRIMARY_BACKUP_RULES } from './primary-backup-rules.ts'
 import { BREAKABLE_RAFT_RULES } from './raft-rules.ts'
 import { BREAKABLE_REDIS_RULES } from './redis-rules.ts'
+import { BREAKABLE_RESTORE_RULES } from './restore-rules.ts'
 import { BREAKABLE_SCRUB_RULES } from './scrub-rules.ts'
 import { BREAKABLE_SLOT_MOVE_RULES } from './slot-rules.ts'
 import { BREAKABLE_MACHINE_SUSPEND_RULES } from './suspension-rules.ts'
@@ -26,6 +27,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_REDIS_RULES,
   ...BREAKABLE_MACHINE_SUSPEND_RULES,
   ...BREAKABLE_HEALTH_RULES,
+  ...BREAKABLE_RESTORE_RULES,
   ...BREAKABLE_PRIMARY_BACKUP_RULES,
   ...BREAKABLE_HERMES_RULES,
   ...BREAKABLE_RAFT_RULES,

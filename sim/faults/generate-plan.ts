@@ -7,6 +7,7 @@ import {
   type FaultKind,
   POSSIBLY_PERMANENT_FAULT_KINDS,
 } from './kinds.ts'
+import { FILE_LOSSES } from './lost-files.ts'
 import type {
   Fault,
   FaultPlan,
@@ -123,6 +124,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'hung-disk': [8_000, 60_000],
   'full-disk': [15_000, 90_000],
   'bit-rot': [20_000, 120_000],
+  'lost-files': [4_000, 40_000],
   'clock-rate': [5_000, 60_000],
   'wall-jump': [5_000, 60_000],
   'coordinator-outage': [20_000, 120_000],
@@ -363,6 +365,15 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     // The server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
     // may still need its disk, so the corruption would be skipped.
     downMs: forMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
+  }),
+  'lost-files': (context) => ({
+    type: 'lost-files',
+    target: anyServer(context),
+    loss: context.rng.pick(FILE_LOSSES),
+    dying: context.rng.pick(['target', 'servers', 'servers', 'all'] as const),
+    copyAgeMs: forMs(context, 100, 8_000),
+    downMs: forMs(context, 10, 3_000),
+    spreadMs: forMs(context, 10, 7_000),
   }),
   'clock-rate': (context) => ({
     type: 'clock-rate',

@@ -20,7 +20,10 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'slow-sync': 'each sync of a disk takes 20 to 500 ms longer',
   'hung-disk': 'the syncs of a disk neither end nor fail',
   'full-disk': 'there is no room on a disk, until it is freed and its process restarted',
-  'bit-rot': 'a log does not hold what was written; its process refuses it, and an operator empties the disk',
+  'bit-rot':
+    'a log does not hold what was written; a member of a chain is rebuilt by itself, and an operator empties any other disk',
+  'lost-files':
+    'the log or the stores of one data server are cut short, deleted or set back, often while all servers are down',
   'clock-rate': 'a clock runs faster or slower, within driftBound of all others',
   'wall-jump': 'a wall clock jumps, up to a day, in either direction',
   'coordinator-outage': 'no coordinator is up for 1 to 30 s',
@@ -82,6 +85,7 @@ export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'outage-in-move',
   'cut-in-move',
   'bit-rot',
+  'lost-files',
   'other-coordinators',
   'coordinators-emptied',
   'coordinators-restored',

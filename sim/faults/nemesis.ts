@@ -4,12 +4,14 @@ import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
 import { Rng } from '../kernel/rng.ts'
 import { FAULTS_ALLOWED_AFTER_OLD_RESTORE } from './kinds.ts'
 import { LinkFaultTracker } from './link-faults.ts'
+import { type CopyOfFiles, loseFiles } from './lost-files.ts'
 import { type OldTermLeaderFault, OldTermLeaderScenario } from './old-leader.ts'
 import {
   describeScheduledFault,
   type Fault,
   type FaultPlan,
   type FaultTargetSelector,
+  guaranteesUnderFaultPlan,
   type NetworkPartitionShape,
   type ScheduledFault,
 } from './plan.ts'
@@ -66,6 +68,8 @@ export class NemesisFaultInjector {
   readonly #scaled = new Map<string, number>()
   readonly #away = new Map<string, number>()
   readonly #rotten = new Set<string>()
+  /** Old copies of the files of each data server. One from a crash may have entries that never committed. */
+  readonly #copies = new Map<string, CopyOfFiles[]>()
   #play: OldTermLeaderScenario | null = null
   #hasLostCoordinators = false
   #hasOldCopy = false
@@ -319,6 +323,8 @@ export class NemesisFaultInjector {
         return this.#fullDisk(name, fault)
       case 'bit-rot':
         return this.#bitRot(name, fault.downMs)
+      case 'lost-files':
+        return this.#lostFiles(name, fault)
       case 'clock-rate':
         return process.setClockRate(fault.rate)
       case 'wall-jump':
@@ -407,6 +413,7 @@ export class NemesisFaultInjector {
     const process = this.#cluster.process(name)
     if (process === null) return
     process.crash()
+    if (this.#plan.kinds.includes('lost-files')) this.#copyFiles(name)
     const untilUs = this.#cluster.scheduler.nowUs + downMs * 1000
     this.#downUntilUs.set(name, Math.max(untilUs, this.#downUntilUs.get(name) ?? 0))
     this.#after(downMs, () => this.#startIfDue(name))
@@ -551,12 +558,49 @@ export class NemesisFaultInjector {
     })
   }
 
+  #copyFiles(name: string): void {
+    const copy = this.#cluster.repairableServer(name)?.copyFiles()
+    if (copy !== undefined) this.#copies.set(name, [...(this.#copies.get(name) ?? []), copy])
+  }
+
+  #lostFiles(name: string, fault: Extract<Fault, { type: 'lost-files' }>): void {
+    const { loss, dying, copyAgeMs, downMs, spreadMs } = fault
+    const server = this.#cluster.repairableServer(name)
+    if (server === undefined) return
+    this.#copyFiles(name)
+    this.#after(copyAgeMs, () => {
+      const rng = this.#rng('lost-files')
+      const copy = rng.pick(this.#copies.get(name) ?? [])
+      const { coordinators, servers } = this.#cluster.view
+      const others = { target: [], servers, all: [...coordinators, ...servers] }[dying].map((one) => one.name)
+      // A tree that was lost is rebuilt from what the servers remember, so their files must be whole for that.
+      if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server))
+        return this.#spare(name)
+      for (const one of new Set([name, ...others]))
+        this.#crash(one, Math.round(downMs + spreadMs * rng.fraction()))
+      loseFiles(server, loss, copy, rng)
+      this.#cluster.atlas.onFilesLost(server)
+    })
+  }
+
   /**
-   * Corrupts a log on a disk. A data server crashes, is replaced in its chains, and finds its log corrupt
-   * when it restarts. If the victim is a coordinator, it stays down until all faults are over.
+   * Corrupts a log on a disk. A member of a chain finds that when it restarts, and is rebuilt. A member of
+   * another protocol is replaced, and an operator empties its disk. A coordinator stays down until all faults
+   * are over.
    */
   #bitRot(name: string, downMs: number): void {
     if (this.#cluster.disk(name) === null) return
+    if (this.#cluster.repairableServer(name) !== undefined) {
+      const target = { role: 'process', name } as const
+      const times = { copyAgeMs: 0, downMs: 0, spreadMs: downMs }
+      return this.#lostFiles(name, {
+        type: 'lost-files',
+        target,
+        loss: 'rotten-log',
+        dying: 'target',
+        ...times,
+      })
+    }
     if (!this.#isServer(name)) {
       if (!isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
       this.#crash(name, downMs)
@@ -573,7 +617,7 @@ export class NemesisFaultInjector {
   }
 
   #spare(name: string): void {
-    this.#cluster.note(`bit-rot spares ${name}: what it holds is held by nobody else for certain`)
+    this.#cluster.note(`the fault spares ${name}: what it holds is held by nobody else for certain`)
   }
 
   /** Wipes a disk, after its process has detected the corruption and refused to start. */

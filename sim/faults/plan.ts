@@ -16,6 +16,7 @@ import {
   validateFields,
 } from '../field-schemas.ts'
 import { ALL_FAULT_KINDS, COORDINATOR_DATA_LOSS_FAULT_KINDS } from './kinds.ts'
+import { FILE_LOSSES } from './lost-files.ts'
 
 /** A process, named directly or by its role at the moment when the fault strikes. */
 const target = v.variant('role', [
@@ -119,6 +120,17 @@ const fault = v.variant('type', [
   v.object({ type: v.literal('hung-disk'), target, forMs: nonNegativeSchema }),
   v.object({ type: v.literal('full-disk'), target, forMs: nonNegativeSchema, downMs: nonNegativeSchema }),
   v.object({ type: v.literal('bit-rot'), target, downMs: nonNegativeSchema }),
+  // The target's files are copied now. After `copyAgeMs` it dies, alone or with others, and loses files. The
+  // processes return in any order within `spreadMs`.
+  v.object({
+    type: v.literal('lost-files'),
+    target,
+    loss: v.picklist(FILE_LOSSES),
+    dying: v.picklist(['target', 'servers', 'all']),
+    copyAgeMs: nonNegativeSchema,
+    downMs: nonNegativeSchema,
+    spreadMs: nonNegativeSchema,
+  }),
   v.object({ type: v.literal('clock-rate'), target, rate: positiveNumberSchema }),
   v.object({ type: v.literal('wall-jump'), target, ms: finiteNumberSchema }),
   v.object({ type: v.literal('coordinator-outage'), downMs: nonNegativeSchema }),

@@ -11,7 +11,7 @@ import {
   type ReadQueryInFlight,
   type Replica,
 } from '../../chain/state.ts'
-import { type ChainConfig, findMember, type Member } from '../../protocol/chain-config.ts'
+import { awaitsSecondMember, type ChainConfig, findMember, type Member } from '../../protocol/chain-config.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asSeq, isSameLogPosition, type LogPosition } from '../../protocol/ids.ts'
 import { subtractRanges } from '../../protocol/slots.ts'
@@ -47,6 +47,8 @@ interface Chain {
    * when a replica serves again.
    */
   overridden: boolean
+  /** Servers that have lost files, and have not served this chain since. */
+  readonly wiped: Set<string>
   isRemoved?: true
 }
 
@@ -61,8 +63,6 @@ export class ChainInvariantObserver {
   readonly #sync: boolean
   readonly #leasesHold: boolean
   readonly #chains = new Map<string, Chain>()
-  /** Servers whose disk was wiped, and that have not served since. */
-  readonly #wiped = new Set<string>()
 
   constructor(view: ObservedCluster, options: InvariantObserverOptions = {}) {
     this.#view = view
@@ -142,9 +142,9 @@ export class ChainInvariantObserver {
     this.#chain(chain).overridden = true
   }
 
-  /** An operator has emptied a server's disk. */
+  /** A server has lost some or all of its files. */
   wiped(server: string): void {
-    this.#wiped.add(server)
+    for (const { wiped } of this.#chains.values()) wiped.add(server)
   }
 
   /** The committed history of a chain so far. */
@@ -161,6 +161,7 @@ export class ChainInvariantObserver {
         newest: null,
         seen: new Map(),
         overridden: false,
+        wiped: new Set(),
       }
       this.#chains.set(name, chain)
     }
@@ -227,6 +228,12 @@ export class ChainInvariantObserver {
       findMemberByIncarnation(chain.newest, { server: self, incarnation }) === null
     )
       return
+    assertInvariant(
+      'SecondCopyFirst',
+      config === null || !awaitsSecondMember(config),
+      self,
+      () => `serves before a second member does: ${describeChainConfig(config)}`,
+    )
     const alone = config?.members.filter(({ serving }) => serving).length === 1
     if (alone && (chain.overridden || !this.#sync)) {
       // Data loss is allowed here, after an operator's reset or a power cut without `sync`.
@@ -244,7 +251,7 @@ export class ChainInvariantObserver {
         `serves from epoch ${config?.epoch} on with ${localDurableSeq(replica)} durable of ${log.last}; ` +
         `committed is up to ${last} of epoch ${newest?.epoch}`,
     )
-    this.#wiped.delete(self)
+    chain.wiped.delete(self)
   }
 
   #checkCommit(chain: Chain, seen: ObservedReplicaState, replica: Replica): void {
@@ -341,7 +348,7 @@ export class ChainInvariantObserver {
   #survivesAt(chain: Chain, member: Member, entry: Entry, epoch: number): boolean {
     const { server, incarnation } = member
     const replica = chain.seen.get(server)?.replica
-    if (replica === undefined || this.#wiped.has(server)) return true
+    if (replica === undefined || chain.wiped.has(server)) return true
     // A member that has moved to a newer epoch may have discarded its copy. The serving members of the newer
     // epoch are then responsible for the entry.
     const movedOn =

@@ -1,6 +1,8 @@
 import { FORCED_RECOVERY_EPOCH_JUMP } from '../../coordinator/manager/recovery.ts'
 import {
+  awaitsSecondMember,
   type ChainConfig,
+  lastMembersOf,
   type Member,
   rotateHeadToTail,
   servingMembers,
@@ -51,6 +53,14 @@ export function checkConfigTransition(
       words,
     )
   }
+  const isListKept = !awaitsSecondMember(after) || `${after.lastMembers}` === `${lastMembersOf(before)}`
+  const endsWait = awaitsSecondMember(before) && after.lastMembers === undefined
+  assertInvariant(
+    'SecondCopyFirst',
+    isListKept && (!endsWait || servingMembers(after).length > 1),
+    who,
+    words,
+  )
   const stayed = before.members.filter((member) => findMemberByIncarnation(after, member) !== null)
   const kept = after.members.filter((member) => findMemberByIncarnation(before, member) !== null)
   const inOrder = stayed.every((member, i) => kept[i]?.server === member.server)
@@ -61,13 +71,12 @@ export function checkConfigTransition(
 }
 
 /**
- * Whether a server that served before has restarted and is now the only member. This is the only case in
+ * Whether one of the last members has restarted and is now the only member. This is the only case in
  * which a restarted server may serve without first receiving the data from a predecessor.
  */
 function isReturn(before: ChainConfig, after: ChainConfig): boolean {
-  const served = new Set(servingMembers(before).map(({ server }) => server))
   const [alone, ...others] = servingMembers(after)
-  return alone !== undefined && others.length === 0 && served.has(alone.server)
+  return alone !== undefined && others.length === 0 && lastMembersOf(before).includes(alone.server)
 }
 
 export const findMemberByIncarnation = (

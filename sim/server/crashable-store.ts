@@ -98,6 +98,18 @@ export class CrashableStore extends DamageableStore {
     super.setMeta(meta)
   }
 
+  /** Copies what is on the disk. @returns a function that replaces the content of this store with the copy. */
+  copy(): () => void {
+    const { items, sessions, meta } = dumpStoreContent(this.#flushed)
+    return () => {
+      this.wipe()
+      for (const item of items) this.#flushed.putSnapshotItem(item)
+      for (const session of sessions) this.#flushed.putSnapshotSession(session)
+      this.#flushed.setMeta(meta)
+      this.forget(0)
+    }
+  }
+
   /** Empties the store. */
   wipe(): void {
     this.mend()

@@ -27,6 +27,14 @@ export class SimConfigStorage {
     return this.#chains.get(chain)?.epoch ?? -1
   }
 
+  /** Returns another storage with what is on the disk now. */
+  copy(): SimConfigStorage {
+    const copy = new SimConfigStorage(this.#disk)
+    for (const [chain, config] of this.#chains) copy.#chains.set(chain, config)
+    copy.options = this.options
+    return copy
+  }
+
   learnOptions(options: ClusterOptions): void {
     this.options = options
   }

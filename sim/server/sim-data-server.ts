@@ -146,6 +146,8 @@ export class SimDataServer {
   #memory: SimConfigStorage
   #damage: SimDamageStorage
   #lastIncarnation = 0
+  /** The number of the data directory, and how many the server has had. */
+  #directory = 1
   #directories = 1
   #server: DataServer | null = null
   #membership: SimMembershipAgent | null = null
@@ -218,7 +220,42 @@ export class SimDataServer {
     this.#memory = new SimConfigStorage(this.disk)
     this.#damage = new SimDamageStorage(this.disk, this.stores)
     this.#lastIncarnation = 0
-    this.#directories++
+    this.#directory = ++this.#directories
+  }
+
+  /** Cuts the log of a process that is down short. It looks as if its end was torn, or it was never written. */
+  cutLogShort(keptShare: number): void {
+    this.#log.cutShort(keptShare)
+    this.#index.reset()
+  }
+
+  /** Copies the files as they are on the disk now. Each function puts some back, while the process is down. */
+  copyFiles(): Readonly<Record<'log' | 'stores' | 'machine', () => void>> {
+    const putLogBack = this.#log.copy()
+    const putStoresBack = [...this.stores].map(([chain, store]) => ({ chain, store, putBack: store.copy() }))
+    const [memory, marks] = [this.#memory.copy(), [...this.#damage.marks()]]
+    const [lastIncarnation, directory] = [this.#lastIncarnation, this.#directory]
+    const log = () => {
+      putLogBack()
+      this.#index.reset()
+    }
+    const stores = () => {
+      for (const store of this.stores.values()) store.wipe()
+      for (const { chain, store, putBack } of putStoresBack) {
+        putBack()
+        this.stores.set(chain, store)
+      }
+    }
+    const machine = () => {
+      this.wipe()
+      log()
+      stores()
+      for (const [chain, reason] of marks) this.#damage.mark(chain, reason)
+      this.#memory = memory.copy()
+      this.#lastIncarnation = lastIncarnation
+      this.#directory = directory
+    }
+    return { log, stores, machine }
   }
 
   /** Flips a bit in the log. The next start detects the corruption. */
@@ -352,7 +389,7 @@ export class SimDataServer {
         httpPort: 1,
         zone: this.#options.zone ?? 'zone',
         ...(this.#options.site !== undefined && { site: this.#options.site }),
-        dataId: `${this.id}-${this.#directories}`,
+        dataId: `${this.id}-${this.#directory}`,
         ...this.#extension?.registration,
       },
       nextIncarnation: () => this.#nextIncarnation(),

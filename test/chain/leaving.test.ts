@@ -26,7 +26,7 @@ test('a member that is asked to leave before it serves stays with that it has le
   })
   settle()
   const replica = world.servers[3]?.replica
-  expect(replica?.upstream?.handsOff).toBe(true)
+  expect(replica?.upstream?.linked).toBe(true)
   expect(replica?.reportState).toBe('left')
   expect(replica?.serving).toBe(false)
 })

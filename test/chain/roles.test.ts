@@ -160,7 +160,7 @@ function eventOf(
       return message(below, { type, epoch, incarnation, attempt: down + 1, last, commit: last, transfer: 0 })
     }
     case 'link-accept': {
-      const link = { attempt: up, from: log.lastPosition, transfer: 0, last: log.last, serving: true }
+      const link = { attempt: up, from: log.lastPosition, transfer: 0, last: log.last }
       return message(above, { type, epoch, incarnation: asIncarnation(1), ...link })
     }
     case 'append': {

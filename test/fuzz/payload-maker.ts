@@ -359,7 +359,7 @@ export class PayloadMaker {
           from: this.#position(),
           transfer,
           last,
-          serving: rng.chance(0.5),
+          ...(rng.chance(0.5) && { lacksCommit: true }),
         }
       case 'snapshot-page': {
         const items = [

@@ -6,11 +6,13 @@ import { PRIMARY_BACKUP_STORIES } from '../replication/primary-backup/stories.ts
 import { QUORUM_STORIES } from '../replication/quorum/lease-stories.ts'
 import { LEASE_STORIES } from '../sim/control/lease-stories.ts'
 import { CARRIER_STORIES } from '../sim/failures/carrier-stories.ts'
+import { restoreStories } from '../sim/failures/restore-stories.ts'
 
 const title = process.argv[2] ?? ''
 const stories = [
   LEASE_STORIES,
   CARRIER_STORIES,
+  restoreStories('craq'),
   SESSION_STORIES,
   PRIMARY_BACKUP_STORIES,
   QUORUM_STORIES,

@@ -127,7 +127,7 @@ describe('faults that overlap', () => {
     await cluster.seconds(16)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
-    expect(faults.filter((line) => line.includes('bit-rot spares')).length).toBeGreaterThan(1)
+    expect(faults.filter((line) => line.includes('the fault spares')).length).toBeGreaterThan(1)
     cluster.observer.check()
   })
 })

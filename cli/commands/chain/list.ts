@@ -1,5 +1,6 @@
 import type { ChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
 import { formatAddress } from '../../../protocol/address.ts'
+import { awaitsSecondMember } from '../../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { desiredChainLength } from '../../../protocol/cluster.ts'
 import { formatChainMembers, formatChainStatusNotes } from '../../cluster/cluster-status.ts'
@@ -38,7 +39,7 @@ function chainTable({ chains, servers, options }: ClusterMetadata): string {
       chain,
       config.epoch,
       formatChainMembers(config.members, config.joining),
-      `${serving} of ${desiredChainLength(options, config.chain)}${serving === 0 ? ': down' : ''}`,
+      `${serving} of ${desiredChainLength(options, config.chain)}${serving === 0 || awaitsSecondMember(config) ? ': down' : ''}`,
       slotsText(config),
     ]
   })

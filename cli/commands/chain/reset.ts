@@ -1,18 +1,26 @@
 import { once } from 'node:events'
 import { createInterface } from 'node:readline/promises'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
+import { lastEntryOf } from '../../../coordinator/manager/last-member.ts'
 import { planForcedChainReset } from '../../../coordinator/manager/reset.ts'
 import { type ChainZnode, readChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
-import { findMember } from '../../../protocol/chain-config.ts'
-import { asChainId, asServerId } from '../../../protocol/ids.ts'
+import { findMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
+import type { StoredChainData } from '../../../protocol/cluster.ts'
+import type { HealthReport } from '../../../protocol/health.ts'
+import { asChainId, asServerId, type ServerId } from '../../../protocol/ids.ts'
 import type { ChainResetOrder } from '../../../protocol/orders.ts'
-import { chainResetOrderPath } from '../../../runtime/cluster-znodes.ts'
+import {
+  chainResetOrderPath,
+  healthReportFromJson,
+  healthReportPath,
+} from '../../../runtime/cluster-znodes.ts'
 import { formatChainMembers } from '../../cluster/cluster-status.ts'
 import {
   type ClusterMetadata,
   describeRegisteredServers,
   readClusterMetadata,
   requireChainByName,
+  textAt,
 } from '../../cluster/cluster-tree.ts'
 import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
 import { buildChainManagerView } from '../../cluster/manager-view.ts'
@@ -27,7 +35,7 @@ import {
 
 export const resetChainCommand = defineCommand({
   command: 'reset <chain>',
-  describe: 'GIVE UP data: let a chain whose members are lost continue with the data of one server',
+  describe: 'GIVE UP data: let a chain that is down go on with the data of one server',
   positionals: { chain: requiredStringOption('The chain, such as c0') },
   options: {
     to: { ...requiredStringOption('The server whose data the chain will continue with'), requiresArg: true },
@@ -39,9 +47,9 @@ export const resetChainCommand = defineCommand({
     '$0 chain reset c0 --to n2 --yes': 'for those who have looked already',
   },
   epilogue: [
-    'A chain never goes on without its last serving member: only that one is sure to hold every acknowledged write. Where it is gone',
-    'for good, this command makes another server the only member, with whatever it holds. ACKNOWLEDGED WRITES MAY BE LOST.',
-    'It is refused while a member of the chain is alive. Try to start the old members first: they come back by themselves.',
+    'A chain that was down waits for two of its last members, because the files of one may be damaged. This command does not wait:',
+    'the named server goes on alone, with whatever it holds. ACKNOWLEDGED WRITES MAY BE LOST.',
+    'It is refused while a member can carry the chain. Try to start the old members first: they come back by themselves.',
   ].join(' '),
   handler: async (args) => {
     const { chain, to, yes } = args
@@ -53,7 +61,7 @@ export const resetChainCommand = defineCommand({
       if (seed === undefined)
         throw new Error(`${to} is not registered (${describeRegisteredServers(tree)}): start it first`)
       const order: ChainResetOrder = { server: asServerId(to), incarnation: seed.incarnation }
-      const outcome = predictChainReset(tree, znode, order)
+      const outcome = predictChainReset(tree, znode, order, await readHealthOfMembers(client, znode))
       if ('refused' in outcome) throw new Error(outcome.refused)
       printToStderr(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
       if (!yes) await confirm(chain)
@@ -99,24 +107,27 @@ export function formatChainResetCandidates(tree: ClusterMetadata, { chain, confi
     const member = config?.members.find((other) => other.server === server.server)
     const role =
       member === undefined
-        ? ''
+        ? config?.lastMembers?.includes(server.server)
+          ? 'a last member'
+          : ''
         : member.incarnation === server.incarnation
           ? 'a member, alive'
           : 'a member, restarted'
     return { server: server.server as string, held, role }
   })
   rows.sort((a, b) => {
-    const [x, y] = [a.held, b.held]
-    return (y?.epoch ?? -1) - (x?.epoch ?? -1) || (y?.last ?? -1) - (x?.last ?? -1)
+    const [x, y] = [lastEntryOf(a.held), lastEntryOf(b.held)]
+    return y.epoch - x.epoch || y.seq - x.seq
   })
-  const silent = config?.members.filter((member) => !tree.servers.has(member.server)) ?? []
+  const known = config === null ? [] : [...lastMembersOf(config), ...toServerIds(config.members)]
+  const silent = [...new Set(known)].filter((server) => !tree.servers.has(server))
   const cells = [
     ...rows.map(({ server, held, role }) =>
       held === undefined
         ? [server, '', '', '', `${role === '' ? '' : `${role}; `}holds nothing of it`]
-        : [server, held.last, held.epoch, held.commit, roleText(role, held.unreadable)],
+        : [server, held.last, lastEntryOf(held).epoch, held.commit, roleText(role, held)],
     ),
-    ...silent.map(({ server }) => [
+    ...silent.map((server) => [
       server,
       '',
       '',
@@ -130,10 +141,14 @@ export function formatChainResetCandidates(tree: ClusterMetadata, { chain, confi
   ].join('\n')
 }
 
-const roleText = (role: string, unreadable?: number) =>
-  unreadable === undefined
-    ? role
-    : `${role === '' ? '' : `${role}; `}cannot read ${unreadable}, which would be empty`
+const roleText = (role: string, { unreadable, damage }: StoredChainData) =>
+  [
+    role,
+    unreadable === undefined ? '' : `cannot read ${unreadable}, which would be empty`,
+    damage === undefined ? '' : `damaged: ${damage}`,
+  ]
+    .filter((text) => text !== '')
+    .join('; ')
 
 /**
  * Predicts the result of resetting a chain, by running the chain manager's own code on a copy of the
@@ -143,10 +158,21 @@ export function predictChainReset(
   tree: ClusterMetadata,
   { chain, config, dataVersion }: ChainZnode,
   order: ChainResetOrder,
+  health: ReadonlyMap<ServerId, HealthReport> = new Map(),
 ) {
   const index = tree.chains.findIndex((other) => other.chain === chain)
   const chainView = { config, dataVersion, reports: [], reset: order }
-  return planForcedChainReset(buildChainManagerView(tree), asChainId(chain), chainView, index)
+  return planForcedChainReset({ ...buildChainManagerView(tree), health }, asChainId(chain), chainView, index)
+}
+
+/** Reads the members' health reports, because a member whose disk hangs does not prevent a reset. */
+async function readHealthOfMembers(client: CoordinatorClient, { config }: ChainZnode) {
+  const health = new Map<ServerId, HealthReport>()
+  for (const { server } of config?.members ?? []) {
+    const report = healthReportFromJson((await textAt(client, healthReportPath(server))) ?? '')
+    if (report !== null) health.set(server, report)
+  }
+  return health
 }
 
 async function confirm(chain: string): Promise<void> {

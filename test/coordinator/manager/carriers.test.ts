@@ -58,7 +58,12 @@ describe('a restarted member beside a hung one', () => {
     health: [hung('n2')],
     silent: ['n2'],
     fenced: { n1: 0, n2: 0 },
+    aloneAfterMs: 0,
   }
+
+  test('waits like any member that returns alone, because the hung one cannot give it a second copy', () => {
+    expect(first({ ...sketch, aloneAfterMs: 3_000 })).toBe('3500 ms, return: n1@2')
+  })
 
   test('takes over when the lease of the hung one is over', () => {
     expect(first(sketch)).toBe('500 ms, return: n1@2')

@@ -210,7 +210,7 @@ describe('members that are gone', () => {
   test('ReadUnderLease: a return and a reset wait for the leases of the former members, too', () => {
     const back = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
     for (const reset of [null, { server: asServerId('n1'), incarnation: null }]) {
-      const [state, down] = [newPlannerState(), { servers: back, chain, reset }]
+      const [state, down] = [newPlannerState(), { servers: back, chain, reset, aloneAfterMs: 0 }]
       expect(planClusterChanges(view({ ...down, fenced: {} }), state)).toMatchObject({
         proposals: [],
         fences: { length: 3 },
@@ -231,7 +231,9 @@ describe('members that are gone', () => {
     // The sessions of n2 and n3 expire, too. Now any of the three servers may restart the chain, even n1,
     // which died first.
     const alone = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
-    expect(next({ servers: alone, chain: marked, nowMs: 101_000 }, state)).toBe('return: n1@2')
+    expect(next({ servers: alone, chain: marked, nowMs: 101_000, aloneAfterMs: 0 }, state)).toBe(
+      'return: n1@2',
+    )
     expect(next({ servers, chain: marked, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')
   })
 
@@ -260,8 +262,8 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
 
   test('the one that returns with its data goes on alone; a living newcomer stays behind it', () => {
     const back = server('n2', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } })
-    expect(next({ servers: [back, server('n3')], chain })).toBe('return: n2@2 n3*')
-    expect(next({ servers: [back], chain })).toBe('return: n2@2')
+    expect(next({ servers: [back, server('n3')], chain, aloneAfterMs: 0 })).toBe('return: n2@2 n3*')
+    expect(next({ servers: [back], chain, aloneAfterMs: 0 })).toBe('return: n2@2')
   })
 
   test('the most advanced of several', () => {
@@ -287,7 +289,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
 
   test('a new manager waits before it chooses among several, not for the only one', () => {
     const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } })
-    expect(next({ servers: [back], chain, electedAtMs: 99_000 })).toMatch(
+    expect(next({ servers: [back], chain, electedAtMs: 99_000, aloneAfterMs: 0 })).toMatch(
       /^nothing: c0 is down: n1 may return/,
     )
     expect(next({ servers: [back], chain: config(4, 'n1'), electedAtMs: 99_000 })).toBe('return: n1@2')

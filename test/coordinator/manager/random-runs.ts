@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
 import { recoverChainConfigs } from '../../../coordinator/manager/recovery.ts'
 import type { ChainConfigProposal } from '../../../coordinator/manager/view.ts'
-import { hasNeverOwnedSlots, servingMembers } from '../../../protocol/chain-config.ts'
+import { hasNeverOwnedSlots, lastMembersOf, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
 import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
@@ -49,7 +49,7 @@ function checkWrite(world: World, chain: Chain, proposal: ChainConfigProposal): 
     const seed = world.server(member.server)?.disk.get(after.chain)
     const returns =
       step === 'return' &&
-      servingMembers(before).some((m) => m.server === member.server) &&
+      lastMembersOf(before).includes(member.server) &&
       (seed !== undefined || hasNeverOwnedSlots(before))
     // The manager's view may be stale: the server may have died since, or even lost its disk.
     const server = world.server(member.server)

@@ -11,7 +11,7 @@ import {
   newPlannerState,
 } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
-import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
+import type { ReplicaReport, ServerRegistration, StoredChainData } from '../../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asServerId } from '../../../protocol/ids.ts'
 import type { ServerDemotionRecord } from '../../../protocol/probation.ts'
@@ -19,10 +19,17 @@ import { SLOT_COUNT } from '../../../protocol/slots.ts'
 
 export const C0 = asChainId('c0')
 
+interface HeldSketch extends Pick<StoredChainData, 'unreadable' | 'damage' | 'mayLackWrites'> {
+  readonly epoch: number
+  readonly last: number
+  readonly lastEpoch?: number
+  readonly servedAs?: number
+}
+
 interface ServerSketch {
   readonly incarnation?: number
   readonly zone?: string
-  readonly holds?: Record<string, { epoch: number; last: number; unreadable?: number }>
+  readonly holds?: Record<string, HeldSketch>
   readonly draining?: boolean
   readonly clusterId?: string
   readonly full?: boolean
@@ -49,9 +56,16 @@ export function server(
     zone,
     dataId: id,
     holds: Object.fromEntries(
-      Object.entries(holds).map(([chain, { epoch, last, ...more }]) => [
+      Object.entries(holds).map(([chain, { epoch, last, lastEpoch = epoch, servedAs, ...more }]) => [
         chain,
-        { epoch: asEpoch(epoch), last, commit: last, ...more },
+        {
+          epoch: asEpoch(epoch),
+          last,
+          lastEpoch: asEpoch(lastEpoch),
+          commit: last,
+          ...(servedAs !== undefined && { servedAs: asIncarnation(servedAs) }),
+          ...more,
+        },
       ]),
     ),
     draining,
@@ -136,6 +150,8 @@ export interface ViewSketch {
   readonly health?: readonly HealthReport[]
   readonly probations?: readonly ServerDemotionRecord[]
   readonly demoteSlow?: boolean
+  readonly aloneAfterMs?: number | 'never'
+  readonly replication?: ManagerClusterView['options']['replication']
   readonly durability?: ManagerClusterView['options']['durability']
   readonly nowMs?: number
   readonly electedAtMs?: number
@@ -166,7 +182,8 @@ export const view = (sketch: ViewSketch): ManagerClusterView => ({
     chainCount: sketch.chainCount ?? 1,
     replicationFactor: sketch.factor ?? 3,
     durability: sketch.durability ?? 'sync',
-    replication: 'craq',
+    replication: sketch.replication ?? 'craq',
+    ...(sketch.aloneAfterMs !== undefined && { aloneAfterMs: sketch.aloneAfterMs }),
     sessionTimeoutMs: 6_000,
     demoteSlow: sketch.demoteSlow ?? true,
   },

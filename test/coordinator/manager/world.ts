@@ -12,7 +12,7 @@ import {
   newPlannerState,
   type PlannerState,
 } from '../../../coordinator/manager/view.ts'
-import { type ChainConfig, hasNeverOwnedSlots } from '../../../protocol/chain-config.ts'
+import { awaitsSecondMember, type ChainConfig, hasNeverOwnedSlots } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'
 import {
@@ -296,6 +296,7 @@ export class World {
     const chain = this.chains.get(chainId)
     const config = chain && this.pick(chain.history.slice(-3))
     if (!chain || !config || config.epoch < chain.resetEpoch) return
+    if (awaitsSecondMember(config)) return
     if (hasNeverOwnedSlots(config)) return // the chain has no keys yet
     for (const { server: id, incarnation } of config.members) {
       const server = this.server(id)
@@ -331,6 +332,7 @@ export class World {
           durability: 'sync',
           replication: 'craq',
           sessionTimeoutMs: SESSION_MS,
+          aloneAfterMs: SESSION_MS,
         },
         servers: new Map(),
         chains: new Map(),

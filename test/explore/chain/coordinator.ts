@@ -16,7 +16,7 @@ import {
 import type { Member } from '../../../protocol/chain-config.ts'
 import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
-import { asEpoch, asIncarnation, asMillis, type ChainId, type ServerId } from '../../../protocol/ids.ts'
+import { asIncarnation, asMillis, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import type { BrokenChainManagerBehaviour } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import { NumberAndObjectKeyedMemo, StringInterner } from '../../../sim/interner.ts'
@@ -239,6 +239,6 @@ const registrationOf = ({ server, incarnation, holds }: Registered, chain: Chain
   httpPort: 1,
   zone: 'z',
   dataId: server,
-  holds: holds === null ? {} : { [chain]: { ...holds, epoch: asEpoch(holds.epoch) } },
+  holds: holds === null ? {} : { [chain]: holds },
   draining: false,
 })

@@ -8,7 +8,7 @@ import { InMemoryChainLog } from '../../../chain/log.ts'
 import { isHead, isLeaseValid, isTail, ownMemberRecord, type Replica } from '../../../chain/state.ts'
 import { type ChainConfig, type CrossChainRecipient, findMember } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
-import type { ReplicaReport } from '../../../protocol/cluster.ts'
+import type { ReplicaReport, StoredChainData } from '../../../protocol/cluster.ts'
 import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import {
@@ -22,6 +22,7 @@ import {
   type ServerId,
 } from '../../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import { describeStoredData } from '../../../replication/chain/outbox-host.ts'
 import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
 import type { BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
@@ -105,9 +106,9 @@ export interface ServerSummary {
   readonly surviving: Pick<WalRecoveryReplayer, 'holds'>
   /**
    * How far the server's log reaches, as the server reports it when it registers with the coordinators. Null
-   * if it never was a member.
+   * if it has no data.
    */
-  readonly holds: { readonly epoch: number; readonly last: number; readonly commit: number } | null
+  readonly holds: StoredChainData | null
 }
 
 interface ServerOptions {
@@ -423,7 +424,6 @@ function summarize(node: ExploredServer, { ignoresLease }: BrokenReplicaBehaviou
   const takesReads = replica.serving && member !== null && !member.leaving
   const mayAnswer = isLeaseValid(replica) || ignoresLease === 'always'
   const clean = isTail(replica) || !replica.log.isDirty(MODEL_KEY)
-  const { memberEpoch } = replica.store.meta
   return {
     ...down,
     up: true,
@@ -441,8 +441,7 @@ function summarize(node: ExploredServer, { ignoresLease }: BrokenReplicaBehaviou
     entries: entriesOf(replica.log).map(({ epoch, seq }) => `${epoch}/${seq}`),
     commit: replica.log.commit.seq,
     waiting: waitingOf(replica),
-    holds:
-      memberEpoch > 0 ? { epoch: memberEpoch, last: replica.log.last, commit: replica.log.commit.seq } : null,
+    holds: describeStoredData(replica),
   }
 }
 

@@ -1,5 +1,5 @@
 /** Decides when a chain has nothing left to do. */
-import type { Member } from '../../../protocol/chain-config.ts'
+import { awaitsSecondMember, type Member } from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import { type ClientHistoryState, FIRST_READ_REQUEST_ID } from './checker.ts'
 import type { CoordinatorModelState } from './coordinator.ts'
@@ -20,6 +20,7 @@ export function describeUnfinishedWork(
   // No serving member is alive, so the manager cannot repair the chain, and that is not a failure. A member
   // that runs without a session counts as dead, because the manager cannot tell the difference.
   if (!config.members.some((member) => member.serving && isAlive(member))) return null
+  if (awaitsSecondMember(config) && tree.servers.length < 2) return null
   if (config.joining !== null) return `${config.joining.server} joins`
   for (const member of config.members) {
     const server = servers.get(member.server)

@@ -12,6 +12,7 @@ import { Rng } from '../../../sim/kernel/rng.ts'
 async function begin(servers: number) {
   const cluster = new SimCluster({
     rng: new Rng(1),
+    aloneAfterMs: 1_000,
     shape: { coordinators: 1, servers, replicationFactor: servers, clients: 2, thinkMs: [50, 200] },
   })
   assert.ok(await cluster.begin())

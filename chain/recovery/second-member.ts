@@ -1,0 +1,39 @@
+/**
+ * How a chain that was down as a whole comes back (docs/architecture/failover.md). The manager chooses one of
+ * its last members. That member *stands by* until a second one has its log and the manager has noted that. It
+ * takes no write and commits nothing, because a second outage would leave one disk to be trusted. It answers
+ * no read either, because it cannot know which of its dirty entries were acknowledged.
+ */
+import { awaitsSecondMember } from '../../protocol/chain-config.ts'
+import { asSeq } from '../../protocol/ids.ts'
+import { appendAndPersistEntry } from '../commit.ts'
+import type { ReplicaOutbox } from '../events.ts'
+import { isHead, type Replica } from '../state.ts'
+import { orIfDamaged } from './damage.ts'
+
+/** Lets a replica that has all entries serve, or stand by if its chain waits for a second member. */
+export function serveOrStandBy(replica: Replica): void {
+  // Mutant: restorer-serves-at-once
+  replica.standsBy = replica.config !== null && awaitsSecondMember(replica.config)
+  replica.serving = !replica.standsBy
+}
+
+/**
+ * Logs an empty entry at a member that restores its chain, as a new leader does in Raft (§5.4.2). Without it,
+ * an old copy could outrank what this member goes on to commit:
+ * 1. n1 has entry 8 of epoch 3, and n2 has another entry 8 of epoch 5. Neither has committed.
+ * 2. n1 restores the chain with n3. Its entry commits, and n2 drops its own.
+ * 3. After the next outage, n2 is set back to an old copy. Its last entry has the higher epoch.
+ */
+// Mutant: restorer-logs-nothing
+export function logFirstEntryOfRestorer(replica: Replica, out: ReplicaOutbox): void {
+  const { config, hooks, log } = replica
+  if (config?.lastMembers === undefined || !isHead(replica)) return
+  const nothing = { origin: null, writes: [], sessions: null }
+  const entry = orIfDamaged(() => hooks.entryOf(replica, config.epoch, asSeq(log.last + 1), nothing), null)
+  if (entry !== null) appendAndPersistEntry(replica, entry, out)
+}
+
+/** Whether a replica may hand off. One that restores its chain must have its empty entry on the disk first. */
+export const mayLinkDownstream = (replica: Replica): boolean =>
+  replica.serving || (replica.standsBy && replica.walDurable >= replica.log.last)

@@ -1,0 +1,72 @@
+/**
+ * Decides whose files may be damaged, like TigerBeetle's fault atlas. The store promises to survive one damaged
+ * server at a time. So the next one's turn comes when the last one serves again and is whole, or when no chain
+ * relies on it any more.
+ *
+ * A member that goes on alone suspends the promise (docs/GUARANTEES.md). The atlas damages no such member. But a
+ * member may go on alone after it was damaged, and then nothing more can be checked.
+ */
+import { type ChainConfig, findMember, lastMembersOf, servingMembers } from '../../protocol/chain-config.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import type { SimDataServer } from '../server/sim-data-server.ts'
+
+interface AtlasCluster {
+  readonly chains: readonly ChainId[]
+  readonly servers: readonly SimDataServer[]
+  readonly observer: { wiped(server: string): void }
+  config(chain: string): ChainConfig | null
+}
+
+/** Thrown out of a run when a member goes on alone whose files may lack acknowledged writes. */
+export class PromiseSuspended extends Error {}
+
+export class FaultAtlas {
+  /** Why the promise is suspended, or null while it holds. */
+  suspension: string | null = null
+  readonly #cluster: AtlasCluster
+  /** The servers that have lost files, each with the chains that it has not joined again since. */
+  readonly #lacking = new Map<SimDataServer, Set<ChainId>>()
+
+  constructor(cluster: AtlasCluster) {
+    this.#cluster = cluster
+  }
+
+  /** Whether the files of this server may be damaged now. */
+  mayDamage(server: SimDataServer): boolean {
+    const { chains, servers } = this.#cluster
+    return chains.every((chain) => {
+      const config = this.#cluster.config(chain)
+      if (config === null || lastMembersOf(config).join() === server.id) return false
+      const isReliedOn = ({ id }: SimDataServer) =>
+        lastMembersOf(config).includes(id) || findMember(config, id) !== null || config.joining?.server === id
+      return !servers.some((other) => other !== server && isReliedOn(other) && this.isDamaged(other, chain))
+    })
+  }
+
+  /** Whether a server's data of a chain is damaged, whether or not the server knows it. */
+  isDamaged(server: SimDataServer, chain: ChainId): boolean {
+    return this.#lacking.get(server)?.has(chain) === true || server.damage.marks().has(chain)
+  }
+
+  /** Notes that a server that is down has lost some of its files, or has got old ones. */
+  onFilesLost(server: SimDataServer): void {
+    this.#lacking.set(server, new Set(this.#cluster.chains))
+    this.#cluster.observer.wiped(server.name)
+  }
+
+  /** Follows the configurations. Call it after each step of a process. */
+  look(): void {
+    for (const [server, chains] of this.#lacking) {
+      for (const chain of chains) {
+        const config = this.#cluster.config(chain)
+        if (config === null) continue
+        const member = findMember(config, server.id)
+        const isRunning = member?.serving && member.incarnation === server.server?.replicas.incarnation
+        if (isRunning && servingMembers(config).length > 1) chains.delete(chain)
+        else if (lastMembersOf(config).join() === server.id)
+          this.suspension ??= `${server.name} has lost files, and is the only last member of ${chain}`
+      }
+      if (chains.size === 0) this.#lacking.delete(server)
+    }
+  }
+}

@@ -1,0 +1,134 @@
+/** Who may restore a chain that was down. test/sim/failures/restore-stories.ts has the same rules with replicas. */
+import { describe, expect, test } from 'vitest'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { recoverChainConfigs } from '../../../coordinator/manager/recovery.ts'
+import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { chainConfigToJson, parseChainConfigJson } from '../../../protocol/chain-config.ts'
+import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
+import { C0, config, first, next, report, server, type ViewSketch, view } from './sketch.ts'
+
+type Held = NonNullable<NonNullable<Parameters<typeof server>[1]>['holds']>[string]
+
+const LAST = ['n1', 'n2', 'n3'].map(asServerId)
+const chain = config(6, 'n1 n2 n3')
+/** n1 has been chosen, and waits for a second member. */
+const restored = (members = 'n1@2') => ({ ...config(7, members), lastMembers: LAST })
+const back = (id: string, held: Partial<Held> | null = {}) =>
+  server(id, { incarnation: 2, holds: held === null ? {} : { c0: { epoch: 6, last: 20, ...held } } })
+const written = (sketch: ViewSketch, state = newPlannerState()) =>
+  planClusterChanges(view(sketch), state).proposals[0]?.config
+
+describe('SecondCopyFirst: a chain that is down', () => {
+  test('waits for two of its last members, and says for whom', () => {
+    expect(next({ servers: [back('n2')], chain })).toBe(
+      'nothing: c0 is down: it waits for n1 or n3 to return with its data; n2 goes on alone after a wait of 300 s, or by `catenary chain reset c0 --to n2`',
+    )
+    const servers = [back('n2', { last: 10 }), back('n3')]
+    expect(written({ servers, chain })).toMatchObject({ members: [{ server: 'n3' }], lastMembers: LAST })
+  })
+
+  test('counts no other server, whatever it holds', () => {
+    expect(next({ servers: [back('n2'), back('n4', { last: 30 })], chain })).toMatch(/^nothing/)
+  })
+
+  test('counts an empty or damaged member, but never chooses it', () => {
+    for (const held of [null, { last: 30, damage: 'a bad row' }]) {
+      expect(next({ servers: [back('n1', held), back('n2')], chain })).toBe('return: n2@2')
+      expect(first({ servers: [back('n1', held)], chain, aloneAfterMs: 0 })).toMatch(/n1 is back, but/)
+    }
+  })
+
+  test('chooses by the epoch of the last entry, not by the length or the epoch of membership', () => {
+    const whole = back('n2', { epoch: 4, last: 20 })
+    expect(next({ servers: [back('n1', { epoch: 3, last: 99 }), whole], chain })).toBe('return: n2@2')
+    expect(next({ servers: [back('n1', { lastEpoch: 4, last: 19 }), whole], chain })).toBe('return: n2@2')
+  })
+
+  test('keeps its last members until two serve', () => {
+    const servers = [back('n1'), back('n2')]
+    expect(written({ servers, chain: restored() })?.lastMembers).toEqual(LAST)
+    const reports = [{ ...report('n2', 7, 'serving'), incarnation: asIncarnation(2) }]
+    expect(written({ servers, chain: restored('n1@2 n2@2*'), reports })).not.toHaveProperty('lastMembers')
+    expect(next({ servers: [back('n2'), back('n3', null)], chain: restored() })).toBe('return: n2@2')
+  })
+
+  test('lets a whole last member join first', () => {
+    const servers = [back('n1'), back('n2', null), back('n3'), back('n0')]
+    expect(next({ servers, chain: restored() })).toBe('join: n1@2 +n3')
+  })
+
+  test('keeps the list in its znode, and asks the last members when the tree is recovered', () => {
+    expect(parseChainConfigJson(chainConfigToJson(restored()))).toEqual(restored())
+    const heard = [{ server: asServerId('n1'), configurations: [restored()], held: new Map() }]
+    expect(recoverChainConfigs([C0], heard).doubts.join()).toMatch(/n2.*has not been heard.*n3/)
+  })
+
+  test('of Hermes still goes on with the first member that returns', () => {
+    expect(written({ servers: [back('n2')], chain, replication: 'hermes' })).toEqual(config(7, 'n2@2'))
+  })
+})
+
+describe('a damaged member gives way', () => {
+  test('if it was chosen, although no other one serves yet', () => {
+    const reports = [{ ...report('n1', 7, 'member'), incarnation: asIncarnation(2), damage: 'a bad row' }]
+    const sketch = { servers: [back('n1'), back('n2')], chain: restored(), reports, fenced: { n1: 0 } }
+    expect(next(sketch)).toBe('return: n2@2')
+  })
+
+  test('if it has survived the others, which are not dropped', () => {
+    const survivor = server('n1', { holds: { c0: { epoch: 6, last: 20, damage: 'a bad row' } } })
+    const sketch = { chain, reports: [{ ...report('n1', 6, 'member'), damage: 'a bad row' }] }
+    const fenced = { n1: 0, n2: 0, n3: 0 }
+    expect(next({ ...sketch, servers: [survivor] })).toMatch(/^nothing: c0 is down: it waits for n2 or n3/)
+    expect(next({ ...sketch, servers: [survivor, back('n3')], fenced })).toBe('return: n3@2')
+    const reset = { server: survivor.server, incarnation: null }
+    expect(next({ ...sketch, servers: [survivor], reset })).toBe('reset: n1')
+  })
+
+  test('unless it is the only last member and has lost only rows', () => {
+    const [alone, damage] = [config(6, 'n1'), 'a bad row']
+    expect(next({ servers: [back('n1', { damage })], chain: alone })).toBe('return: n1@2')
+    expect(next({ servers: [back('n1', { damage, mayLackWrites: true })], chain: alone })).toMatch(
+      /its data is damaged.*chain reset c0 --to n1/,
+    )
+  })
+})
+
+describe('a member goes on alone', () => {
+  const servers = [back('n2')]
+
+  test('when it has waited, and the configuration notes where its log ended', () => {
+    const state = newPlannerState()
+    expect(next({ servers: [], chain, nowMs: 100_000 }, state)).toMatch(/^nothing/)
+    expect(next({ servers, chain, nowMs: 500_000 }, state)).toMatch(/^nothing/)
+    expect(next({ servers, chain, nowMs: 799_999 }, state)).toMatch(/^nothing/)
+    expect(written({ servers, chain, nowMs: 800_000 }, state)).toMatchObject({
+      lastMembers: ['n2'],
+      wentOnAlone: { epoch: 7, last: { epoch: 6, seq: 20 } },
+    })
+  })
+
+  test('also if it was chosen, and no second member begins to serve', () => {
+    expect(first({ servers: [back('n1')], chain: restored(), aloneAfterMs: 2_000 })).toBe(
+      '2000 ms, go-alone: n1@2',
+    )
+  })
+
+  test('only by an order, if the setting is never', () => {
+    const [state, sketch] = [newPlannerState(), { servers, chain, aloneAfterMs: 'never' as const }]
+    for (const nowMs of [100_000, 1e12])
+      expect(next({ ...sketch, nowMs }, state)).toMatch(/goes on alone only by/)
+    const reset = { server: asServerId('n1'), incarnation: null }
+    expect(written({ servers: [back('n1')], chain: restored(), reset })?.lastMembers).toEqual(['n1'])
+  })
+
+  test('at once if its session has only expired, unless another member has committed more', () => {
+    const survivor = back('n2', { servedAs: 1 })
+    expect(written({ servers: [survivor], chain })?.lastMembers).toEqual(['n2'])
+    expect(next({ servers: [survivor, back('n3', { last: 21 })], chain })).toBe('return: n3@2')
+  })
+
+  test('at once in a chain of one', () => {
+    expect(next({ servers, chain, factor: 1 })).toBe('return: n2@2')
+  })
+})
