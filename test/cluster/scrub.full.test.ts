@@ -1,0 +1,68 @@
+/** Rows that no checksum shows to be wrong are found by `catenary scrub`, and repaired, on real processes. */
+import { join } from 'node:path'
+import { type Database, open } from 'lmdb'
+import { expect, test } from 'vitest'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import { catenary } from '../cli/run-catenary.ts'
+import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
+
+/** Each key in the file begins with the byte 1 (see physical-keys.ts). */
+const rowKey = (key: string) => Buffer.concat([Buffer.of(1), Buffer.from(key)])
+
+/** Stops n2, lets `edit` use the items in its file, and starts it again. */
+async function editItems<Result>(cluster: LocalCluster, edit: (items: Database<Buffer, Buffer>) => Result) {
+  await cluster.process('n2').stop()
+  const root = open({ path: join(cluster.dataDirectory('n2'), 'chains', 'c0'), noSubdir: false })
+  const result = edit(root.openDB({ name: 'items', encoding: 'binary', keyEncoding: 'binary' }))
+  await root.close()
+  cluster.process('n2').start()
+  await until('n2 serves', async () => (await cluster.serverStatus('n2'))?.replicas[0]?.serving === true)
+  await cluster.untilWhole()
+  return result
+}
+
+test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }, () =>
+  withCluster({ coordinators: 1, secret: 's'.repeat(43) }, async ({ cluster, connect }) => {
+    const env = {
+      CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(),
+      CATENARY_SERVERS: cluster.clientServers.join(),
+    }
+    const run = (command: string) =>
+      catenary([command, '--secret-file', join(cluster.options.directory, 'cluster.secret')], { env })
+    const untilRepaired = async () => {
+      await until('n2 is rebuilt', async () => (await cluster.serverStatus('n2'))?.damage?.repairs === 1)
+      await cluster.untilWhole()
+    }
+    const client = await connect()
+    await Promise.all(Array.from({ length: 1500 }, (_, i) => client.put(`key ${i}`, 'old')))
+    const oldRow = await editItems(cluster, (items) => Buffer.from(items.get(rowKey('key 700')) ?? []))
+    await client.put('key 700', 'new')
+    expect(await catenary(['scrub'], { env })).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('--secret-file'),
+    })
+
+    await editItems(cluster, (items) => items.putSync(rowKey('key 700'), oldRow))
+    expect(await run('scrub')).toMatchObject({
+      status: 1,
+      stdout: expect.stringMatching(/! n2 ha. damaged data of c0.* outvoted/),
+      stderr: expect.stringContaining('100 % scrubbed'),
+    })
+    await untilRepaired()
+    const { stdout } = await run('health')
+    expect(stdout).toMatch(/n2 had damaged data of c0, and was repaired.*the last scrub of c0 ended at/s)
+
+    await editItems(cluster, (items) => {
+      items.putSync(rowKey('key 700'), oldRow)
+      expect(items.removeSync(rowKey('key 3'))).toBe(true)
+    })
+    await run('scrub')
+    await untilRepaired()
+    expect(await run('scrub')).toMatchObject({ status: 0, stdout: expect.stringContaining('no damage') })
+    const rows = await editItems(cluster, (items) =>
+      ['key 3', 'key 700'].map((key) => items.get(rowKey(key))?.subarray(-3).toString()),
+    )
+    expect(rows).toEqual(['old', 'new'])
+    expect((await cluster.serverStatus('n2'))?.replicas[0]?.scrub?.endedAtWallMs).toBeGreaterThan(0)
+  }),
+)
