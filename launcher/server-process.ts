@@ -51,6 +51,7 @@ import { openDataServer } from '../server/process/open-data-server.ts'
 import { openServerHttpListener } from '../server/process/server-http.ts'
 import { FSYNC_BY_DURABILITY } from '../server/storage/chain-log.ts'
 import { checkTransportName, openClientTransport } from '../transport/open-client.ts'
+import { checkStoresAfterDeaths, recordCleanStop } from './store-check.ts'
 
 interface ServerProcessOptions {
   readonly id: string
@@ -130,6 +131,8 @@ export async function startDataServerInThisProcess(
   const ports = nodeControlPlaneEnvironment(logger, access, options.coordinatorsNow)
   const { cluster, memory } = await findCluster(options, ports, data)
   const { durability, replication } = cluster
+  const maySetAside = options.protocolNamed(replication).rebuildsDamagedMembers === true
+  await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
   const incarnation = data.nextIncarnation()
   let membership: ClusterMembershipAgent | null = null
   const programs = new SharedProgramServices(nodeJsRedisListenerRuntime, faultLines(logger))
@@ -272,6 +275,7 @@ async function stopAll(parts: Parts): Promise<void> {
   await redis?.close()
   await server.stop()
   if (server.storageError === null) await memory.flush()
+  recordCleanStop(data.path)
   await http.close()
   tls?.close()
   data.close()

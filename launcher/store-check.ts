@@ -1,0 +1,114 @@
+/**
+ * Some damage makes LMDB end the process, so that a server would die again after every restart. A server that
+ * has died twice in a row therefore reads its stores in a child process first (docs/architecture/damage.md).
+ */
+import { type ChildProcess, spawn } from 'node:child_process'
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { asChainId } from '../protocol/ids.ts'
+import type { Logger } from '../runtime/logger.ts'
+import { diskSpaceAt } from '../runtime/storage/disk-space.ts'
+import { DamageFiles } from '../server/storage/damage-files.ts'
+import { resolvePackageFilePath } from './package-file.ts'
+
+/** `unknown` means that the store was not read, for a reason that does not blame its file. */
+type Verdict =
+  | { readonly type: 'sound' }
+  | { readonly type: 'damaged' | 'fatal' | 'unknown'; readonly reason: string }
+
+export type StoreCheckMessage = Verdict | { readonly type: 'progress' }
+
+interface StoreCheckOptions {
+  /** The data directory, which this process has locked. No store in it may be open. */
+  readonly dataPath: string
+  /** Whether the protocol rebuilds a damaged member. If not, a store is only marked, and never moved. */
+  readonly maySetAside: boolean
+  readonly logger: Logger
+}
+
+/** Holds the number of starts since the last clean stop or check. */
+const STARTS_FILE = 'unfinished-runs'
+const DEATHS_BEFORE_CHECK = 2
+/** A child that reads nothing for this long is taken to be in an endless loop. */
+const SILENCE_MS_MAX = 120_000
+/** An operator or a supervisor sends these signals, often to a whole group of processes. */
+const STOP_SIGNALS: readonly string[] = ['SIGINT', 'SIGTERM', 'SIGHUP']
+
+/** Checks the stores if the last two runs have died. This run counts as dead until `recordCleanStop`. */
+export async function checkStoresAfterDeaths(options: StoreCheckOptions): Promise<void> {
+  const file = join(options.dataPath, STARTS_FILE)
+  const deaths = fs.existsSync(file) ? Number(fs.readFileSync(file, 'utf8')) || 0 : 0
+  const mustCheck = deaths >= DEATHS_BEFORE_CHECK
+  if (mustCheck) await checkStores(options)
+  try {
+    // This needs no sync, because it only has to outlast the process.
+    fs.writeFileSync(file, `${mustCheck ? 1 : deaths + 1}\n`)
+  } catch (err) {
+    options.logger.warn({ err }, `cannot write ${file}`) // a full disk must not prevent the start
+  }
+}
+
+export const recordCleanStop = (dataPath: string): void =>
+  fs.rmSync(join(dataPath, STARTS_FILE), { force: true })
+
+async function checkStores({ dataPath, maySetAside, logger }: StoreCheckOptions): Promise<void> {
+  const chainsPath = join(dataPath, 'chains')
+  const storePath = (chain: string) => join(chainsPath, chain)
+  const disk = () => diskSpaceAt(dataPath)
+  const files = new DamageFiles({ path: dataPath, storePath, startOver: () => {}, disk })
+  let child: ChildProcess | null = null
+  for (const chain of fs.existsSync(chainsPath) ? fs.readdirSync(chainsPath).sort().map(asChainId) : []) {
+    child ??= spawn(process.execPath, [resolvePackageFilePath('dist/bundle/store-check-process.js')], {
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    })
+    logger.warn(
+      { event: 'store-check', chain, childPid: child.pid },
+      `this server has died twice in a row, so a child process reads the store of ${chain} first`,
+    )
+    const verdict = await askChild(child, storePath(chain))
+    if (verdict.type === 'sound') continue
+    await endChild(child) // the damage may have corrupted its memory, and another store would get the blame
+    child = null
+    const { type, reason } = verdict
+    if (type === 'unknown') {
+      logger.warn({ chain }, `the store of ${chain} was not checked: ${reason}`)
+      continue
+    }
+    logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
+    files.mark(chain, reason)
+    // A store with a damaged row stays, because it may be the last copy of its other rows.
+    if (type === 'damaged' || !maySetAside) continue
+    const path = files.setAside(chain, 'unopenable', [])
+    logger.warn({ event: 'set-aside', chain, path }, `the old store of ${chain} is kept in ${path}`)
+  }
+  if (child !== null) await endChild(child)
+}
+
+function askChild(child: ChildProcess, path: string): Promise<Verdict> {
+  return new Promise((resolve) => {
+    const end = (verdict: Verdict) => {
+      clearTimeout(silence)
+      child.off('message', onMessage).off('exit', onExit).off('error', onError)
+      resolve(verdict)
+    }
+    const onMessage = (message: StoreCheckMessage) =>
+      message.type === 'progress' ? silence.refresh() : end(message)
+    const onExit = (status: number | null, signal: string | null) =>
+      end({
+        type: signal === null || STOP_SIGNALS.includes(signal) ? 'unknown' : 'fatal',
+        reason: `the process that read the store ended with ${signal ?? `status ${status}`}`,
+      })
+    const onError = ({ message }: Error) => end({ type: 'unknown', reason: message })
+    const silence = setTimeout(
+      () => end({ type: 'fatal', reason: 'the process that read the store hung' }),
+      SILENCE_MS_MAX,
+    )
+    child.on('message', onMessage).on('exit', onExit).on('error', onError)
+    child.send?.(path, () => {}) // if the child has died, its exit says why
+  })
+}
+
+async function endChild(child: ChildProcess): Promise<void> {
+  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
+  await new Promise((resolve) => child.once('exit', resolve).kill('SIGKILL'))
+}
