@@ -37,6 +37,11 @@ export function readScrubRange(member: ScrubbedMember, range: ScrubRange): Scrub
     if (range.type === 'row') return summarize(rows.filter((row) => isSameRow(row, range.row)))
     checkOrder(range.after, rows)
     if (range.table === 'items') countItems(store, range.after, rows)
+    if (range.table === 'sessions') {
+      const last = rows.at(-1)
+      const upTo = last === undefined ? null : asSessionId(last.number)
+      store.checkStoredSessions?.({ after: asSessionId(range.after?.number ?? 0), upTo })
+    }
     return summarize(rows)
   } catch (error) {
     if (!(error instanceof DamagedRowError)) throw error

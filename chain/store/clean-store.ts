@@ -151,6 +151,13 @@ export interface CleanStore {
   results(session: SessionId): SessionWriteResults | null
   /** Session ids greater than `after`, ascending, at most `limit`: for snapshots. */
   sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[]
+  /**
+   * Checks the file's rows of the sessions from `after` to `upTo`. Other methods read sessions and the position
+   * from memory. If `upTo` is null, it checks all further sessions, and the position.
+   *
+   * @throws {DamagedRowError}
+   */
+  checkStoredSessions?(range: { after: SessionId; upTo: SessionId | null }): void
   /** Number of keys that clients see. */
   readonly keyCount: number
   /**

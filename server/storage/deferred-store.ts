@@ -132,6 +132,10 @@ export class DeferredApplyStore implements DurableStore {
     return this.#current().sessionsAfter(after, limit)
   }
 
+  checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
+    this.#store.checkStoredSessions?.(range)
+  }
+
   get keyCount(): number {
     return this.#current().keyCount
   }

@@ -288,6 +288,10 @@ export class LmdbStore implements DurableStore {
     return this.#sessions.after(after, limit)
   }
 
+  checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
+    if (this.#layers().at(-1)?.cleared !== true) this.#reporting(() => this.#file.checkSessions(range))
+  }
+
   get keyCount(): number {
     return this.#keyCount
   }

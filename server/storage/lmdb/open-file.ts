@@ -2,6 +2,7 @@
 import { open, type RootDatabase } from 'lmdb'
 import * as v from 'valibot'
 import { type ClientSessionRecord, DamagedRowError } from '../../../chain/store/clean-store.ts'
+import type { SessionId } from '../../../protocol/ids.ts'
 import {
   epochSchema,
   parseJsonOrThrow,
@@ -16,7 +17,7 @@ import { CheckedDatabase, checkPayload, type LmdbTransaction } from './checked-d
 import { buildLmdbOpenOptions, isDamageErrorCode, PAGE_BYTES } from './file-options.ts'
 import { OrderedTable } from './ordered-table.ts'
 import type { StoreMetaAfterOverlay } from './overlay.ts'
-import { PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
+import { encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
 import { type EncodedWriteBatch, SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
 import { PAYLOAD_OFFSET } from './row-checksums.ts'
 import { decodeClientSessionRecord } from './session-codec.ts'
@@ -95,6 +96,15 @@ export class OpenFile {
       yield decodeClientSessionRecord(copyPayload(value))
     }
     checkCount('sessions', count, this.readMeta()?.sessionCount ?? 0)
+  }
+
+  /** Checks the rows of some sessions. If `upTo` is null, it checks all further ones, and the state. */
+  checkSessions({ after, upTo }: { after: SessionId; upTo: SessionId | null }): void {
+    for (const { key, value } of this.#databases.sessions.from(encodeOrderedNumber(after))) {
+      checkPayload('sessions', value)
+      if (upTo !== null && key >= encodeOrderedNumber(upTo)) return
+    }
+    if (upTo === null) this.readMeta()
   }
 
   /** Compares LMDB's own counts of rows with ours. This is quick, because it reads no row. */

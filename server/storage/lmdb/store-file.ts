@@ -3,7 +3,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type ClientSessionRecord, DamagedRowError } from '../../../chain/store/clean-store.ts'
 import { EXPIRY_INDEX_START } from '../../../chain/store/memory-store.ts'
-import { asMillis, type Key, type Millis } from '../../../protocol/ids.ts'
+import { asMillis, type Key, type Millis, type SessionId } from '../../../protocol/ids.ts'
 import { asError } from '../../../runtime/as-error.ts'
 import { checkDiskHasRoom } from '../../../runtime/storage/disk-space.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
@@ -100,6 +100,10 @@ export class StoreFile implements CompactableFile {
       void this.#file.close()
       throw error
     }
+  }
+
+  checkSessions(range: { after: SessionId; upTo: SessionId | null }): void {
+    this.#file.checkSessions(range)
   }
 
   /** Begins a read transaction, which sees the items as they are now. */
