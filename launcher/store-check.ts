@@ -75,11 +75,15 @@ async function checkStores({ dataPath, maySetAside, logger }: StoreCheckOptions)
       continue
     }
     logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
-    files.mark(chain, reason)
-    // A store with a damaged row stays, because it may be the last copy of its other rows.
-    if (type === 'damaged' || !maySetAside) continue
-    const path = files.setAside(chain, 'unopenable', [])
-    logger.warn({ event: 'set-aside', chain, path }, `the old store of ${chain} is kept in ${path}`)
+    try {
+      files.mark(chain, reason)
+      // A store with a damaged row stays, because it may be the last copy of its other rows.
+      if (type === 'damaged' || !maySetAside) continue
+      const path = files.setAside(chain, 'unopenable', [])
+      logger.warn({ event: 'set-aside', chain, path }, `the old store of ${chain} is kept in ${path}`)
+    } catch (err) {
+      logger.error({ err, chain }, `${chain}: cannot record the damage`) // the other chains may still serve
+    }
   }
   if (child !== null) await endChild(child)
 }
