@@ -109,7 +109,7 @@ function showProgress(): { update(share: number): void; stop(): void } {
     return { update, stop: () => {} }
   }
   const bar = new cliProgress.SingleBar(
-    { format: 'scrubbing |{bar}| {percentage}%  {eta_formatted} left', clearOnComplete: true, etaBuffer: 50 },
+    { format: 'scrubbing |{bar}| {percentage}%  {duration_formatted}', clearOnComplete: true },
     cliProgress.Presets.shades_classic,
   )
   bar.start(1000, 0)
