@@ -56,6 +56,12 @@ export class CheckedDatabase {
   readonly #database: Database<Buffer, PhysicalKey>
   /** The last gap that was checked. New keys often arrive in order, and then all fall into one gap. */
   #gap: Gap | null = null
+  /**
+   * The range with which `#firstKey` reads. Creating a range costs more than reading a row, and each absent key
+   * needs two. The library reads a range's options anew whenever an iteration begins, so one range serves all.
+   */
+  readonly #probe: Range = { start: undefined, end: undefined, reverse: false, transaction: undefined }
+  readonly #probedRows: Iterable<StoredRow>
 
   /** @param create - whether a missing sub-database is created. Otherwise it counts as damage. */
   constructor(root: RootDatabase, name: SubDatabaseName, create: boolean) {
@@ -72,6 +78,7 @@ export class CheckedDatabase {
     const database: Database<Buffer, PhysicalKey> | undefined = root.openDB(options)
     if (database === undefined) throw new DamagedRowError(`the table "${name}" is missing`)
     this.#database = database
+    this.#probedRows = this.#range(this.#probe)
   }
 
   get stats(): DatabaseStats {
@@ -105,7 +112,7 @@ export class CheckedDatabase {
     const first = previous === null ? this.#firstKey(undefined, false, transaction) : null
     let rows: Iterator<StoredRow> | undefined
     try {
-      rows = this.#open({ start, end: undefined, transaction })
+      rows = this.#range({ start, end: undefined, transaction })[Symbol.iterator]()
       for (let next = rows.next(), isFirst = true; next.done !== true; next = rows.next(), isFirst = false) {
         const { key, value } = next.value
         this.#checkKey(key, value)
@@ -153,7 +160,11 @@ export class CheckedDatabase {
   ): PhysicalKey | null {
     let rows: Iterator<StoredRow> | undefined
     try {
-      rows = this.#open({ start, end: undefined, reverse, transaction })
+      const probe = this.#probe
+      probe.start = start
+      probe.reverse = reverse
+      probe.transaction = transaction
+      rows = this.#probedRows[Symbol.iterator]()
       const next = rows.next()
       if (next.done === true) return null
       this.#checkKey(next.value.key, next.value.value)
@@ -166,8 +177,8 @@ export class CheckedDatabase {
   }
 
   /** An edge must be given as undefined. If it is left out, the library puts in a key of its own. */
-  #open(range: Range): Iterator<StoredRow> {
-    return this.#database.getRange(range as RangeOptions)[Symbol.iterator]()
+  #range(range: Range): Iterable<StoredRow> {
+    return this.#database.getRange(range as RangeOptions)
   }
 
   #checkKey(key: PhysicalKey, value: Buffer): void {

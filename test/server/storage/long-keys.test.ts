@@ -59,20 +59,18 @@ describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', 
     const store = start()
     write(store, [...keys, 'a', 'z'], new Uint8Array(1))
     await store.flush()
-    // For each segment of a key, a scan reads a marker, and checks the row before its start for damage.
-    expect(rowsReadBy(() => scan(store, prefix, middle, 2), keys.slice(501, 503))).toBeLessThanOrEqual(8)
-    expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(6)
+    expect(rowsReadBy(() => scan(store, prefix, middle, 2), keys.slice(501, 503))).toBeLessThanOrEqual(5)
+    expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(3)
     const from = { at: asMillis(7), key: asKey(middle) }
-    expect(rowsReadBy(() => store.expired(asMillis(7), 2, from), keys.slice(500, 502))).toBeLessThanOrEqual(7)
+    expect(rowsReadBy(() => store.expired(asMillis(7), 2, from), keys.slice(500, 502))).toBeLessThanOrEqual(4)
 
     // Delete all long keys. A scan with another prefix must still read only a few rows, and not walk through
     // these deletions.
     write(store, keys, null)
-    expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(6)
+    expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(3)
     await store.flush()
-    // A scan of a whole table also checks its first and last row.
-    expect(rowsReadBy(() => scan(store, '', null, 10), ['a', 'z'])).toBe(4)
-    expect(rowsReadBy(() => store.expired(asMillis(7), 10), ['a', 'z'])).toBe(4)
+    expect(rowsReadBy(() => scan(store, '', null, 10), ['a', 'z'])).toBe(2)
+    expect(rowsReadBy(() => store.expired(asMillis(7), 10), ['a', 'z'])).toBe(2)
   })
 })
 
