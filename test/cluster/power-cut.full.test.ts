@@ -37,16 +37,14 @@ test(
       await load.progress()
       await cut(cluster.processes)
       for (const process of cluster.coordinators) process.start()
-      const [alone, ...others] = [...cluster.servers].reverse()
-      if (alone === undefined) throw new Error('there are no servers')
-      alone.start()
-      await until('one server serves alone', () => cluster.isWhole(1))
-      expect(await membersOf(cluster)).toEqual([alone.name])
+      for (const name of ['n2', 'n3']) cluster.process(name).start()
+      await until('two servers serve', () => cluster.isWhole(2))
+      expect((await membersOf(cluster)).sort()).toEqual(['n2', 'n3'])
       await load.progress()
-      load.cut('one of three serves alone')
-      await load.checkAt(cluster, alone.name)
-      for (const process of others) process.start()
-      await comesBack(test, load, 'the other two later')
+      load.cut('two of three serve')
+      await load.checkAt(cluster, 'n3')
+      cluster.process('n1').start()
+      await comesBack(test, load, 'the third one later')
 
       await cut(cluster.servers)
       for (const process of cluster.servers) process.start()
@@ -58,7 +56,7 @@ test(
 )
 
 test(
-  'all data servers die, one soon after another: the first to die brings the chain back, if it is the first to return',
+  'all data servers die, one soon after another: the first to die is still a last member, and may go on alone',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     // The first machine vanishes. The timeouts are long, so that the others die before they find it silent.
@@ -84,6 +82,7 @@ test(
       const status = await catenary(['status', '--servers', servers, '--coordinator', coordinator])
       expect(status.stderr).toMatch(why)
       first.start()
+      await catenary(['settings', '--alone-after', '500', '--coordinator', coordinator])
       await until('it serves alone', () => cluster.isWhole(1))
       await until('its own status says what is missing', async () => {
         const { stdout } = await catenary(['status', '--servers', cluster.address(first.name)])

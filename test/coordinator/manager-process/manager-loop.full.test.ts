@@ -130,7 +130,7 @@ describe('one manager', () => {
     await operator.close()
   })
 
-  test('ServingNeverEmpty: waits for the last to return, and lets it', async () => {
+  test('ServingNeverEmpty: waits for the last members to return, and lets the one with the data go on', async () => {
     const manager = manage('m1')
     for (const id of ['n1', 'n2', 'n3']) await serve(id)
     await until(() => chain(), 'n1 n2 n3')
@@ -138,16 +138,13 @@ describe('one manager', () => {
     for (const { client } of servers) zk.expire(client.session.sessionId)
     await until(() => manager.status().waiting.map(({ chain: id }) => id), ['c0'])
     expect(chain()).toMatch(/n\d/)
-    const last = chain().split(' ')[0] ?? ''
+    const [last = '', second = ''] = chain().split(' ')
     await serve(last) // its disk was wiped
     await expect
       .poll(() => manager.status().waiting[0]?.reason)
       .toContain(`${last} is back, but without the data`)
-    zk.expire(servers.at(-1)?.client.session.sessionId ?? 0n)
-    await serve(last, servers.find(({ id }) => id === last)?.holds)
-    await until(() => manager.status().lastChange?.includes('is back with its data'), true)
-    await serve('n8')
-    await until(() => chain(), `${last} n8`)
+    await serve(second, servers.find(({ id }) => id === second)?.holds)
+    await until(() => chain(), `${second} ${last}`)
   })
 
   test('goes on after an outage of the coordinator, and after the loss of its own session', async () => {

@@ -1,0 +1,46 @@
+import { cpSync, rmSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { catenary } from '../cli/run-catenary.ts'
+import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
+
+const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`)
+
+test(
+  'SecondCopyFirst: an old copy that returns first erases no write, and if it goes on alone, the others keep theirs aside',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
+    withCluster({ coordinators: 1, sessionTimeoutMs: 3000 }, async ({ cluster, connect }) => {
+      const coordinator = ['--coordinator', cluster.coordinatorAddresses.join(',')]
+      const untilHealthSays = (what: RegExp) =>
+        until(`health says ${what}`, async () => {
+          const servers = ['--servers', cluster.clientServers.join(',')]
+          const { stdout, stderr } = await catenary(['health', ...servers, ...coordinator])
+          return what.test(stdout + stderr)
+        })
+      const client = await connect({ timeoutMs: 60_000 })
+      await client.put('old', 'is in the copy')
+      const directory = cluster.dataDirectory('n2')
+      cpSync(directory, `${directory}.copy`, { recursive: true })
+      for (const key of KEYS) await client.put(key, 'acknowledged')
+      const stopAllAndStartOldCopy = async () => {
+        await Promise.all(cluster.servers.map((server) => server.kill()))
+        rmSync(directory, { recursive: true })
+        cpSync(`${directory}.copy`, directory, { recursive: true })
+        cluster.process('n2').start()
+      }
+
+      await stopAllAndStartOldCopy()
+      await untilHealthSays(/c0 is down: it waits for n1 or n3 .*; n2 goes on alone after a wait of 300 s/)
+      cluster.process('n3').start()
+      await until('two serve', () => cluster.isWhole(2))
+      for (const key of KEYS) expect((await client.get(key))?.text()).toBe('acknowledged')
+
+      await stopAllAndStartOldCopy()
+      await untilHealthSays(/c0 is down: it waits for n3 .*; n2 goes on alone/)
+      expect((await catenary(['chain', 'reset', 'c0', '--to', 'n2', '--yes', ...coordinator])).status).toBe(0)
+      for (const name of ['n1', 'n3']) cluster.process(name).start()
+      await cluster.untilWhole()
+      expect(await (await connect()).get('key-0')).toBeNull()
+      for (const name of ['n1', 'n3']) await untilHealthSays(new RegExp(`${name} keeps writes that c0 lacks`))
+    }),
+)
