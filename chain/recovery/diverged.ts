@@ -34,6 +34,7 @@ export function outranksMemberThatWentOnAlone({ config, log, incoming }: Replica
  */
 export function setAsideIfDiverged(replica: Replica, accept: LinkAccept, out: ReplicaOutbox): boolean {
   const { config, log, incoming } = replica
+  // Mutant: joiner-overwritten
   const hasDiverged =
     (accept.lacksCommit === true && incoming === null) || outranksMemberThatWentOnAlone(replica)
   if (!hasDiverged) return true

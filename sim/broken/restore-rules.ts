@@ -34,6 +34,10 @@ export const BREAKABLE_RESTORE_RULES = {
     rule: 'a joiner drops entries only from the first that differs',
     mutant: { change: atTheCommitPoint, noticed: { story: 'a joiner keeps the acknowledged' } },
   },
+  'joiner-overwritten': {
+    rule: 'a joiner that has writes that the chain lacks keeps them aside',
+    mutant: { change: () => false, noticed: { story: 'a joiner with writes that the chain lacks' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
 function byLengthAlone(_real: unknown, { config }: ChainPlanningContext, { holds }: ServerRegistration) {

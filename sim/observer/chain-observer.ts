@@ -47,6 +47,8 @@ interface Chain {
    * when a replica serves again.
    */
   overridden: boolean
+  /** The newest epoch in which a replica has begun to serve. */
+  beganInEpoch: number
   /** Servers that have lost files, and have not served this chain since. */
   readonly wiped: Set<string>
   isRemoved?: true
@@ -161,6 +163,7 @@ export class ChainInvariantObserver {
         newest: null,
         seen: new Map(),
         overridden: false,
+        beganInEpoch: 0,
         wiped: new Set(),
       }
       this.#chains.set(name, chain)
@@ -235,10 +238,14 @@ export class ChainInvariantObserver {
       () => `serves before a second member does: ${describeChainConfig(config)}`,
     )
     const alone = config?.members.filter(({ serving }) => serving).length === 1
-    if (alone && (chain.overridden || !this.#sync)) {
+    const wasDown = [...chain.configs.values()].some(
+      (one) => one.epoch > chain.beganInEpoch && awaitsSecondMember(one),
+    )
+    chain.beganInEpoch = Math.max(chain.beganInEpoch, config?.epoch ?? 0)
+    if ((alone && chain.overridden) || ((alone || wasDown) && !this.#sync)) {
       // Data loss is allowed here, after an operator's reset or a power cut without `sync`.
-      chain.log.forgetAbove(log.last)
-      if (chain.overridden) chain.overridden = false
+      chain.log.forgetAbove(newestSharedSeq(chain.log, replica))
+      chain.overridden = false
     }
     const { last } = chain.log
     const newest = chain.log.at(last)
@@ -474,6 +481,15 @@ const wasTail = ({ config, incarnation }: ObservedReplicaState, self: string): b
 
 /** Whether a log has this very entry, or has trimmed it. */
 const holds = ({ log }: Replica, entry: LogPosition): boolean => entry.seq < log.base.seq || log.has(entry)
+
+/** Returns the seq of the newest committed entry that a replica has. Its empty entry may have replaced one. */
+function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
+  for (let seq = Math.min(committed.last, replica.log.last); seq > 0; seq--) {
+    const entry = committed.at(seq)
+    if (entry === null || holds(replica, entry)) return seq
+  }
+  return 0
+}
 
 /**
  * Whether the replica has answered the reads that were waiting for this version query. It has if those reads

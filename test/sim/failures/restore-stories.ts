@@ -156,6 +156,64 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     assert.equal(head.hosted(C0)?.keyCount, 22)
   },
 
+  async 'a server that was dropped before the outage is not one of the two'() {
+    const { story, cluster, head, middle, tail } = await begin(replication)
+    await story.strandEntries(head, 0)
+    const copy = tail.copyFiles()
+    await story.put(2)
+    await story.outage()
+    copy.machine()
+    head.boot()
+    tail.boot()
+    await cluster.seconds(10)
+    assert.equal(cluster.config(C0)?.lastMembers, undefined, 'a member was chosen')
+    middle.boot()
+    await story.mustServe(head, middle, tail)
+  },
+
+  async 'a short log does not win because its server became a member last'() {
+    const { story, head, middle, tail } = await begin(replication)
+    await story.strandEntries(head, 0)
+    head.boot()
+    await story.mustServe(head, middle, tail)
+    const copy = head.copyFiles()
+    await story.put(2)
+    await story.outage()
+    copy.machine()
+    head.boot()
+    middle.boot()
+    await story.mustServe(head, middle)
+  },
+
+  async 'a joiner with writes that the chain lacks keeps them aside, and stays out while it has no room'() {
+    const { story, cluster, head, middle, tail } = await begin(replication, 2_000)
+    const copy = middle.copyFiles()
+    await story.put(5)
+    await story.outage()
+    copy.machine()
+    // The other two replay their logs before the observers forget the lost writes, but register only later.
+    for (const server of [head, tail]) {
+      server.boot()
+      server.process.pause()
+    }
+    cluster.observer.overridden(C0)
+    cluster.copies?.committed(C0).forgetAbove(20)
+    story.acknowledged = 20
+    middle.boot()
+    await story.mustServe(middle)
+    await story.put(10) // the chain's log is now longer than the joiners'
+    Object.assign(tail.damage, { setAside: () => null }) // as if its disk had no room
+    for (const { process } of [head, tail]) process.resume()
+    await story.mustServe(middle, head)
+    const notes = () => JSON.stringify([...cluster.managers.values()].map((one) => one.status().waiting))
+    await story.must('the manager says why the tail stays out', () => notes().includes('no room on its disk'))
+    assert.equal(tail.hosted(C0)?.held?.last, 25)
+    Reflect.deleteProperty(tail.damage, 'setAside')
+    await story.mustServe(head, middle, tail)
+    const causes = [head, middle, tail].map(({ damage }) => damage.listAside().map(({ cause }) => cause))
+    assert.deepEqual(causes, [['diverged'], [], ['diverged']])
+  },
+
   async 'the chosen member commits nothing, and the last members stay, until a second one serves'() {
     const { story, cluster, head, middle, tail } = await begin(replication)
     await story.outage()
