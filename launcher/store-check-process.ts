@@ -1,6 +1,7 @@
 /** The child process of store-check.ts. It reads every row of each store whose path it is sent. */
 import { DamagedRowError } from '../chain/store/clean-store.ts'
 import { asError } from '../runtime/as-error.ts'
+import { isDiskFull } from '../runtime/storage/disk-space.ts'
 import { openLmdbStore } from '../server/storage/lmdb-store.ts'
 import type { StoreCheckMessage } from './store-check.ts'
 
@@ -8,13 +9,17 @@ const send = (message: StoreCheckMessage) => new Promise((resolve) => process.se
 
 async function check(path: string): Promise<StoreCheckMessage> {
   try {
-    const store = openLmdbStore({ path })
+    const reasons: string[] = []
+    const store = openLmdbStore({ path, onDamage: (reason) => reasons.push(reason) })
     try {
       for (const _ of store.snapshot().checkRows()) await send({ type: 'progress' })
+      // Only a write reads LMDB's list of free pages. This one stores the same position again.
+      if (store.meta.applied.seq > 0 && !isDiskFull(path)) store.setMeta({})
     } finally {
       await store.close()
     }
-    return { type: 'sound' }
+    const [reason] = reasons
+    return reason === undefined ? { type: 'sound' } : { type: 'damaged', reason }
   } catch (error) {
     return { type: error instanceof DamagedRowError ? 'damaged' : 'unknown', reason: asError(error).message }
   }

@@ -9,6 +9,7 @@ import { asChainId } from '../protocol/ids.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { diskSpaceAt } from '../runtime/storage/disk-space.ts'
 import { DamageFiles } from '../server/storage/damage-files.ts'
+import { seemsCutShort } from '../server/storage/lmdb/file-options.ts'
 import { resolvePackageFilePath } from './package-file.ts'
 
 /** `unknown` means that the store was not read, for a reason that does not blame its file. */
@@ -34,12 +35,15 @@ const SILENCE_MS_MAX = 120_000
 /** An operator or a supervisor sends these signals, often to a whole group of processes. */
 const STOP_SIGNALS: readonly string[] = ['SIGINT', 'SIGTERM', 'SIGHUP']
 
-/** Checks the stores if the last two runs have died. This run counts as dead until `recordCleanStop`. */
+/**
+ * Checks all stores if the last two runs have died, and otherwise those that seem to be cut short. This run
+ * counts as dead until `recordCleanStop`.
+ */
 export async function checkStoresAfterDeaths(options: StoreCheckOptions): Promise<void> {
   const file = join(options.dataPath, STARTS_FILE)
   const deaths = fs.existsSync(file) ? Number(fs.readFileSync(file, 'utf8')) || 0 : 0
   const mustCheck = deaths >= DEATHS_BEFORE_CHECK
-  if (mustCheck) await checkStores(options)
+  await checkStores(options, mustCheck)
   try {
     // This needs no sync, because it only has to outlast the process.
     fs.writeFileSync(file, `${mustCheck ? 1 : deaths + 1}\n`)
@@ -51,19 +55,24 @@ export async function checkStoresAfterDeaths(options: StoreCheckOptions): Promis
 export const recordCleanStop = (dataPath: string): void =>
   fs.rmSync(join(dataPath, STARTS_FILE), { force: true })
 
-async function checkStores({ dataPath, maySetAside, logger }: StoreCheckOptions): Promise<void> {
+async function checkStores(
+  { dataPath, maySetAside, logger }: StoreCheckOptions,
+  hasDiedTwice: boolean,
+): Promise<void> {
   const chainsPath = join(dataPath, 'chains')
   const storePath = (chain: string) => join(chainsPath, chain)
   const disk = () => diskSpaceAt(dataPath)
   const files = new DamageFiles({ path: dataPath, storePath, startOver: () => {}, disk })
   let child: ChildProcess | null = null
   for (const chain of fs.existsSync(chainsPath) ? fs.readdirSync(chainsPath).sort().map(asChainId) : []) {
+    if (!hasDiedTwice && !seemsCutShort(storePath(chain))) continue
+    const why = hasDiedTwice ? 'this server has died twice in a row' : 'a file seems to be cut short'
     child ??= spawn(process.execPath, [resolvePackageFilePath('dist/bundle/store-check-process.js')], {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })
     logger.warn(
       { event: 'store-check', chain, childPid: child.pid },
-      `this server has died twice in a row, so a child process reads the store of ${chain} first`,
+      `${why}, so a child process reads the store of ${chain} first`,
     )
     const verdict = await askChild(child, storePath(chain))
     if (verdict.type === 'sound') continue

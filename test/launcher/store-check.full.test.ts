@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { checkStoresAfterDeaths, recordCleanStop } from '../../launcher/store-check.ts'
-import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { openLmdbStore } from '../../server/storage/lmdb-store.ts'
 
 const CHAINS = ['c0', 'c1', 'c2']
@@ -20,6 +20,7 @@ beforeEach(async () => {
     const store = openLmdbStore({ path: storePath(chain) })
     const value = Buffer.from('balance=1000')
     store.putSnapshotItem({ key: asKey('a'), value, version: asSeq(1), expiresAtWallMs: asMillis(0) })
+    store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(1) } })
     await store.close()
   }
 })
@@ -61,6 +62,13 @@ test('only the store at which the child dies is set aside', async () => {
   expect(await start('SIGKILL')).toEqual(CHAINS)
   expect([namesIn('damaged'), await rowCounts()]).toEqual([['c1'], [1, 0, 1]])
   expect(namesIn('aside').map((name) => namesIn(join('aside', name)))).toEqual([['data.mdb']])
+})
+
+test('a file that is cut short goes to the child at the first start', async () => {
+  const file = join(storePath('c1'), 'data.mdb')
+  fs.truncateSync(file, fs.statSync(file).size - 1)
+  expect(await start('SIGKILL')).toEqual(['c1'])
+  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c1'], [1, 0, 1]])
 })
 
 test('a protocol that cannot rebuild a member keeps the store', async () => {

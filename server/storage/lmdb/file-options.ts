@@ -27,6 +27,30 @@ export const buildLmdbOpenOptions = (path: string) =>
 export const storeFileBytes = (path: string, name = DATA_FILE): number =>
   fs.statSync(join(path, name), { throwIfNoEntry: false })?.size ?? 0
 
+/** Where each of LMDB's two first pages has its magic number, and the number of the file's last page. */
+const META_PAGE = { magicAt: 24, magic: 0xbeefc0de, lastPageAt: 144 }
+
+/**
+ * Whether a store's file lacks its header, or is shorter than the header says. LMDB may crash on such a file.
+ * This is no proof of damage, because LMDB does not write free pages at the end.
+ */
+export function seemsCutShort(path: string): boolean {
+  const fileBytes = storeFileBytes(path)
+  if (fileBytes === 0) return false
+  const header = Buffer.alloc(2 * PAGE_BYTES)
+  const file = fs.openSync(join(path, DATA_FILE), 'r')
+  try {
+    fs.readSync(file, header)
+  } finally {
+    fs.closeSync(file)
+  }
+  return [0, PAGE_BYTES].some(
+    (page) =>
+      header.readUInt32LE(page + META_PAGE.magicAt) !== META_PAGE.magic ||
+      (header.readUIntLE(page + META_PAGE.lastPageAt, 6) + 1) * PAGE_BYTES > fileBytes,
+  )
+}
+
 /**
  * LMDB's errors for a file that makes no sense: PAGE_NOTFOUND, CORRUPTED, VERSION_MISMATCH, INVALID,
  * CURSOR_FULL, PAGE_FULL, INCOMPATIBLE, BAD_TXN (an earlier error), BAD_VALSIZE and PROBLEM.
