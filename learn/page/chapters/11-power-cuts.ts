@@ -32,7 +32,7 @@ const story = [
   timedAction(6150, { type: 'blackout' }),
   ...COORDINATOR_NAMES.map((coordinator) => timedRestartAction(7000, coordinator)),
   ...['n1', 'n2', 'n3'].map((server) => timedRestartAction(7000, server)),
-  timedGetAction(13_000, 'client-2', 'x'),
+  timedGetAction(17_000, 'client-2', 'x'),
 ]
 
 export const POWER_CUTS_CHAPTER: Chapter = {
@@ -61,7 +61,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       options: { ...SLOW_DISKS, durability: 'memory' },
       actions: story,
       fromMs: SCENARIO_START_MS + 5900,
-      untilMs: SCENARIO_START_MS + 16_000,
+      untilMs: SCENARIO_START_MS + 20_000,
       expect: { verdict: 'not-linearizable' },
       stops: [
         pauseTutorialWhen(
@@ -88,11 +88,11 @@ export const POWER_CUTS_CHAPTER: Chapter = {
           ({ servers }) => servers.every(({ replicas }) => replicas.every(({ last }) => last < 2)),
         ),
         pauseTutorialWhen(
-          'The chain starts again with one server, and client 2 reads A. An acknowledged write is lost.',
+          'The chain starts again when two servers are back, and client 2 reads A. An acknowledged write is lost.',
           'client-1 client-2',
           operationReturnedValue('get x', 'A'),
           checkerBlamesOperations('put x=B', 'get x'),
-          ({ configs }) => configs[0]?.members.length === 1,
+          ({ configs }) => (configs[0]?.members.length ?? 0) >= 2,
         ),
       ],
     }),
@@ -150,7 +150,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       options: SLOW_DISKS,
       actions: story,
       fromMs: SCENARIO_START_MS + 5900,
-      untilMs: SCENARIO_START_MS + 16_000,
+      untilMs: SCENARIO_START_MS + 20_000,
       stops: [
         pauseTutorialWhen(
           'x is A on every disk. In this run, the tail commits a write only when all disks have it.',
@@ -177,11 +177,11 @@ export const POWER_CUTS_CHAPTER: Chapter = {
           replicasHaveFields('n1 n2 n3', { last: 1 }),
         ),
         pauseTutorialWhen(
-          'The chain starts again with one server, and client 2 reads A. This is correct: B was never acknowledged.',
+          'The chain starts again when two servers are back, and client 2 reads A. This is correct: B was never acknowledged.',
           'client-2',
           operationReturnedValue('get x', 'A'),
           isLinearizable,
-          ({ configs }) => configs[0]?.members.length === 1,
+          ({ configs }) => (configs[0]?.members.length ?? 0) >= 2,
         ),
       ],
     }),

@@ -258,7 +258,8 @@ export const LEASE_STORIES = {
     for (const { process } of story.others) process.crash()
     story.restart()
     await story.pass(1_500, () => !story.isDropped())
-    await story.msUntil(() => story.world.chain() === 'n1')
+    story.others[0]?.start()
+    await story.msUntil(() => story.world.chain() === 'n1 n2')
   },
 
   async 'a new leader of the coordinators gives a session its full time, and then ends it'() {
