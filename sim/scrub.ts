@@ -1,4 +1,5 @@
 /** Orders scrubs in the simulator, and injects a fault that only a scrub can find. */
+import { slotOfStoredKey } from '../chain/slots/slot-records.ts'
 import { asKey, type ChainId } from '../protocol/ids.ts'
 import { rebuildsDamagedMembers } from '../protocol/replication.ts'
 import type { SimCluster } from './cluster.ts'
@@ -46,7 +47,7 @@ export async function checkScrubRepairsRow(cluster: SimCluster): Promise<void> {
   const victim = rng.pick(members)
   const lasting = (
     victim.hosted(chain)?.store.scan({ prefix: asKey(''), after: null, limit: 1000 }) ?? []
-  ).filter(({ expiresAtWallMs }) => expiresAtWallMs === 0)
+  ).filter(({ key, expiresAtWallMs }) => expiresAtWallMs === 0 && slotOfStoredKey(key) !== null)
   if (lasting.length === 0) return
   const { key } = rng.pick(lasting)
   // Nothing shows which of two members has a stale row.
