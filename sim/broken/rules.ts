@@ -1,5 +1,6 @@
 import { BREAKABLE_ABD_RULES } from './abd-rules.ts'
 import { BREAKABLE_CHAIN_RULES } from './chain-rules.ts'
+import { BREAKABLE_DAMAGE_RULES } from './damage-rules.ts'
 import { BREAKABLE_CLIENT_CACHE_RULES } from './delegation-rules.ts'
 import { BREAKABLE_KEY_EXPIRY_RULES } from './expiry-rules.ts'
 import { BREAKABLE_HEALTH_RULES } from './health-rules.ts'
@@ -28,6 +29,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_MACHINE_SUSPEND_RULES,
   ...BREAKABLE_HEALTH_RULES,
   ...BREAKABLE_RESTORE_RULES,
+  ...BREAKABLE_DAMAGE_RULES,
   ...BREAKABLE_PRIMARY_BACKUP_RULES,
   ...BREAKABLE_HERMES_RULES,
   ...BREAKABLE_RAFT_RULES,

@@ -45,7 +45,8 @@ export class FaultAtlas {
 
   /** Whether a server's data of a chain is damaged, whether or not the server knows it. */
   isDamaged(server: SimDataServer, chain: ChainId): boolean {
-    return this.#lacking.get(server)?.has(chain) === true || server.damage.marks().has(chain)
+    const hasDamagedRow = (server.stores.get(chain)?.damage ?? null) !== null
+    return hasDamagedRow || this.#lacking.get(server)?.has(chain) === true || server.damage.marks().has(chain)
   }
 
   /** Notes that a server that is down has lost some of its files, or has got old ones. */

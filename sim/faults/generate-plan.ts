@@ -1,5 +1,6 @@
 import type { Rng } from '../kernel/rng.ts'
 import type { MessageFaultRates } from '../kernel/transport.ts'
+import { ROW_DAMAGE_KINDS } from '../server/damageable-store.ts'
 import {
   CLIENT_CACHE_FAULT_KINDS,
   COORDINATOR_DATA_LOSS_FAULT_KINDS,
@@ -125,6 +126,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'full-disk': [15_000, 90_000],
   'bit-rot': [20_000, 120_000],
   'lost-files': [4_000, 40_000],
+  'damaged-row': [1_500, 20_000],
   'clock-rate': [5_000, 60_000],
   'wall-jump': [5_000, 60_000],
   'coordinator-outage': [20_000, 120_000],
@@ -365,6 +367,12 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     // The server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
     // may still need its disk, so the corruption would be skipped.
     downMs: forMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
+  }),
+  'damaged-row': (context) => ({
+    type: 'damaged-row',
+    target: anyServer(context),
+    row: context.rng.pick(['item', 'item', 'item', 'skipped', ...ROW_DAMAGE_KINDS] as const),
+    forMs: forMs(context, 1_000, 15_000),
   }),
   'lost-files': (context) => ({
     type: 'lost-files',

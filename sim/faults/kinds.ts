@@ -24,6 +24,8 @@ export const FAULT_KIND_DESCRIPTIONS = {
     'a log does not hold what was written; a member of a chain is rebuilt by itself, and an operator empties any other disk',
   'lost-files':
     'the log or the stores of one data server are cut short, deleted or set back, often while all servers are down',
+  'damaged-row':
+    'a row in the store of one data server is damaged or skipped: an item, all items, a session, an expiry or the position',
   'clock-rate': 'a clock runs faster or slower, within driftBound of all others',
   'wall-jump': 'a wall clock jumps, up to a day, in either direction',
   'coordinator-outage': 'no coordinator is up for 1 to 30 s',
@@ -86,6 +88,7 @@ export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'cut-in-move',
   'bit-rot',
   'lost-files',
+  'damaged-row',
   'other-coordinators',
   'coordinators-emptied',
   'coordinators-restored',

@@ -2,6 +2,7 @@ import { LEASE_MS_MAX } from '../../protocol/leases.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
 import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
 import { Rng } from '../kernel/rng.ts'
+import { DamagedRows } from './damaged-rows.ts'
 import { FAULTS_ALLOWED_AFTER_OLD_RESTORE } from './kinds.ts'
 import { LinkFaultTracker } from './link-faults.ts'
 import { type CopyOfFiles, loseFiles } from './lost-files.ts'
@@ -53,6 +54,7 @@ export class NemesisFaultInjector {
   readonly #cluster: FaultInjectorClusterAccess
   readonly #plan: FaultPlan
   readonly #links: LinkFaultTracker
+  readonly #rows: DamagedRows
   readonly #timers = new Set<TimerHandle>()
   /** Processes that a fault has stopped, with the time at which they may start again. */
   readonly #downUntilUs = new Map<string, number>()
@@ -82,6 +84,7 @@ export class NemesisFaultInjector {
     this.#cluster = cluster
     this.#plan = plan
     this.#links = new LinkFaultTracker(cluster.network)
+    this.#rows = new DamagedRows(cluster)
   }
 
   /** Sets the clock rates from the plan, and schedules all its actions relative to now. */
@@ -118,7 +121,7 @@ export class NemesisFaultInjector {
 
   /** True once all repairs that `heal` has started are complete. */
   get healed(): boolean {
-    return this.#healing && this.#rotten.size === 0 && this.#downUntilUs.size === 0
+    return this.#healing && this.#rotten.size === 0 && this.#downUntilUs.size === 0 && this.#rows.areRepaired
   }
 
   /**
@@ -132,6 +135,7 @@ export class NemesisFaultInjector {
     if (waitUs > 0) return this.#after(Math.ceil(waitUs / 1000), () => this.heal())
     this.#cluster.note('heal')
     this.#healing = true
+    this.#rows.isHealing = true
     this.#cancelTimers()
     this.#links.end()
     this.#cluster.harshRaft(null)
@@ -323,6 +327,8 @@ export class NemesisFaultInjector {
         return this.#fullDisk(name, fault)
       case 'bit-rot':
         return this.#bitRot(name, fault.downMs)
+      case 'damaged-row':
+        return this.#damageRow(name, fault)
       case 'lost-files':
         return this.#lostFiles(name, fault)
       case 'clock-rate':
@@ -556,6 +562,17 @@ export class NemesisFaultInjector {
       disk.full = false
       this.#crash(name, downMs)
     })
+  }
+
+  #damageRow(name: string, { row, forMs }: Extract<Fault, { type: 'damaged-row' }>): void {
+    const server = this.#cluster.repairableServer(name)
+    if (server === undefined) return
+    if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server))
+      return this.#spare(name)
+    if (!this.#rows.damage(server, row, forMs, this.#rng('damaged-row'))) return
+    if (row !== 'session' && row !== 'position') return
+    this.#crash(name, forMs / 10)
+    this.#cluster.atlas.onFilesLost(server)
   }
 
   #copyFiles(name: string): void {

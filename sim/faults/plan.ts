@@ -15,6 +15,7 @@ import {
   stringSchema,
   validateFields,
 } from '../field-schemas.ts'
+import { ROW_DAMAGE_KINDS } from '../server/damageable-store.ts'
 import { ALL_FAULT_KINDS, COORDINATOR_DATA_LOSS_FAULT_KINDS } from './kinds.ts'
 import { FILE_LOSSES } from './lost-files.ts'
 
@@ -120,6 +121,14 @@ const fault = v.variant('type', [
   v.object({ type: v.literal('hung-disk'), target, forMs: nonNegativeSchema }),
   v.object({ type: v.literal('full-disk'), target, forMs: nonNegativeSchema, downMs: nonNegativeSchema }),
   v.object({ type: v.literal('bit-rot'), target, downMs: nonNegativeSchema }),
+  // A scrub finds the row after `forMs`, unless it is met earlier. A row that is read only when the store is
+  // opened is met by a restart.
+  v.object({
+    type: v.literal('damaged-row'),
+    target,
+    row: v.picklist(ROW_DAMAGE_KINDS),
+    forMs: nonNegativeSchema,
+  }),
   // The target's files are copied now. After `copyAgeMs` it dies, alone or with others, and loses files. The
   // processes return in any order within `spreadMs`.
   v.object({

@@ -10,7 +10,8 @@ export type RedisCommandWithArguments = readonly string[]
 export type RespReply = string | readonly RespReply[]
 
 export const RESP_NULL = '_'
-const REFUSAL = /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot) /
+const REFUSAL =
+  /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot|ERR a row) /
 
 export const encodeRequest = (words: RedisCommandWithArguments): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { createReplica } from '../../chain/extensions.ts'
 import { step } from '../../chain/step.ts'
 import { ScenarioWorld } from '../support/scenario-world.ts'
+import { DAMAGE_STORIES } from './damage-stories.ts'
 
 function run(world: ScenarioWorld, ...commands: string[]): string {
   return commands.map((command) => world.run(command)).join('\n')
@@ -17,7 +18,9 @@ test('the only copy deletes its other expired keys, and keeps the damaged one', 
 test('a damaged index of expiries stops neither the writes nor the expiry of a key that is read', () => {
   const world = new ScenarioWorld()
   run(world, 'cluster n1', 'write n1 put a 1 ttl=50', 'settle', 'damage-row n1 expiry a')
-  expect(run(world, 'tick 100', 'tick 100').trim()).toBe('n1 is damaged: a row fails its checksum\nn1 reports member epoch=1 damaged')
+  expect(run(world, 'tick 100', 'tick 100').trim()).toBe(
+    'n1 is damaged: a row fails its checksum\nn1 reports member epoch=1 damaged',
+  )
   expect(run(world, 'read n1 a as read', 'write n1 put b 2 as write', 'settle')).toMatch(
     /answers write written[\s\S]*answers read \S*none|answers read \S*none[\s\S]*answers write written/,
   )
@@ -72,10 +75,4 @@ test('a joiner that loses rows of two snapshots in a row finds itself damaged, a
   expect(run(world, 'tick 100', 'settle', 'tick 100')).not.toContain('link-request')
 })
 
-test('DamageStaysLocal: the content of a damaged row reaches no other store', () => {
-  const world = new ScenarioWorld()
-  run(world, 'cluster n1 n2 + n3 retainedBytesMax=1', 'write n1 put a 1', 'write n1 put b 2', 'settle')
-  run(world, 'damage-row n2 item a', 'config n1 n2 joining n3', 'tell')
-  expect(run(world, 'settle')).toBe('n2 is damaged: a row fails its checksum\nn2 reports member epoch=2 damaged')
-  expect(run(world, 'show n3')).toContain('keys=0')
-})
+test.each(Object.entries(DAMAGE_STORIES))('%s', (_, story) => story())

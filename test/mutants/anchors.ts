@@ -7,7 +7,10 @@ import { join } from 'node:path'
 import { type ESTree, parseSync } from 'rolldown/utils'
 
 /** The folders of the code that is deployed. */
-const FOLDERS = 'chain client coordinator protocol redis replication runtime server transport'.split(' ')
+const FOLDERS = [
+  ...'chain client coordinator protocol redis replication runtime server transport'.split(' '),
+  'sim/server', // the simulated store checks its rows in place of the checksums
+]
 
 const MARK = /\/\/ Mutant: (.*)/g
 const namesIn = (mark: RegExpMatchArray) => mark[1]?.split(', ') ?? []

@@ -1,4 +1,5 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
+import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
 import { ABD_STORIES } from '../replication/abd/abd-stories.ts'
 import { HERMES_STORIES } from '../replication/hermes/hermes-stories.ts'
@@ -13,6 +14,7 @@ const stories = [
   LEASE_STORIES,
   CARRIER_STORIES,
   restoreStories('craq'),
+  DAMAGE_STORIES,
   SESSION_STORIES,
   PRIMARY_BACKUP_STORIES,
   QUORUM_STORIES,

@@ -1,0 +1,17 @@
+/** The rules about damaged rows (docs/architecture/damage.md), and how to disable each. */
+import type { BreakableRule } from './rule.ts'
+
+export const BREAKABLE_DAMAGE_RULES = {
+  'damaged-rows-read': {
+    rule: 'a row is checked before a read returns it or a write uses it',
+    mutant: { change: 'remove', noticed: { seed: 14, faults: 'damaged-row' } },
+  },
+  'damaged-rows-copied': {
+    rule: 'a row is checked before a join or a slot move copies it',
+    mutant: { change: () => false, noticed: { story: 'DamageStaysLocal: a join' } },
+  },
+  'joins-unchecked': {
+    rule: 'a joiner compares its number of rows with that of the sender',
+    mutant: { change: () => true, noticed: { story: 'a join that lacks a row' } },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>
