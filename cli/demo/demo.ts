@@ -1,5 +1,6 @@
 /**
- * The demo: it loads real data into a cluster, kills and slows down its members, and counts what was lost.
+ * The demo: it loads real data into a cluster, kills, slows down and damages its members, and counts what was
+ * lost.
  */
 
 import { existsSync, mkdtempSync, readdirSync } from 'node:fs'
@@ -103,7 +104,7 @@ async function story(cluster: LocalCluster, cities: readonly CityRecord[]): Prom
     const load = new DemoWorkload(clients, cities)
     load.start(PAIRS_PER_CLIENT)
     printToStdout(`${CLIENTS} clients now read and write all the time, while we:`)
-    for await (const { what, suffer } of generateDemoFaults(cluster)) {
+    for await (const { what, suffer } of generateDemoFaults(cluster, clients[0])) {
       await sleep(CALM_MS)
       process.stdout.write(formatFaultLabel(what))
       const { cost, result: remark } = await load.measure(suffer)

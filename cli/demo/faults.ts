@@ -1,7 +1,10 @@
 /** The faults of the demo. Each one ends when the cluster is complete again. */
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '../../client/index.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
+import { flipBitInStore } from './flip-bit.ts'
 
 export interface DemoFault {
   /** Says what happens, in a few words. */
@@ -17,9 +20,17 @@ const SLOWER_TIMES = 20
 const RUN_MS = 10
 /** The demo goes on after this time, even if the slow member is still in the chain. */
 const REMOVED_WITHIN_MS = 20_000
+/** A rebuild takes seconds. This only ends a demo that is stuck. */
+const REBUILT_WITHIN_MS = 600_000
+const BALANCE = 'balance=1000'
+/**
+ * The value in which a bit flips is padded to this size. LMDB then gives it pages of its own, which other
+ * writes do not move, and no server keeps it in its cache.
+ */
+const BALANCE_BYTES = 32 * 1024
 
 /** Chooses one fault after another, each from the chain as the fault before has left it. */
-export async function* generateDemoFaults(cluster: LocalCluster): AsyncGenerator<DemoFault> {
+export async function* generateDemoFaults(cluster: LocalCluster, client: Client): AsyncGenerator<DemoFault> {
   const memberAt = async (position: number) => {
     const member = (await cluster.chain())?.members.at(position)
     if (member === undefined) throw new Error(`the chain is incomplete; logs are in ${cluster.logDirectory}`)
@@ -36,6 +47,24 @@ export async function* generateDemoFaults(cluster: LocalCluster): AsyncGenerator
     what: `make ${slow} ${SLOWER_TIMES} times slower`,
     suffer: () => throttle(cluster, { slow, witness }),
   }
+  const damaged = await memberAt(1)
+  yield { what: `flip a bit on ${damaged}'s disk`, suffer: () => flipBit(cluster, damaged, client) }
+}
+
+/** Flips a bit of a value in a member's file, and reads that key until the member has been rebuilt. */
+async function flipBit(cluster: LocalCluster, name: string, client: Client): Promise<string> {
+  const store = join(cluster.dataDirectory(name), 'chains', 'c0')
+  await client.put('balance', BALANCE.padEnd(BALANCE_BYTES))
+  const isRebuilt = async () => {
+    const read = (await client.get('balance'))?.text().trimEnd()
+    if (read !== BALANCE) throw new Error(`${BALANCE} was read as ${read}`)
+    return (await cluster.serverStatus(name))?.damage?.repairs === 1
+  }
+  const wasFlipped = await becomes(async () => flipBitInStore(store, BALANCE, BALANCE.indexOf('1')), 60_000)
+  if (!wasFlipped || !(await becomes(isRebuilt, REBUILT_WITHIN_MS)))
+    throw new Error(`${name} was not rebuilt; logs are in ${cluster.logDirectory}`)
+  await cluster.untilWhole()
+  return `Its ${BALANCE} became 9000, which nobody read. ${name} was rebuilt from the others.`
 }
 
 async function kill(cluster: LocalCluster, names: readonly string[], downMs: number): Promise<undefined> {

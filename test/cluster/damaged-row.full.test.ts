@@ -1,0 +1,82 @@
+/** One bit flips in the file of one member after another, on real processes (docs/architecture/damage.md). */
+import { execFile } from 'node:child_process'
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, test } from 'vitest'
+import { flipBitInStore } from '../../cli/demo/flip-bit.ts'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import { builtEntry, memberAt, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
+import { RedisWire } from '../support/redis-wire.ts'
+
+async function untilRepaired(cluster: LocalCluster, name: string, repairs: number): Promise<void> {
+  await until(
+    `${name} is rebuilt`,
+    async () => (await cluster.serverStatus(name))?.damage?.repairs === repairs,
+  )
+  await cluster.untilWhole()
+  expect((await cluster.serverStatus(name))?.damage).toMatchObject({ marks: [], aside: [] })
+}
+
+test(
+  'a flipped bit is never served, used or saved, and its member is rebuilt',
+  () =>
+    withCluster({ redis: 'proxy' }, async ({ cluster, connect }) => {
+      const client = await connect()
+      const values = { head: '123456789', middle: 'balance=1000', tail: 'balance=2000' }
+      // The byte before a value is the highest of its expiry time. The flip would make the key look expired.
+      const offsets = { head: -1, middle: 'balance='.length, tail: 'balance='.length }
+      for (const [key, value] of Object.entries(values)) await client.put(key, value)
+      const repairs = new Map<string, number>()
+      const damage = async (position: keyof typeof values, meet: (name: string) => Promise<void>) => {
+        const name = await memberAt(cluster, position)
+        const store = join(cluster.dataDirectory(name), 'chains', 'c0')
+        await until(`${name} has the value in its file`, () =>
+          flipBitInStore(store, values[position], offsets[position]),
+        )
+        await meet(name)
+        repairs.set(name, (repairs.get(name) ?? 0) + 1)
+        await untilRepaired(cluster, name, repairs.get(name) ?? 0)
+      }
+
+      await damage('head', async () => expect(await client.increment('head')).toBe(123_456_790))
+      await damage('middle', async (name) => {
+        const redis = await RedisWire.open(cluster.redisPort(name))
+        expect(await redis.ask('GET', 'middle')).toBe('$12\r\nbalance=1000\r\n')
+        redis.close()
+      })
+      await damage('tail', async () => {
+        const file = join(cluster.options.directory, 'backup')
+        const servers = cluster.clientServers.join(',')
+        await promisify(execFile)(process.execPath, [builtEntry(), 'backup', file, '--servers', servers])
+        expect(fs.readFileSync(file, 'latin1')).toContain('balance=2000')
+        for (let read = 0; read < 30; read++) expect((await client.get('tail'))?.text()).toBe('balance=2000')
+      })
+
+      // Each server now answers by itself, from a store that was rebuilt or has been the source of one.
+      for (const { name } of cluster.servers) {
+        const redis = await RedisWire.open(cluster.redisPort(name))
+        expect(await redis.ask('MGET', 'head', 'middle', 'tail')).toMatch(/123456790.*=1000.*=2000/s)
+        redis.close()
+      }
+    }),
+  STORY_TIMEOUT_MS,
+)
+
+test(
+  'a member whose store cannot be opened starts, sets it aside, and is rebuilt',
+  () =>
+    withCluster({}, async ({ cluster, connect }) => {
+      const client = await connect()
+      await client.put('key', 'value')
+      const name = await memberAt(cluster, 'middle')
+      await cluster.process(name).stop()
+      expect(flipBitInStore(join(cluster.dataDirectory(name), 'chains', 'c0'), '"memberEpoch":', 1)).toBe(
+        true,
+      )
+      cluster.process(name).start()
+      await untilRepaired(cluster, name, 1)
+      expect((await client.get('key'))?.text()).toBe('value')
+    }),
+  STORY_TIMEOUT_MS,
+)
