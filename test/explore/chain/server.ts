@@ -159,6 +159,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       confirmedAt: 'skip', // it matters only for a measured distance
       limits: 'skip',
       hooks: 'skip',
+      includes: 'skip', // the filter of a recount follows from its name
       progress: 'skip', // the progress of a slot move is never reported here
       cleanShift: 'skip', // derived from the log and the store
       programRunner: 'skip', // this model runs no scripts or other programs
