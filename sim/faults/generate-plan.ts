@@ -381,7 +381,8 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     dying: context.rng.pick(['target', 'servers', 'servers', 'all'] as const),
     copyAgeMs: forMs(context, 100, 8_000),
     downMs: forMs(context, 10, 3_000),
-    spreadMs: forMs(context, 10, 7_000),
+    // Often the sessions end before the last processes return.
+    spreadMs: forMs(context, context.sessionTimeoutMs / 2, context.sessionTimeoutMs * 3),
   }),
   'clock-rate': (context) => ({
     type: 'clock-rate',

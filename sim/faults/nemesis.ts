@@ -593,8 +593,11 @@ export class NemesisFaultInjector {
       // A tree that was lost is rebuilt from what the servers remember, so their files must be whole for that.
       if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server))
         return this.#spare(name)
-      for (const one of new Set([name, ...others]))
-        this.#crash(one, Math.round(downMs + spreadMs * rng.fraction()))
+      const returnsFirst = rng.chance(0.5)
+      for (const one of new Set([name, ...others])) {
+        const share = returnsFirst ? Number(one !== name && this.#isServer(one)) : rng.fraction()
+        this.#crash(one, Math.round(downMs + spreadMs * share))
+      }
       loseFiles(server, loss, copy, rng)
       this.#cluster.atlas.onFilesLost(server)
     })
