@@ -75,4 +75,5 @@ test('a joiner that loses rows of two snapshots in a row finds itself damaged, a
   expect(run(world, 'tick 100', 'settle', 'tick 100')).not.toContain('link-request')
 })
 
+// The store asserts DamageStaysLocal while these joins run.
 test.each(Object.entries(DAMAGE_STORIES))('%s', (_, story) => story())
