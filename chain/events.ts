@@ -24,6 +24,7 @@ import type {
   Seq,
   ServerId,
 } from '../protocol/ids.ts'
+import type { MemberSpaceLimit } from '../protocol/space.ts'
 
 /**
  * The holder of a delegation, which is the right to answer reads of a key from a client's cache. It names the
@@ -127,6 +128,8 @@ export type ReplicaEvent =
   | { readonly type: 'peer-down'; readonly server: ServerId; readonly unreadable?: DecodeFailure }
   /** The disk has failed or is full, so nothing more may be acknowledged. */
   | { readonly type: 'storage-failed'; readonly reason: string }
+  /** The limits that this server's disk sets for the chain have changed. Null means that there are none. */
+  | { readonly type: 'space'; readonly limit: MemberSpaceLimit | null }
   /** The server has found this replica's store or log damaged. */
   | { readonly type: 'damaged'; readonly reason: string }
   /**
@@ -137,7 +140,7 @@ export type ReplicaEvent =
 
 export type ReplicaExtensionEvent = Extract<
   ReplicaEvent,
-  { type: 'lease' | 'returned' | 'changes' | 'store-flushed' }
+  { type: 'lease' | 'returned' | 'changes' | 'store-flushed' | 'space' }
 >
 
 const CORE_MESSAGES = [

@@ -100,6 +100,17 @@ import {
   requestSlotsPage,
 } from './slots/slot-target.ts'
 import { newestSeqToVersionOffset, refreshCleanSeqToVersionOffset } from './slots/version-clock.ts'
+import {
+  abandonJoinWithoutSpace,
+  adoptSpaceLimits,
+  holdWriteIfWindowFull,
+  newSpaceLimits,
+  outcomeWithinSpace,
+  releaseHeldWrites,
+  setOtherSpaceLimits,
+  setOwnSpaceLimit,
+  withSpaceLimits,
+} from './space/space-limits.ts'
 import { isMemberOrJoiner, newReplicaState, type Replica, type ReplicaCoreOptions } from './state.ts'
 import { passesEpochFence } from './step.ts'
 import { answerWeakReadsAfterCatchUp, onWeakRead, timeOutWeakReads } from './weak-reads/weak-reads.ts'
@@ -128,6 +139,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     scrub: newScrubState(),
     leavingSince: null,
     parked: [],
+    space: newSpaceLimits(),
   })
 }
 
@@ -143,6 +155,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       holdWriteWhileLeaving(replica, write)
       return false
     }
+    if (holdWriteIfWindowFull(replica, write, out)) return false
     return !isRefused(write, validateWriteOrder(replica, identity), out)
   },
 
@@ -151,6 +164,13 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   admitVersion: (replica, newest) => !isExpired(newest, replica.wallMs),
 
   runProgram: runProgramAtHead,
+
+  amendOutcome(replica, write, evaluated, out) {
+    const outcome = outcomeWithinSpace(replica, evaluated)
+    if ('writes' in outcome) return outcome
+    out.reply(write.request, outcome)
+    return null
+  },
 
   admitOutcome(replica, write, { writes, result }, context, out) {
     const { identity, owner, command } = write
@@ -206,6 +226,12 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     flagIfLogHasDirtyCollectionParts(replica)
   },
 
+  // Hooks for acks.
+
+  extendAck: withSpaceLimits,
+
+  onAck: (replica, ack) => setOtherSpaceLimits(replica, ack.space),
+
   // Hooks of the read path.
 
   admitRead(replica, read, out) {
@@ -260,6 +286,8 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
         return onCacheDelegationReturned(replica, event.key, event.holder, out)
       case 'store-flushed':
         return markSlotMoveDurableIfFlushed(replica)
+      case 'space':
+        return setOwnSpaceLimit(replica, event.limit)
       default:
         return unreachable(event)
     }
@@ -312,6 +340,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   },
 
   beforeFlush(replica, out) {
+    releaseHeldWrites(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)
     answerChangefeedRequests(replica, out)
     advanceReadsOfExpiredKeys(replica, out, onRead)
@@ -319,6 +348,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     runUnlessDamaged(replica, out, continueSlotCleanupIfIdle)
     runUnlessDamaged(replica, out, handOverSlotsIfOrdered)
     runScrub(replica, out)
+    abandonJoinWithoutSpace(replica, out)
   },
 
   afterFlush(replica, out) {
@@ -347,6 +377,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     endRecountsOfOtherMoves(replica)
     replica.expiry.verdicts.askAnew()
     resetBackgroundWorkProgress(replica)
+    adoptSpaceLimits(replica)
     redirectUnservableParkedRequests(replica, out)
   },
 

@@ -5,6 +5,7 @@
  */
 
 import type { ChainConfig } from '../protocol/chain-config.ts'
+import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { ProgramCall, ReadCommand, ReadResult, VersionedValue } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
@@ -19,6 +20,8 @@ import type {
   ReplicaExtensionEvent,
   ReplicaOutbox,
 } from './events.ts'
+
+type Ack = Extract<ChainMessage, { type: 'ack' }>
 
 /** An entry that has no position in the log yet. */
 export type ProposedEntry = Omit<Entry, 'epoch' | 'seq'>
@@ -59,6 +62,13 @@ export interface ReplicaExtensionHooks<Replica> {
     call: ProgramCall,
     context: WriteEvaluationContext,
   ): ReturnType<EvaluationContext['call']>
+  /** Returns the outcome of an evaluated write, or another one that takes its place. Null ends the write. */
+  amendOutcome(
+    replica: Replica,
+    write: ClientWrite,
+    outcome: CommandOutcome,
+    out: ReplicaOutbox,
+  ): CommandOutcome | null
   /**
    * Decides whether an evaluated write is appended to the log. @returns the change to append, with the
    * outcome's writes.
@@ -91,6 +101,12 @@ export interface ReplicaExtensionHooks<Replica> {
   neededAfter(replica: Replica): Seq | null
   /** Called after the log was truncated, reset, or recovered from the disk. */
   onLogReplaced(replica: Replica): void
+
+  // Acks.
+  /** Returns the ack for the predecessor, with the fields that extensions add to it. */
+  extendAck(replica: Replica, ack: Ack): Ack
+  /** Called with each ack of the successor. */
+  onAck(replica: Replica, ack: Ack): void
 
   // Reads.
   /**

@@ -117,6 +117,7 @@ export function onAck(replica: Replica, from: ServerId, message: Ack, out: Repli
   const { downstream } = replica
   if (downstream === null || downstream.server !== from || downstream.attempt !== message.attempt) return
   updateLinkFromAck(replica, downstream, message)
+  replica.hooks.onAck(replica, message)
   downstream.commit = asSeq(Math.max(downstream.commit, message.commit))
   // The tail's downstream neighbour is a joining replica. Its ack only repeats the commit point that the tail
   // sent, so the tail learns nothing from it.

@@ -111,7 +111,7 @@ export function sendAck(replica: Replica, out: ReplicaOutbox): void {
     log.last - upstream.ackedReceived >= ACK_EVERY ||
     log.addedBytes - upstream.ackedBytes >= limits.appendBytesMax
   if (!news && !window && !upstream.ackWanted) return
-  out.send(upstream.server, {
+  const ack = replica.hooks.extendAck(replica, {
     type: 'ack',
     epoch: config.epoch,
     attempt: upstream.attempt,
@@ -121,6 +121,7 @@ export function sendAck(replica: Replica, out: ReplicaOutbox): void {
     belowMs: Math.floor(roundTripToTailMs(replica)),
     readsPerSecond: readsPerSecondFromHereToTail(replica),
   })
+  out.send(upstream.server, ack)
   upstream.ackedCommit = log.commit.seq
   upstream.ackedReceived = log.last
   upstream.ackedBytes = log.addedBytes

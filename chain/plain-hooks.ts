@@ -13,6 +13,7 @@ export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
   versionShift: () => 0,
   admitVersion: () => true,
   runProgram: () => ({ writes: [], reply: new Uint8Array(0) }),
+  amendOutcome: (_replica, _write, outcome) => outcome,
   admitOutcome: (_replica, _write, { writes }) => ({ origin: null, writes, sessions: null }),
   entryOf: (_replica, epoch, seq, change) => ({ epoch, seq, ...change }),
 
@@ -21,6 +22,9 @@ export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
   onCommit: doNothing,
   neededAfter: () => null,
   onLogReplaced: doNothing,
+
+  extendAck: (_replica, ack) => ack,
+  onAck: doNothing,
 
   admitRead: () => true,
   admitCleanRead: (replica) => replica.log.commit.seq,

@@ -43,7 +43,8 @@ function evaluateAndAppend(replica: Replica, write: ClientWrite, out: ReplicaOut
   if (!hooks.admitWrite(replica, write, out)) return
 
   const context = new HeadContext(replica, write)
-  const outcome = evaluateWriteCommand(write.command, context)
+  const outcome = hooks.amendOutcome(replica, write, evaluateWriteCommand(write.command, context), out)
+  if (outcome === null) return
   const change = hooks.admitOutcome(replica, write, outcome, context, out)
   if (change === null) return
 

@@ -43,7 +43,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} has hardly any room
-          action: Make room before writes fail.
+          action: Delete keys, or enlarge the disk. See "Disk full or failing" in docs/OPERATIONS.md.
+      - alert: CatenaryDiskShort
+        expr: catenary_disk_short == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The disk of {{ $labels.instance }} is running out of room
+          action: Delete keys or enlarge the disk, before writes are refused.
       - alert: CatenaryOtherCluster
         expr: catenary_other_cluster == 1
         labels: { severity: critical }

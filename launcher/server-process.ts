@@ -37,6 +37,7 @@ import {
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import { ProcessTlsCertificates, type TlsFilePaths } from '../runtime/security/tls.ts'
 import { type DataDirectory, openDataDirectory } from '../runtime/storage/data-directory.ts'
+import { RestartWithRoom } from '../runtime/storage/restart-with-room.ts'
 import { Compactor } from '../server/compaction/compactor.ts'
 import type { DataServer } from '../server/data-server.ts'
 import type { ReplicationProtocol } from '../server/hosting/replica-host.ts'
@@ -113,12 +114,31 @@ export interface RunningDataServer {
 
 /**
  * Starts a data server. Resolves once it listens. It takes part in chains when the manager gives it one.
+ * If its disk runs full to the last byte, it starts anew when there is room.
  *
  * @throws if the directory is another server's, a port is taken, the log is damaged and the protocol cannot
  * rebuild a member, or SIGTERM came first.
  */
 export async function startDataServerInThisProcess(
   options: ServerProcessOptions,
+): Promise<RunningDataServer> {
+  let newest: RunningDataServer
+  const restarts = new RestartWithRoom({
+    path: options.dataPath,
+    logger: options.logger,
+    start: async (onFailure) => {
+      newest = await startParts(options, onFailure)
+      return newest
+    },
+    onFatal: crashOnBug,
+  })
+  const { ports } = await restarts.running
+  return { ports, status: () => newest.status(), stop: () => restarts.stop() }
+}
+
+async function startParts(
+  options: ServerProcessOptions,
+  onFailure: (error: Error) => void,
 ): Promise<RunningDataServer> {
   const { id, logger } = options
   checkOptions(options)
@@ -166,7 +186,10 @@ export async function startDataServerInThisProcess(
     onHealth: (report) => membership?.reportHealth(report) === true,
     onReader: (isCaching) => membership?.noteReader(isCaching),
     onUnknownServer: (server) => membership?.meet(server),
-    onStorageFailed: () => void membership?.abandon(),
+    onStorageFailed: (error) => {
+      void membership?.abandon()
+      onFailure(error)
+    },
   })
   const http: HttpListener = await openServerHttpListener({
     server,

@@ -3,6 +3,7 @@ import type { VersionedValue } from './commands.ts'
 import type { Entry, EntryOriginRequest } from './entry.ts'
 import type { ChainId, Epoch, Incarnation, Key, LogPosition, Millis, Seq, SessionId } from './ids.ts'
 import type { ScrubProgress, ScrubRange, ScrubSummary } from './scrub.ts'
+import type { MemberSpaceLimit } from './space.ts'
 
 /**
  * All messages between the replicas of a chain. Each message carries its sender's epoch. If that is lower
@@ -107,6 +108,8 @@ export type ChainMessage =
       readonly belowMs: number
       /** The rate of reads at the sender and at all members after it. Only group commit uses it. */
       readonly readsPerSecond: number
+      /** The limits that the disks of the sender and of the members after it set. Absent if there are none. */
+      readonly space?: readonly MemberSpaceLimit[]
     }
   /**
    * One page of a snapshot, which copies a replica's data to its successor. Each page is read from the

@@ -18,6 +18,7 @@ import {
 } from './replication.ts'
 import { placementSchema, type SitePlacement } from './site-placement.ts'
 import { SLOT_COUNT } from './slots.ts'
+import type { RegisteredSpace } from './space.ts'
 
 /**
  * The settings for when a replica counts a log entry as durable: after it is synced to disk (`sync`), or
@@ -221,6 +222,8 @@ export interface ServerRegistration {
    * Default: false.
    */
   readonly full?: boolean
+  /** The room on the server's disk. Absent until the server has measured it. */
+  readonly space?: RegisteredSpace
   /** The newest protocol version that the server supports. Read it with `protocolVersionOf`. */
   readonly protocolVersion?: number
 }

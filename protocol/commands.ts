@@ -231,8 +231,8 @@ export interface ChangefeedSlotMove {
   readonly upTo: Seq | null
 }
 
-/** Why a command cannot be applied to the current value of its key. */
-type Refusal = 'NOT_A_NUMBER' | 'TOO_LARGE' | 'WRONG_TYPE' | 'WRONG_CHAIN'
+/** Why a command cannot be applied to the current value of its key, or to the store as it is now. */
+type Refusal = 'NOT_A_NUMBER' | 'TOO_LARGE' | 'WRONG_TYPE' | 'WRONG_CHAIN' | 'DISK_FULL'
 
 /**
  * The answer to a write. `version` is the seq of its entry, or 0 if it needed none (deleting an absent key).

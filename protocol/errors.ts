@@ -31,6 +31,8 @@ export const ERRORS = {
    * itself.
    */
   OUT_OF_ORDER: { outcome: 'definite', retry: 'after-earlier' },
+  /** The disk of a member is full, and the write would need more room. Reads and deletes still work. */
+  DISK_FULL: { outcome: 'definite', retry: 'never' },
   STORAGE_FAILED: { outcome: 'indefinite', retry: 'if-idempotent' },
   /** A row that the request needs is damaged, and no other server has a whole copy. */
   DAMAGED: { outcome: 'definite', retry: 'never' },

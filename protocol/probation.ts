@@ -3,7 +3,7 @@ import type { ChainId, ServerId } from './ids.ts'
 import { chainIdSchema, countSchema, type Schema, serverIdSchema } from './json.ts'
 
 /** The reasons for which the manager takes a running server out of a chain. */
-export const DEMOTION_CAUSES = ['slow', 'hung', 'unreachable'] as const
+export const DEMOTION_CAUSES = ['slow', 'hung', 'unreachable', 'full'] as const
 export type DemotionCause = (typeof DEMOTION_CAUSES)[number]
 
 /** A server's last demotion from one chain. The manager stores these in the znode `/catenary/probations`. */

@@ -10,6 +10,7 @@ import { chainConfigSchema, joinerSchema, memberSchema } from './chain-config.ts
 import { clusterOptionsSchema, DURABILITY_MODES } from './cluster.ts'
 import { healthReportSchema } from './health.ts'
 import { chainIdSchema, incarnationSchema, portSchema, type SchemaOutput, serverIdSchema } from './json.ts'
+import { SPACE_LEVELS } from './space.ts'
 
 const number = v.number()
 const flag = v.boolean()
@@ -162,6 +163,16 @@ export function msWithoutScrub(
 /** Free disk space. A server with less than `reserveBytes` free accepts no further chain. */
 export const diskSpaceSchema = v.object({ freeBytes: number, reserveBytes: number })
 
+/** The room on a data server's disk, for the store that has the least (docs/architecture/space.md). */
+export type SpaceStatus = SchemaOutput<typeof spaceStatusSchema>
+const spaceStatusSchema = v.object({
+  level: v.picklist(SPACE_LEVELS),
+  /** How much the data may grow before writes are refused. Free pages of the store count. */
+  roomBytes: number,
+  /** Whether an operator should make room soon. */
+  isShort: flag,
+})
+
 /**
  * A note for operators, in which the chain manager explains what it is waiting for before it can change this
  * chain. A note with `isProgress` describes work that goes well, and is not a problem.
@@ -243,6 +254,7 @@ export const dataServerStatusSchema = v.object({
   unsyncedRecords: number,
   disk: v.nullable(diskSpaceSchema),
   isFull: flag,
+  space: optional(v.nullable(spaceStatusSchema)),
   damage: optional(damageStatusSchema),
 
   /** What the server has measured about its disk, its event loop and its links. */

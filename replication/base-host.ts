@@ -4,7 +4,6 @@ import { DamagedRowError } from '../chain/store/clean-store.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
 import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../protocol/commands.ts'
-import { entryBytes } from '../protocol/entry.ts'
 import {
   asEpoch,
   asSeq,
@@ -21,6 +20,7 @@ import type { ReplicaStatus } from '../protocol/status.ts'
 import type { DataServerComponents } from '../server/context.ts'
 import type { ReplicaHost, ReplicaHostEvent, ReplicaHostOptions } from '../server/hosting/replica-host.ts'
 import type { DeferredApplyStore } from '../server/storage/deferred-store.ts'
+import { estimateRecordBytes } from '../server/storage/unflushed-records.ts'
 
 /** Converts a protocol's messages to and from the messages that servers exchange. */
 export interface MessageCodec<Message> {
@@ -196,7 +196,9 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
 
   /** Appends to the write-ahead log. A `durable` event follows. */
   persist(record: WriteAheadLogRecord): void {
-    if (record.type === 'entry') this.server.scheduler.spendBytes(ENTRY_COPIES * entryBytes(record.entry))
+    const bytes = estimateRecordBytes(record)
+    if (record.type === 'entry') this.server.scheduler.spendBytes(ENTRY_COPIES * bytes)
+    this.server.space.spend(bytes)
     this.server.log.append(this.chain, record)
   }
 

@@ -46,6 +46,7 @@ import type {
 } from '../protocol/orders.ts'
 import { type ServerDemotionRecord, serverDemotionRecordSchema } from '../protocol/probation.ts'
 import { mergeRanges } from '../protocol/slots.ts'
+import { registeredSpaceSchema } from '../protocol/space.ts'
 
 export const CLUSTER_ROOT_PATH = '/catenary'
 
@@ -180,6 +181,7 @@ const registrationSchema: Schema<ServerRegistration> = lenientObjectSchema({
   followedTimeoutMs: optionalIfValid(countSchema),
   draining: v.fallback(v.boolean(), false),
   full: optionalIfValid(v.literal(true)),
+  space: optionalIfValid(registeredSpaceSchema),
   protocolVersion: optionalIfValid(countSchema),
 })
 

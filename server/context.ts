@@ -24,6 +24,7 @@ import type { IncomingMessageDispatcher } from './network/incoming.ts'
 import type { OutgoingMessageBatcher } from './network/outgoing.ts'
 import type { PeerRouter } from './network/peers.ts'
 import type { ClientWorkScheduler } from './scheduler.ts'
+import type { SpaceMonitor } from './space/space-monitor.ts'
 import type { ChainWalManager, WalDurabilitySetting } from './storage/chain-log.ts'
 
 /**
@@ -55,6 +56,8 @@ export interface DataServerComponents {
   readonly configs: ChainConfigReceiver
   /** Measures the disk, the event loop and the links to other servers, for the manager. */
   readonly health: HealthMonitor
+  /** Watches the room on the disk, so that the chains stop growing before it is full. */
+  readonly space: SpaceMonitor
   /** Limits the bytes that all chains together have in flight to another server. */
   readonly shares: ChainSendQuotas
   /** Decodes what servers and native clients send. */

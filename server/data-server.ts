@@ -11,6 +11,7 @@ import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } f
 import type { ChainStatusNote } from '../protocol/orders.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { Address } from '../protocol/transport.ts'
+import { isOutOfSpaceError } from '../runtime/storage/reserve.ts'
 import { CacheDelegationRelay } from './clients/delegations.ts'
 import { collectLatenciesAndFailures } from './clients/listener-times.ts'
 import { InProcessRequests } from './clients/local-calls.ts'
@@ -31,6 +32,7 @@ import { IncomingMessageDispatcher } from './network/incoming.ts'
 import { OutgoingMessageBatcher } from './network/outgoing.ts'
 import { PeerRouter } from './network/peers.ts'
 import { ClientWorkScheduler } from './scheduler.ts'
+import { SpaceMonitor } from './space/space-monitor.ts'
 import { ChainWalManager, WalDurabilitySetting } from './storage/chain-log.ts'
 
 const DONE = Promise.resolve()
@@ -47,6 +49,7 @@ export class DataServer implements DataServerComponents {
   readonly scrubs: ScrubDriver
   readonly configs: ChainConfigReceiver
   readonly health: HealthMonitor
+  readonly space: SpaceMonitor
   readonly shares: ChainSendQuotas
   readonly incoming: IncomingMessageDispatcher
   readonly outgoing: OutgoingMessageBatcher
@@ -88,6 +91,7 @@ export class DataServer implements DataServerComponents {
     this.scrubs = new ScrubDriver(this)
     this.configs = new ChainConfigReceiver(this)
     this.health = new HealthMonitor(this)
+    this.space = new SpaceMonitor(this)
     this.shares = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
     this.incoming = new IncomingMessageDispatcher(this)
     this.outgoing = new OutgoingMessageBatcher((bytes) => this.scheduler.spendBytes(bytes))
@@ -117,6 +121,7 @@ export class DataServer implements DataServerComponents {
   listen(carrier: MessageSender, address: Address | null): void {
     this.outgoing.carrier = carrier
     this.#address = address
+    this.space.look()
     this.iteration.startTicks()
   }
 
@@ -129,7 +134,12 @@ export class DataServer implements DataServerComponents {
     this.iteration.endLast()
     this.#isClosed = true
     await this.outgoing.carrier.close()
-    if (this.#storageError === null) for (const { store } of this.replicas.values()) await store.close()
+    // After a failure, a store may be unable to write its changes. The log still has them.
+    const onError = (error: unknown) => {
+      if (this.#storageError === null) throw error
+    }
+    const mayClose = this.#storageError === null || isOutOfSpaceError(this.#storageError)
+    if (mayClose) for (const { store } of this.replicas.values()) await store.close().catch(onError)
     await this.#wal.close()
   }
 
@@ -266,6 +276,7 @@ export class DataServer implements DataServerComponents {
       unsyncedRecords: this.#wal.lastPosition - this.#wal.durablePosition,
       disk: this.ports.disk?.() ?? null,
       isFull: this.isFull,
+      space: this.space.status,
       damage: this.damage.status,
       storage: this.#storageError === null ? 'ok' : this.#storageError.message,
       health: this.health.report,

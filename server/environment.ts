@@ -45,7 +45,9 @@ export interface DataServerEnvironment {
   /** Keeps damage marks and replaced stores. If absent, neither is kept. */
   readonly damage?: DamageStorage
   /** Describes the disk that holds all data. Absent: there is always room. */
-  disk?(): DiskSpace
+  readonly disk?: (() => DiskSpace) | undefined
+  /** The size of the write-ahead log on the disk. Default: 0. */
+  logBytes?(): number
   /** Writes and syncs a few bytes in the background, to test the disk. Absent: the disk is not probed. */
   probeDisk?(onEnded: () => void): void
   /** Whether any store is writing to the disk. Default: false. */

@@ -71,6 +71,7 @@ export class ServerIterationDriver {
     if (scheduler.isBehind && this.#touched.length > 0) this.#carryOut()
     scheduler.runWaiting()
     this.#server.damage.tellReplicas()
+    this.#server.space.lookIfDue()
     this.#isScheduled = false
     this.#carryOut()
     scheduler.endIteration()
@@ -156,6 +157,7 @@ export class ServerIterationDriver {
     for (const { store } of replicas.values()) store.catchUp()
     replicas.confirmDurable() // catches up if a slow store has delayed a confirmation
     scrubs.onTick(stepMs)
+    this.#server.space.look()
     replicas.stepAll({ type: 'tick' })
     replicas.forgetEntries()
     if (options.rests === false || !replicas.areIdle || scrubs.order !== null) this.#wake()

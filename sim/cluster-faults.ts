@@ -4,6 +4,8 @@ import { SLOT_COUNT, slotOfKey } from '../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
 import { UnrelatedSimCluster } from './foreign-cluster.ts'
 import type { MessageFaultRates } from './kernel/transport.ts'
+import { ReserveChecker } from './rules/reserve.ts'
+import { Violation } from './rules/violation.ts'
 
 export type FaultInjectorClusterAccess = ReturnType<typeof createFaultInjectorClusterAccess>
 
@@ -14,6 +16,7 @@ export type FaultInjectorClusterAccess = ReturnType<typeof createFaultInjectorCl
 export function createFaultInjectorClusterAccess(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
   const coordinator = (name: string) => cluster.coordinators.find((one) => one.name === name)
+  const reserves = new ReserveChecker()
   let other: UnrelatedSimCluster | null = null
   return {
     scheduler: cluster.scheduler,
@@ -77,6 +80,14 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
       if (!away) return other?.giveAddressesBack()
       other ??= new UnrelatedSimCluster(cluster)
       other.takeAddresses()
+    },
+    checkReserves: () => {
+      try {
+        reserves.check(cluster.servers, cluster.chains)
+      } catch (error) {
+        if (!(error instanceof Violation)) throw error
+        cluster.fail('invariant', error.message)
+      }
     },
     /** Makes a client send a burst of requests at once. */
     burst: (name: string, requests: number) => {

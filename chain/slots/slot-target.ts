@@ -14,6 +14,7 @@ import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
 import { beginRecount, WHOLE_STORE } from '../recovery/recount.ts'
+import { isSpaceWindowFull, memberShortOfSpace } from '../space/space-limits.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
@@ -54,6 +55,8 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   if (config === null || move?.to !== replica.chain || !isHead(replica) || !replica.serving) return
   const waits = slots.pageRequest !== null && nowMs - slots.pageRequest.askedAt < limits.retryMs
   if ((slots.pageRequest?.isOpen === true && waits) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
+  // Leave the last room on the disks to clients. The manager takes the move back if no room appears.
+  if (memberShortOfSpace(replica, 'low') !== null || isSpaceWindowFull(replica)) return
   // After a page with new keys, wait until that page has committed. So the copy slows down when clients keep
   // the servers busy. Do not wait after a page that only updates keys which were already copied, or the copy
   // might never catch up with the other chain's writes.

@@ -60,6 +60,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
  */
 export const isReplicaIdle = (replica: Replica): boolean =>
   replica.log.dirtyCount === 0 &&
+  replica.space.held.length === 0 &&
   replica.query === null &&
   replica.behindReads.length + replica.changefeed.waiting.length + replica.parked.length === 0 &&
   replica.expiry.verdicts.count === 0 &&

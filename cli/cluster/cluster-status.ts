@@ -4,6 +4,7 @@ import type { ServerStatus } from '../../client/index.ts'
 import type { ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainStatusNote } from '../../protocol/orders.ts'
+import { isSpaceAtOrBelow } from '../../protocol/space.ts'
 import type { DataServerStatus, HostedReplicaStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
 import { whyServerNotReady } from '../../server/status/readiness.ts'
@@ -226,6 +227,15 @@ const leaseText = (ms: number) => (ms > 0 ? `${(ms / 1000).toFixed(1)} s` : 'non
 
 export const MIB = 1024 * 1024
 
+function spaceAlarms({ server, space, replicas }: DataServerStatus): string[] {
+  if (!space?.isShort) return []
+  const room = `its disk has room for ${formatBinaryBytes(space.roomBytes)} more data`
+  if (!replicas.some(({ serving }) => serving)) return [`${server}: ${room}. Make room, or enlarge the disk`]
+  return isSpaceAtOrBelow(space.level, 'full')
+    ? [`${server}: its disk is full, so writes that need more room fail. Delete keys, or enlarge the disk`]
+    : [`${server}: ${room}. Delete keys or enlarge the disk, before writes fail`]
+}
+
 /** Lists the cluster's problems that an operator has to solve. */
 export function listClusterAlarms(
   chains: readonly ReportedChain[],
@@ -234,13 +244,10 @@ export function listClusterAlarms(
   const running = statusesOfAnsweringServers(servers)
   const alarms = withoutCoordinators(chains, running)
   for (const status of running) {
-    const { server, isFull, disk } = status
+    const { server } = status
     const unready = whyServerNotReady({ ...status, cluster: null })
     if (unready !== null) alarms.push(`${server} is not ready: ${unready}`)
-    if (isFull)
-      alarms.push(
-        `${server}: its disk has ${Math.round((disk?.freeBytes ?? 0) / MIB)} MiB free. It takes no further chain; make room before writes fail`,
-      )
+    alarms.push(...spaceAlarms(status))
     for (const { chain, file } of status.replicas)
       if (file?.compactionProblem && file.freeShare > 0.5)
         alarms.push(

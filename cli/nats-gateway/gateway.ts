@@ -65,6 +65,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   POSITION_LOST: 410,
   OVERLOADED: 429,
   TIMEOUT: 504,
+  DISK_FULL: 507,
 }
 const FEED_RETRY_MS = 1_000
 

@@ -25,6 +25,7 @@ import {
   cancelFaultyJoin,
   cancelLeaveOfLastHealthyMember,
   evictMemberBlockingCommits,
+  evictMemberLowOnSpace,
   evictSlowMember,
   replaceHungMembers,
 } from './health-rules.ts'
@@ -62,6 +63,7 @@ const RULES: readonly Rule[] = [
   tendJoiner,
   demoteFailed,
   evictSlowMember,
+  evictMemberLowOnSpace,
   addJoiner,
   drainMember,
   finishHeadToTailRotation,

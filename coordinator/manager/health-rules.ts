@@ -30,6 +30,7 @@ import { hasHungDisk, isChainStalled, registeredMembersNotLeaving } from './heal
 import { chooseRestorerForHungMembers, restoreChainFromMember } from './last-member.ts'
 import { beginRejoinProbation, SERVING_MEMBERS_MIN } from './probation.ts'
 import { describeSlowServer } from './slow-members.ts'
+import { findMemberLowOnSpace } from './space-rules.ts'
 
 /**
  * Asks the member to leave that keeps the chain from committing. This rule does not wait for another member
@@ -138,6 +139,18 @@ export function evictSlowMember(chain: ChainPlanningContext): ChainConfigChange 
     `${who.server} is slow, but stays in ${config.chain} until ${SERVING_MEMBERS_MIN} other members serve`,
   )
   return null
+}
+
+/**
+ * Asks a member to leave whose disk is nearly full while two others have ample room. The chain would otherwise
+ * have to refuse writes.
+ */
+export function evictMemberLowOnSpace(chain: ChainPlanningContext): ChainConfigChange | null {
+  const { config, view } = chain
+  const who = findMemberLowOnSpace(view, config)
+  if (who === null || hasLeavingMember(chain) || isChainStalled(view, config)) return null
+  const why = convict(chain, { who, cause: 'full', why: 'has hardly any room on its disk', waitMs: 0 })
+  return { ...proposeGracefulLeave(chain, who, why), step: 'demote' }
 }
 
 function slowCharge<Who extends ServerIncarnation>(

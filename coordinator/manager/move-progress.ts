@@ -97,7 +97,7 @@ export function currentSlotMoveStatus(state: PlannerState): SlotMoveStatusNote |
     (failedAttempts(state, move) > 0 && steps === 0 && !handover)
   const stage = `${to} has copied ${copiedBytes} bytes${handover ? `, and ${from} takes no writes in the slots` : ''}`
   const reason = isStalled
-    ? `${describeSlotMove(move)}, and it has stalled: ${stage}. Can the two heads reach each other? The manager takes the move back after ${deadlineMs / 1000} s without progress`
+    ? `${describeSlotMove(move)}, and it has stalled: ${stage}. Can the two heads reach each other, and have the disks of ${to} room? The manager takes the move back after ${deadlineMs / 1000} s without progress`
     : `${describeSlotMove(move)}: ${stage}`
   return { chain: to, reason, copiedBytes, isStalled }
 }

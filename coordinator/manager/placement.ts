@@ -15,6 +15,7 @@ import { registeredMembersNotLeaving } from './health-reports.ts'
 import { whyUnfitToJoin } from './probation.ts'
 import { countMembersMissingInSites, failureDomain, groupAdjacentBy, rankSiteForTail } from './sites.ts'
 import { wouldJoinerSlowChain, wouldSpareReplaceSlowMember } from './slow-members.ts'
+import { hasSpaceToJoin } from './space-rules.ts'
 import {
   compareTuples,
   formatServerIds,
@@ -289,12 +290,8 @@ const outsiders = ({ view, config }: SpareServerCriteria): ServerRegistration[] 
     ({ server }) => findMember(config, server) === null && config.joining?.server !== server,
   )
 
-/**
- * Whether the server has disk space for the chain. A server with a full disk still qualifies if it already
- * holds the chain's data, because it then needs little extra space.
- */
-const hasRoom = ({ config }: SpareServerCriteria, { full, holds }: ServerRegistration) =>
-  !full || holds[config.chain] !== undefined
+const hasRoom = ({ view, config }: SpareServerCriteria, server: ServerRegistration) =>
+  hasSpaceToJoin(view, config, server)
 
 /**
  * Whether the server's protocol version is older than the chain's. It might then be unable to read the

@@ -11,6 +11,7 @@ import type { DemotionCause, ServerDemotionRecord } from '../../protocol/probati
 import { hasHungDisk, isChainStalled, isLinkCut, registeredMembersNotLeaving } from './health-reports.ts'
 import type { PlannerLimits } from './limits.ts'
 import { isSlowMemberEvictionEnabled, wouldJoinerSlowChain } from './slow-members.ts'
+import { hasEnoughAmpleMembers } from './space-rules.ts'
 import {
   isServerDraining,
   type ManagerClusterView,
@@ -136,7 +137,11 @@ export function whyUnfitToJoin(
   if (flaw === 'hung' || flaw === 'unreachable') return flaw
   if (isChainStalled(view, config) || awaitsSecondMember(config)) return null
   const probation = runningProbation(state, config.chain, server.server)
-  if (probation !== null && !(probation.cause === 'slow' && takesSlow)) return 'on probation'
+  const isExcused =
+    probation?.cause === 'full'
+      ? !hasEnoughAmpleMembers(view, config)
+      : probation?.cause === 'slow' && takesSlow
+  if (probation !== null && !isExcused) return 'on probation'
   return takesSlow ? null : flaw
 }
 
@@ -150,8 +155,8 @@ export const describeRejoinProbations = (
   view: ManagerClusterView,
   { probations }: PlannerState,
 ): ChainStatusNote[] =>
-  [...probations.values()].flatMap(({ record: { chain, server, why, lengthMs, isOver } }) => {
+  [...probations.values()].flatMap(({ record: { chain, server, cause, why, lengthMs, isOver } }) => {
     if (isOver || !view.servers.has(server) || view.chains.get(chain)?.config?.removed) return []
-    const reason = `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, once its probes are good`
+    const reason = `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, once ${cause === 'full' ? 'it has room' : 'its probes are good'}`
     return [{ chain, reason }]
   })

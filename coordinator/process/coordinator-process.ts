@@ -22,6 +22,7 @@ import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
+import { reserveShares } from '../../runtime/storage/reserve.ts'
 import { checkTransportName } from '../../transport/open-client.ts'
 import type { Manager, ManagerOptions } from '../manager-process/manager-loop.ts'
 import { startManager } from '../manager-process/start-manager.ts'
@@ -63,6 +64,8 @@ interface CoordinatorProcessOptions {
   /** TLS files for all listeners and links. Default: null, no encryption. */
   readonly tls?: TlsFilePaths | null
   readonly logger: Logger
+  /** Called when the coordinator has stopped taking part, for example because its disk has failed. */
+  readonly onFailure?: (error: Error) => void
 }
 
 export interface CoordinatorProcess {
@@ -104,6 +107,7 @@ export async function startCoordinatorProcess(
     // Only processes of the cluster may connect to the peer port, not users of the store.
     ...(secret !== null && { proof: createLinkAuthentication(secret, null) }),
     tls,
+    snapshotBytes: reserveShares(diskSpaceAt(data.path).reserveBytes).segmentBytes,
     ...options.limits,
     ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
     checkTicket: (login) => guard.tickets?.checkAdmin(login) ?? 'refused',
@@ -113,7 +117,10 @@ export async function startCoordinatorProcess(
       leadsInTerm = term
       manager?.onHostLeads(term)
     },
-    onFailure: (error) => logger.error({ err: error }, 'this coordinator has stopped taking part'),
+    onFailure: (error) => {
+      logger.error({ err: error }, 'this coordinator has stopped taking part')
+      options.onFailure?.(error)
+    },
   })
   // The manager connects to the coordinators that the Raft log lists, in preference to those in the options.
   // The options may still name a coordinator that has been removed, and whose znodes are stale.

@@ -12,6 +12,7 @@ import {
   asEpoch,
   asIncarnation,
   asMillis,
+  asServerId,
   asSessionId,
   type ChainId,
   type Epoch,
@@ -28,6 +29,7 @@ import {
   type PeerMessage,
 } from '../peer-messages.ts'
 import { scrubProgressSchema, scrubRangeSchema, scrubSummarySchema } from '../scrub.ts'
+import { type MemberSpaceLimit, SPACE_LEVELS } from '../space.ts'
 import { skipUnknownFields } from './added-fields.ts'
 import {
   readKeyField,
@@ -274,6 +276,21 @@ function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): voi
   // trip. If no `append` has arrived yet, `echo` is negative and is not written.
   to.flag(message.echo >= 0)
   if (message.echo >= 0) to.millis(message.echo)
+  to.list(message.space ?? NO_SPACE_LIMITS, writeSpaceLimit)
+}
+
+const NO_SPACE_LIMITS: readonly MemberSpaceLimit[] = []
+
+function writeSpaceLimit(to: FieldWriter, { server, level, windowBytes }: MemberSpaceLimit): void {
+  to.name(server)
+  to.byte(SPACE_LEVELS.indexOf(level))
+  to.count(windowBytes)
+}
+
+function readSpaceLimit(reader: FieldReader): MemberSpaceLimit {
+  const [server, index] = [asServerId(reader.name()), reader.byte()]
+  const level = SPACE_LEVELS[index] ?? throwUnknownKind('level of space', index)
+  return { server, level, windowBytes: reader.count() }
 }
 
 function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'snapshot-page' }): void {
@@ -314,7 +331,9 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
       const [attempt, commit, received] = [reader.count(), readSeq(reader), readSeq(reader)]
       const [belowMs, readsPerSecond] = [reader.count(), reader.count()]
       const echo = reader.flag() ? reader.millis() : asMillis(-1)
-      return { type: 'ack', epoch, attempt, commit, received, echo, belowMs, readsPerSecond }
+      const ack = { type: 'ack', epoch, attempt, commit, received, echo, belowMs, readsPerSecond } as const
+      const space = reader.list(readSpaceLimit)
+      return space.length === 0 ? ack : { ...ack, space }
     }
     case KIND['version-query']:
       return { type: 'version-query', epoch, query: reader.count() }

@@ -21,7 +21,7 @@ const KEEP_EXPIRY: Expiry = { type: 'keep' }
 const CONDITION = { none: 0, absent: 1, present: 2, version: 3, value: 4 } as const
 const CONSISTENCY = { strong: 0, eventual: 1, 'bounded-age': 2, 'bounded-versions': 3 } as const
 const RESULT = { written: 0, unmatched: 1, 'read-back': 2, refused: 3 } as const
-const REFUSALS = ['NOT_A_NUMBER', 'TOO_LARGE', 'WRONG_TYPE', 'WRONG_CHAIN'] as const
+const REFUSALS = ['NOT_A_NUMBER', 'TOO_LARGE', 'WRONG_TYPE', 'WRONG_CHAIN', 'DISK_FULL'] as const
 const MUTATION = { put: 0, delete: 1 } as const
 const COMMAND = {
   put: 0,

@@ -131,7 +131,10 @@ export function storeResultToBatchOutcome(
   result: ReadResult | WriteResult | Failure,
 ): BatchOutcome {
   if (result.type === 'failure') return result
-  if (result.type === 'refused') return { type: 'refused', reason: `ERR ${result.message}` }
+  if (result.type === 'refused') {
+    const prefix = result.code === 'DISK_FULL' ? 'OOM command not allowed when' : 'ERR'
+    return { type: 'refused', reason: `${prefix} ${result.message}` }
+  }
   const at = 'at' in result ? result.at : 'version' in result ? result.version : NO_SEQ
   if (result.type === 'unmatched')
     return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, show: showNull }

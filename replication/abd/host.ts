@@ -108,6 +108,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
         return // the members are fixed, so ABD does not depend on the coordinators
       case 'store-flushed':
       case 'damaged':
+      case 'space':
       case 'returned':
       case 'changes':
         return // ABD never asks for a flush, and has neither client caches nor a changefeed

@@ -124,8 +124,8 @@ export class ChainHost extends ChainOutboxHost {
 
   newestSize(key: Key): number | null {
     const { replica } = this
-    if (!isHead(replica) || !replica.serving || replica.parked.length > 0 || replica.damage !== null)
-      return null
+    const holdsWrites = replica.parked.length + replica.space.held.length > 0
+    if (!isHead(replica) || !replica.serving || holdsWrites || replica.damage !== null) return null
     return orIfDamaged(() => newestVersionOfKey(replica, key)?.value.length ?? -1, null)
   }
 }

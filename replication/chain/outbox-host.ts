@@ -48,6 +48,8 @@ export abstract class ChainOutboxHost
 
   override step(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): void {
     if (needsLease(event, this.replica)) this.#needsLease = true
+    if (event.type === 'message' && event.message.type === 'snapshot-page')
+      for (const { key, value } of event.message.items) this.server.space.spend(key.length + value.length)
     if (event.type === 'read' && event.holder !== undefined) this.#isCaching = true
     super.step(event)
     if (event.type === 'tick' && this.replica.damage !== null) this.#discardIfReplaced()
@@ -104,6 +106,10 @@ export abstract class ChainOutboxHost
   get loggedBytes(): number {
     const { addedBytes, dirtyBytes } = this.replica.log
     return addedBytes - dirtyBytes
+  }
+
+  get uncommittedBytes(): number {
+    return this.replica.log.dirtyBytes
   }
 
   retain(bytesMax: number): void {

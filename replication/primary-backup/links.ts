@@ -7,6 +7,7 @@ import type { ReplicaOutbox } from '../../chain/events.ts'
 import { onLinkRequest, sendEntriesDownstream, updateLinkFromAck } from '../../chain/link-downstream.ts'
 import { isStoreDistrusted } from '../../chain/recovery/damage.ts'
 import { onSnapshotAck, sendSnapshotPages } from '../../chain/recovery/snapshot-outgoing.ts'
+import { setOtherSpaceLimits } from '../../chain/space/space-limits.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -90,6 +91,11 @@ export function onBackupAck(
   const downstream = link?.downstream ?? null
   if (link === undefined || downstream === null || downstream.attempt !== message.attempt) return
   updateLinkFromAck(link, downstream, message)
+  const { others } = state.replica.space
+  if (message.space !== undefined || others.length > 0) {
+    const rest = others.filter(({ server }) => server !== from)
+    setOtherSpaceLimits(state.replica, [...rest, ...(message.space ?? [])])
+  }
   commitDurableEntries(state, out)
 }
 

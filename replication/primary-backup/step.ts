@@ -29,6 +29,12 @@ import { continueRecounts } from '../../chain/recovery/recount.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { sendReplicaReportIfChanged } from '../../chain/report.ts'
 import { onScrubMessage, onScrubTick, runScrub } from '../../chain/scrub/scrub.ts'
+import {
+  abandonJoinWithoutSpace,
+  releaseHeldWrites,
+  setOwnSpaceLimit,
+  withSpaceLimits,
+} from '../../chain/space/space-limits.ts'
 import { isJoiner, localDurableSeq, ownMemberRecord } from '../../chain/state.ts'
 import { passesEpochFence, resendAfterEpochMismatch } from '../../chain/step.ts'
 import { answerWeakReadsAfterCatchUp, timeOutWeakReads } from '../../chain/weak-reads/weak-reads.ts'
@@ -108,6 +114,8 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
       return retire(state, 'has a failing disk', out)
     case 'damaged':
       return onDamaged(replica, event.reason, out)
+    case 'space':
+      return setOwnSpaceLimit(replica, event.limit)
     case 'peer-down':
       return reconnectIfUpstreamPeerDown(replica, event.server, out)
     case 'flush':
@@ -270,6 +278,7 @@ function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
 
 function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
+  releaseHeldWrites(replica, out)
   answerWeakReadsAfterCatchUp(replica, out)
   advanceReadsOfExpiredKeys(replica, out, (_, read) => onRead(state, read, out))
   if (isPrimary(state)) {
@@ -278,6 +287,7 @@ function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
     commitDurableEntries(state, out)
     answerReadsOrConfirmPrimary(state, out)
   } else {
+    abandonJoinWithoutSpace(replica, out)
     ackDurable(state, out)
     startVersionQueryForReads(replica, out)
   }
@@ -291,7 +301,7 @@ function ackDurable({ replica }: PrimaryBackupState, out: ReplicaOutbox): void {
   if (upstream === null || !upstream.linked || config === null) return
   const durable = localDurableSeq(replica)
   if (durable <= upstream.ackedReceived && !upstream.ackWanted) return
-  out.send(upstream.server, {
+  const ack = withSpaceLimits(replica, {
     type: 'ack',
     epoch: config.epoch,
     attempt: upstream.attempt,
@@ -301,6 +311,7 @@ function ackDurable({ replica }: PrimaryBackupState, out: ReplicaOutbox): void {
     belowMs: 0,
     readsPerSecond: 0,
   })
+  out.send(upstream.server, ack)
   upstream.ackedReceived = durable
   upstream.ackWanted = false
   upstream.ackedAt = replica.nowMs

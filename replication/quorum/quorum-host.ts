@@ -296,6 +296,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
         return // Raft needs no coordinator
       case 'damaged':
         return this.stopForDamage() // a member that was emptied would forget its promises
+      case 'space':
       case 'returned':
       case 'changes':
         return // the Raft protocols support neither client caches nor the changefeed

@@ -1,22 +1,29 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
+import { RESERVE_BYTES_MAX, reserveBytesForDisk } from './reserve.ts'
 
 export interface DiskSpace {
   /** Bytes that this process may still write. */
   readonly freeBytes: number
-  /** A server with less free disk space than this is not added to any more chains. */
+  /** The part of the disk that keys and values may not fill (docs/architecture/space.md). */
   readonly reserveBytes: number
 }
 
-/**
- * A server with less free disk space than this is not added to any more chains. The value is the size of one
- * log file. The server's existing chains keep writing until the disk is full.
- */
-const RESERVE_BYTES = 64 * 1024 * 1024
-
 export function diskSpaceAt(path: string): DiskSpace {
-  const { bavail, bsize } = fs.statfsSync(path)
-  return { freeBytes: bavail * bsize, reserveBytes: RESERVE_BYTES }
+  const { bavail, blocks, bsize } = fs.statfsSync(path)
+  const totalBytes = blocks * bsize
+  // Some file systems, such as a tmpfs without a limit, state no size at all.
+  if (totalBytes === 0) return { freeBytes: Number.MAX_SAFE_INTEGER, reserveBytes: RESERVE_BYTES_MAX }
+  return { freeBytes: bavail * bsize, reserveBytes: reserveBytesForDisk(totalBytes) }
+}
+
+/** Returns the size of the files in a directory, without its subdirectories. It is 0 if that is unknown. */
+export function directoryBytes(path: string): number {
+  try {
+    return fs.readdirSync(path).reduce((sum, name) => sum + fs.statSync(join(path, name)).size, 0)
+  } catch {
+    return 0
+  }
 }
 
 /** Whether almost no space is free. If the free space cannot be read, the disk does not count as full. */

@@ -26,8 +26,6 @@ import { CommittedEntryMemoryBudget } from './log-memory-budget.ts'
 import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
 import { scrubStatus } from './scrub-driver.ts'
 
-/** Most bytes of changes that may wait in memory to be written to the stores, for all chains together. */
-const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
 /** Longest client-supplied chain name that we repeat in an error. */
 const NAME_SHOWN = 64
 
@@ -288,13 +286,16 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   /**
    * Whether a chain's store keeps up with its writes. If not, the replica is not told that further entries
    * are durable. So nothing more commits, and the head soon answers OVERLOADED. This backpressure keeps a
-   * slow disk from filling the memory. A chain below its even share of the limit is never held back.
+   * slow disk from filling the memory. A chain below its even share of the limit is held back only if the
+   * disk is short of room.
    */
   readonly #keepsUp = (chain: ChainId): boolean => {
-    if ((this.get(chain)?.store.overlayBytes ?? 0) * this.size < OVERLAY_BYTES_MAX) return true
+    const { mustPause, overlayBytesMax } = this.#server.space
+    if (mustPause) return false
+    if ((this.get(chain)?.store.overlayBytes ?? 0) * this.size < overlayBytesMax) return true
     let bytes = 0
     for (const { store } of this.values()) bytes += store.overlayBytes
-    return bytes < OVERLAY_BYTES_MAX
+    return bytes < overlayBytesMax
   }
 
   /** Drops the committed entries that no longer fit into the memory that all replicas share. */

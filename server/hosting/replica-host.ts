@@ -25,6 +25,7 @@ import type {
 } from '../../protocol/ids.ts'
 import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
 import type { ReplicationProtocolTraits } from '../../protocol/replication.ts'
+import type { MemberSpaceLimit } from '../../protocol/space.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { DataServerComponents } from '../context.ts'
 import type { DeferredApplyStore } from '../storage/deferred-store.ts'
@@ -124,6 +125,8 @@ export interface ReplicaHost {
   readonly writesOrdered?: number
   /** A count that grows by the size of each entry that the replica keeps for `retain` to drop. */
   readonly loggedBytes?: number
+  /** The size of the entries that are logged, and will reach the store when they commit. */
+  readonly uncommittedBytes?: number
   /**
    * Drops old committed entries from memory, so that about `bytesMax` bytes of them remain (see
    * `CommittedEntryMemoryBudget`). The replica may keep entries that it knows to be needed.
@@ -198,5 +201,7 @@ export type ReplicaHostEvent =
       readonly unreadable?: { readonly seq: Seq; readonly reason: string }
     }
   | { readonly type: 'storage-failed'; readonly reason: string }
+  /** The limits that this server's disk sets for the chain have changed. Null means that there are none. */
+  | { readonly type: 'space'; readonly limit: MemberSpaceLimit | null }
   /** The replica's data on this server is damaged. It comes once for each mark (see `DamageTracker`). */
   | { readonly type: 'damaged'; readonly reason: string }

@@ -23,6 +23,8 @@ export interface DataServerForMembership {
   readonly storageError: Error | null
   /** Whether the disk has no room for another chain. Default: false. */
   readonly isFull?: boolean
+  /** Knows the room on the disk. Absent: there is always room. */
+  readonly space?: { readonly registered: ServerRegistration['space'] }
   /**
    * Whether clients may still answer reads from their caches with this server's permission. Default: false.
    */

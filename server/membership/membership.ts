@@ -181,6 +181,7 @@ export class ClusterMembershipAgent {
   }
 
   #registration(incarnation: IncarnationState): string {
+    const space = this.#server.space?.registered
     const registration: ServerRegistration = {
       ...this.#options.registration,
       clusterId: this.#options.clusterId,
@@ -191,6 +192,7 @@ export class ClusterMembershipAgent {
       ...(this.#options.sessionTimeoutMs === null && { followedTimeoutMs: incarnation.askedMs }),
       draining: false,
       ...(this.#server.isFull && { full: true }),
+      ...(space !== undefined && { space }),
       protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
     }
     return JSON.stringify(registration)

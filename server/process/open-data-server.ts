@@ -14,7 +14,8 @@ import type { LinkAuthentication } from '../../runtime/security/link-authenticat
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { overwriteFileStartAsync } from '../../runtime/storage/atomic-file.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
-import { type DiskSpace, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
+import { type DiskSpace, directoryBytes, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
+import { reserveShares } from '../../runtime/storage/reserve.ts'
 import type { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
 import { openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
@@ -26,6 +27,7 @@ import type { SavedClusterState } from '../membership/saved-cluster-state.ts'
 import { createMessageSender, type SentTrafficCounters } from '../network/outgoing.ts'
 import { createChainRecordWriter, decodeWalRecord } from '../storage/chain-records.ts'
 import { createAsideFolder, DamageFiles } from '../storage/damage-files.ts'
+import { PAGE_BYTES } from '../storage/lmdb/file-options.ts'
 import { isAnyStoreWritingToDisk } from '../storage/lmdb/writer-thread.ts'
 import { type LmdbStore, openLmdbStore } from '../storage/lmdb-store.ts'
 
@@ -63,7 +65,10 @@ const LINK_LINES_PER_SECOND = 1
 export async function openDataServer(options: OpenDataServerOptions): Promise<DataServer> {
   const { id, transport, clusterName, listen, proof, tls: secure = null, certificates, logger } = options
   const sent = { messages: 0, payloads: 0, bytes: 0 }
-  const server = options.data.read(() => new DataServer(options, nodePorts(options, sent)))
+  const { logLagBytes = sharesOfReserve(options).segmentBytes } = options
+  const server = options.data.read(
+    () => new DataServer({ ...options, logLagBytes }, nodePorts(options, sent)),
+  )
   if (options.memory !== undefined) options.memory.onFailure = (error) => server.failStorage(error)
   const linkBroke = createClosedConnectionLogger(
     logger,
@@ -99,6 +104,10 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   return server
 }
 
+/** The sizes of segments and batches depend on the size of the disk when the server starts. */
+const sharesOfReserve = ({ disk, data }: OpenDataServerOptions) =>
+  reserveShares((disk?.() ?? diskSpaceAt(data.path)).reserveBytes)
+
 function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): DataServerEnvironment {
   const version = packageVersion()
   let wal: Wal | null = null
@@ -113,6 +122,8 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
     startOver: (chain) => stores.get(chain)?.startOver(),
     disk,
   })
+  const { batchBytes, batchPageBytes } = sharesOfReserve(options)
+  const batch = { batchBytes, batchKeys: Math.floor(batchPageBytes / PAGE_BYTES) }
   return {
     clock: new SuspendDetector({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
     stopwatchMs: () => performance.now(),
@@ -127,7 +138,7 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
     },
     storedChains,
     openStore: (chain, events) => {
-      const store = openLmdbStore({ path: storePath(chain), ...options.store, ...events })
+      const store = openLmdbStore({ path: storePath(chain), ...batch, ...options.store, ...events })
       stores.set(chain, store)
       return store
     },
@@ -137,6 +148,7 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
     },
     damage,
     disk,
+    logBytes: () => directoryBytes(options.data.wal.directory),
     probeDisk: (onEnded) => {
       // A failure is left to the next real write, which reports it.
       overwriteFileStartAsync(join(options.data.path, PROBE_FILE), `${Date.now()}\n`).then(onEnded, onEnded)

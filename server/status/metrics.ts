@@ -61,6 +61,14 @@ const SERVER: readonly MetricFamily<ServerMetricsSource>[] = [
   ),
   ...diskSpaceMetrics<ServerMetricsSource>(({ status }) => status.disk),
   defineGauge(
+    'catenary_disk_room_bytes',
+    'How much the data may grow before writes are refused; free pages of the stores count',
+    ({ status }) => status.space?.roomBytes ?? null,
+  ),
+  defineGauge('catenary_disk_short', '1 while the room for data is running out', ({ status }) =>
+    status.space ? Number(status.space.isShort) : null,
+  ),
+  defineGauge(
     'catenary_storage_ok',
     '0 after the disk has failed',
     ({ status }) => +(status.storage === 'ok'),

@@ -164,6 +164,11 @@ export class DeferredApplyStore implements DurableStore {
     return this.#store.overlayBytes
   }
 
+  /** The size of all changes that are not in the file yet, those of the delayed entries included. */
+  get unwrittenBytes(): number {
+    return this.#bytes + this.#store.overlayBytes
+  }
+
   get file(): CompactableFile | undefined {
     return this.#store.file
   }

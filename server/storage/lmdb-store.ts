@@ -210,7 +210,7 @@ export class LmdbStore implements DurableStore {
     this.#sessions.apply(entry, this.#onSessionTouched)
     this.#applied = { epoch: entry.epoch, seq: entry.seq }
     this.#active.touch()
-    this.#schedule(entry.copied === undefined ? this.#batch.keys : COPIED_KEYS)
+    this.#schedule(entry.copied === undefined ? this.#batch.keys : Math.min(this.#batch.keys, COPIED_KEYS))
   }
 
   readonly #onSessionTouched = (session: SessionId): void => void this.#active.sessions.add(session)

@@ -13,6 +13,7 @@ import { BREAKABLE_REDIS_RULES } from './redis-rules.ts'
 import { BREAKABLE_RESTORE_RULES } from './restore-rules.ts'
 import { BREAKABLE_SCRUB_RULES } from './scrub-rules.ts'
 import { BREAKABLE_SLOT_MOVE_RULES } from './slot-rules.ts'
+import { BREAKABLE_SPACE_RULES } from './space-rules.ts'
 import { BREAKABLE_MACHINE_SUSPEND_RULES } from './suspension-rules.ts'
 import { BREAKABLE_ZNODE_RULES } from './znode-rules.ts'
 
@@ -30,6 +31,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_HEALTH_RULES,
   ...BREAKABLE_RESTORE_RULES,
   ...BREAKABLE_DAMAGE_RULES,
+  ...BREAKABLE_SPACE_RULES,
   ...BREAKABLE_PRIMARY_BACKUP_RULES,
   ...BREAKABLE_HERMES_RULES,
   ...BREAKABLE_RAFT_RULES,

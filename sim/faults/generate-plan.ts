@@ -123,6 +123,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   throttle: [8_000, 60_000],
   'slow-sync': [8_000, 60_000],
   'hung-disk': [8_000, 60_000],
+  'filling-disk': [8_000, 60_000],
   'full-disk': [15_000, 90_000],
   'bit-rot': [20_000, 120_000],
   'lost-files': [4_000, 40_000],
@@ -354,6 +355,14 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     type: 'hung-disk',
     target: anyNode(context),
     forMs: forMs(context, 500, 20_000),
+  }),
+  'filling-disk': (context) => ({
+    type: 'filling-disk',
+    target: anyServer(context),
+    isEverywhere: context.rng.chance(0.5),
+    fillMs: forMs(context, 200, 5_000),
+    leftReserves: context.rng.pick([1.1, 0.9, 0.9, 0.7, 0.4]),
+    forMs: forMs(context, 1_000, 15_000),
   }),
   'full-disk': (context) => ({
     type: 'full-disk',

@@ -19,6 +19,8 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'slow-disk': 'a disk takes many times as long',
   'slow-sync': 'each sync of a disk takes 20 to 500 ms longer',
   'hung-disk': 'the syncs of a disk neither end nor fail',
+  'filling-disk':
+    'the disk of one data server, or of all, fills gradually into its reserve, and is freed later',
   'full-disk': 'there is no room on a disk, until it is freed and its process restarted',
   'bit-rot':
     'a log does not hold what was written; a member of a chain is rebuilt by itself, and an operator empties any other disk',
@@ -105,6 +107,7 @@ export const POSSIBLY_PERMANENT_FAULT_KINDS: readonly FaultKind[] = [
   'throttle',
   'slow-sync',
   'hung-disk',
+  'filling-disk',
 ]
 
 export const SLOT_MOVE_FAULT_KINDS: readonly FaultKind[] = ['slot-moves', 'scale-chains']

@@ -37,6 +37,8 @@ const ASKER_WITHIN_MS = 2_000
  * interval. It is longer than `ASKER_MS`, because a slot move lasts longer than a version query.
  */
 const AMBUSH_MS = 10
+const FILL_STEPS = 10
+const RESERVE_CHECK_MS = 100
 
 /**
  * The fault injector. It applies the faults of a plan to a cluster at the planned times, and `heal` ends them
@@ -66,6 +68,8 @@ export class NemesisFaultInjector {
   readonly #slowSyncs = new Map<string, number>()
   readonly #hung = new Map<string, number>()
   readonly #full = new Map<string, number>()
+  readonly #filling = new Map<string, number>()
+  #isCheckingReserves = false
   readonly #drained = new Map<string, number>()
   readonly #scaled = new Map<string, number>()
   readonly #away = new Map<string, number>()
@@ -150,6 +154,7 @@ export class NemesisFaultInjector {
       const disk = this.#cluster.disk(name)
       if (disk !== null) {
         disk.full = false
+        disk.free()
         disk.slowness = 1
         disk.extraUs = 0
         disk.release()
@@ -323,6 +328,8 @@ export class NemesisFaultInjector {
       case 'hung-disk':
         this.#cluster.disk(name)?.hang()
         return this.#hold(this.#hung, name, fault.forMs, () => this.#cluster.disk(name)?.release())
+      case 'filling-disk':
+        return this.#fillingDisk(name, fault)
       case 'full-disk':
         return this.#fullDisk(name, fault)
       case 'bit-rot':
@@ -548,6 +555,26 @@ export class NemesisFaultInjector {
     this.#hold(this.#slowSyncs, name, forMs, () => {
       disk.extraUs = 0
     })
+  }
+
+  /** Fills disks step by step, from three times their reserve on. No write to them fails. */
+  #fillingDisk(target: string, fault: Extract<Fault, { type: 'filling-disk' }>): void {
+    const { isEverywhere, fillMs, leftReserves, forMs } = fault
+    for (const name of isEverywhere ? this.#cluster.view.servers.map((one) => one.name) : [target]) {
+      const disk = this.#cluster.disk(name)
+      for (let step = 0; step <= FILL_STEPS; step++) {
+        const share = step / FILL_STEPS
+        this.#after(share * fillMs, () => disk?.fill(3 + share * (leftReserves - 3)))
+      }
+      this.#hold(this.#filling, name, fillMs + forMs + 1, () => disk?.free())
+    }
+    if (!this.#isCheckingReserves) this.#checkReserves()
+  }
+
+  #checkReserves(): void {
+    this.#cluster.checkReserves()
+    this.#isCheckingReserves = this.#filling.size > 0
+    if (this.#isCheckingReserves) this.#after(RESERVE_CHECK_MS, () => this.#checkReserves())
   }
 
   /**

@@ -119,6 +119,17 @@ const fault = v.variant('type', [
   }),
   v.object({ type: v.literal('slow-sync'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
   v.object({ type: v.literal('hung-disk'), target, forMs: nonNegativeSchema }),
+  v.object({
+    type: v.literal('filling-disk'),
+    target,
+    // Whether the disks of all other data servers fill, too.
+    isEverywhere: v.boolean(),
+    fillMs: nonNegativeSchema,
+    // The free space at the end, in reserves.
+    leftReserves: nonNegativeSchema,
+    // How long the disk stays so.
+    forMs: nonNegativeSchema,
+  }),
   v.object({ type: v.literal('full-disk'), target, forMs: nonNegativeSchema, downMs: nonNegativeSchema }),
   v.object({ type: v.literal('bit-rot'), target, downMs: nonNegativeSchema }),
   // A scrub finds the row after `forMs`, unless it is met earlier. A row that is read only when the store is

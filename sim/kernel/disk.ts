@@ -15,6 +15,10 @@ export interface DiskLatencyModel {
  */
 const SYNC_US_MAX = 20_000_000
 
+/** The reserve is small, so that the few small writes of a run reach the limits that depend on it. */
+const RESERVE_BYTES = 64 * 1024
+const EMPTY_BYTES = 2 ** 40
+
 export const SSD_LATENCY_MODEL: DiskLatencyModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
 
 /** A log is corrupt. The process must not start with it. */
@@ -27,7 +31,10 @@ export class CorruptSimLogError extends Error {}
 export class SimDisk {
   readonly process: SimProcess
   readonly model: DiskLatencyModel
+  /** Whether every write fails. */
   full = false
+  /** The room that the disk reports, or null if it has never been filled. */
+  space: { readonly freeBytes: number; readonly reserveBytes: number } | null = null
   /**
    * Which unsynced writes survive a crash. `all`: only the process dies. `some` and `none`: a power cut,
    * before which part or none of the page cache was written out.
@@ -72,7 +79,19 @@ export class SimDisk {
   }
 
   get isHealthy(): boolean {
-    return !this.full && !this.isHung && this.slowness === 1 && this.extraUs === 0
+    const hasRoom = !this.full && (this.space?.freeBytes ?? EMPTY_BYTES) === EMPTY_BYTES
+    return hasRoom && !this.isHung && this.slowness === 1 && this.extraUs === 0
+  }
+
+  /** Lets another program fill the disk, until at most this many times the reserve is free. */
+  fill(leftReserves: number): void {
+    const freeBytes = Math.min(this.space?.freeBytes ?? EMPTY_BYTES, Math.floor(leftReserves * RESERVE_BYTES))
+    this.space = { freeBytes, reserveBytes: RESERVE_BYTES }
+  }
+
+  /** Gives back the room that `fill` has taken. */
+  free(): void {
+    this.space &&= { freeBytes: EMPTY_BYTES, reserveBytes: RESERVE_BYTES }
   }
 
   /** Makes the disk hang: no sync ends until `release`, and none fails. */

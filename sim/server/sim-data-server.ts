@@ -444,6 +444,10 @@ export class SimDataServer {
         this.stores.delete(chain)
         this.#replicas.delete(chain)
       },
+      get disk() {
+        const { space } = disk
+        return space === null ? undefined : () => space
+      },
       probeDisk: (onEnded) => {
         const { incarnation } = process
         disk.afterSync(() => process.incarnation === incarnation && process.run(onEnded))

@@ -151,6 +151,8 @@ function eventOf(
       return { type, incarnation: asIncarnation(9) }
     case 'peer-down':
       return { type, server: above }
+    case 'space':
+      return { type, limit: null }
     case 'damaged':
     case 'storage-failed':
       return { type, reason: 'full' }
@@ -282,6 +284,7 @@ const OUTSIDE: Record<EventType, Expected> = {
   'peer-down': '-',
   'storage-failed': '-',
   damaged: '-',
+  space: '-',
   'link-request': '-',
   'link-accept': '-',
   append: '-',
@@ -324,6 +327,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': 'link-request:n3',
     'storage-failed': '-',
     damaged: 'link-request:n3 report:member',
+    space: '-',
     'link-request': '-',
     'link-accept': '-',
     append: '-',
@@ -363,6 +367,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': '-',
     'storage-failed': '-',
     damaged: 'link-request:n3 report:member',
+    space: '-',
     'link-request': '-',
     'link-accept': 'ack:n3',
     append: '-',
@@ -402,6 +407,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': '-',
     'storage-failed': 'answer:CONNECTION_LOST',
     damaged: 'report:member',
+    space: '-',
     'link-request': 'link-accept:n2 append:n2',
     'link-accept': '-',
     append: '-',
@@ -441,6 +447,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': 'link-request:n1',
     'storage-failed': '-',
     damaged: 'report:member',
+    space: '-',
     'link-request': 'link-accept:n3 append:n3',
     'link-accept': '-',
     append: '-',
@@ -480,6 +487,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': 'link-request:n2',
     'storage-failed': '-',
     damaged: 'report:member',
+    space: '-',
     'link-request': '-',
     'link-accept': '-',
     append: '-',
@@ -519,6 +527,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': '-',
     'storage-failed': 'answer:CONNECTION_LOST',
     damaged: 'report:member',
+    space: '-',
     'link-request': '-',
     'link-accept': '-',
     append: '-',

@@ -118,12 +118,16 @@ describe('status', () => {
   test('a full disk and several versions are alarms', () => {
     const running = (server: string, version: string, isFull: boolean): ServerStatus => ({
       server,
-      status: statusOfServer(server, { version, isFull }),
+      status: statusOfServer(server, {
+        version,
+        isFull,
+        space: { level: 'ample', roomBytes: 0, isShort: isFull },
+      }),
       error: null,
     })
     expect(listClusterAlarms([], [running('n1', '1.0.0', false), running('n2', '1.1.0', true)])).toEqual([
       'n2 is not ready: its disk is full: no chain can use it',
-      expect.stringContaining('n2: its disk has 0 MiB free'),
+      expect.stringContaining('n2: its disk has room for 0 KiB more data'),
       'several versions run: n1 1.0.0, n2 1.1.0',
     ])
   })

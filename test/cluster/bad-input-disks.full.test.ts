@@ -194,8 +194,12 @@ test.skipIf(!MAY_MOUNT)(
       await cluster.untilWhole()
       const client = await connect({ servers: cluster.clientServers, timeoutMs: 20_000 })
       let count = 0
-      for (; count < 200 && (await healthz()).status === 200; count++)
-        await client.put(`key/${count}`, new Uint8Array(1_000_000).fill(count))
+      const put = () => client.put(`key/${count}`, new Uint8Array(1_000_000).fill(count++))
+      await put()
+      // Another program takes the reserve, too. The changes of that write have not reached the store yet.
+      expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
+      await put()
+      await until('n2 has failed', async () => (await healthz()).status !== 200)
       const health = await healthz()
       expect(health.status).toBe(503)
       // Either the log or the store may be the first to find the disk full.
@@ -208,9 +212,9 @@ test.skipIf(!MAY_MOUNT)(
       expect(await cluster.process('n2').stop()).toBe(0)
       // Fill the disk again, because stopping the server may have freed space: a log that has not failed
       // releases its reserved space when it closes.
-      expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
+      expect(() => writeFileSync(join(disk, 'more'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
       expect(await refusalOf(cluster.process('n2'))).toMatch(/ENOSPC/)
-      execFileSync('mount', ['-o', 'remount,size=200m', disk])
+      execFileSync('mount', ['-o', 'remount,size=400m', disk])
       cluster.process('n2').start()
       await cluster.untilWhole()
       expect((await healthz()).status).toBe(200)

@@ -28,6 +28,7 @@ import {
   type RequestId,
 } from '../../protocol/ids.ts'
 import type { ScrubRange } from '../../protocol/scrub.ts'
+import { SPACE_LEVELS } from '../../protocol/space.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { RowDamageKind } from '../../sim/server/damageable-store.ts'
 import { type ChainServer, ChainWorld, type Effect, type WorldOptions } from './chain-world.ts'
@@ -173,6 +174,16 @@ export class ScenarioWorld {
         )
       case 'damage-row':
         return this.#server(first).store.damageRow(words[1] as RowDamageKind, asKey(words[2] ?? ''))
+      case 'space': {
+        // `space n2 full`, or with a window of 200 bytes `space n2 low 200`
+        const level = SPACE_LEVELS.find((one) => one === words[1])
+        const limit = level && {
+          server: this.#server(first).id,
+          level,
+          windowBytes: Number(words[2] ?? 2 ** 20),
+        }
+        return this.#iterate(first, { type: 'space', limit: limit ?? null })
+      }
       case 'settle':
         return this.#settle()
       case 'show':

@@ -233,8 +233,8 @@ export class TortureNemesis {
   }
 
   /**
-   * Fills the victims' disks. A server with a full disk leaves its chains until it restarts, so the returned
-   * function frees the space and restarts the server.
+   * Fills the victims' disks. A server whose write has failed leaves its chains. The returned function
+   * frees the space and restarts the server, which may also have refused to start meanwhile.
    */
   async #fillDisks(victims: readonly string[]): Promise<UndoFault> {
     const { disks } = this.#options.testbed

@@ -1,4 +1,5 @@
 import type { InferredOptionTypes } from 'yargs'
+import { crashOnBug } from '../../../client/crash-on-bug.ts'
 import { DEFAULT_PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
 import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limits.ts'
 import type { ZookeeperListenerSettings } from '../../../coordinator/process/options.ts'
@@ -122,7 +123,8 @@ export const runCoordinatorCommand = defineCommand({
     await refuseInsecureBind(args, host, '--members: the host of this one,')
     return runServerUntilSignal(args['log-level'], async (logger) => {
       const { startCoordinatorProcess } = await import('../../../coordinator/process/coordinator-process.ts')
-      return startCoordinatorProcess({
+      const { RestartWithRoom } = await import('../../../runtime/storage/restart-with-room.ts')
+      const settings = {
         id: args.id,
         members,
         dataPath: args.data,
@@ -138,7 +140,15 @@ export const runCoordinatorCommand = defineCommand({
         manager,
         gatherMs: args['gather-time'],
         logger,
+      }
+      const restarts = new RestartWithRoom({
+        path: args.data,
+        logger,
+        start: (onFailure) => startCoordinatorProcess({ ...settings, onFailure }),
+        onFatal: crashOnBug,
       })
+      await restarts.running
+      return restarts
     })
   },
 })

@@ -71,6 +71,7 @@ export function step(state: HermesState, event: HermesEvent, out: HermesOutbox):
       return // a probe finds out what was lost
     case 'changes':
     case 'damaged':
+    case 'space':
     case 'returned':
     case 'store-flushed':
       return // Hermes has no changefeed and no client caches, and never flushes its store

@@ -4,6 +4,8 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { diskSpaceAt } from '../disk-space.ts'
+import { reserveShares } from '../reserve.ts'
 import { type WalCorruptError, WalFailedError } from './errors.ts'
 import { type WalExtent, WalExtentFile } from './extent.ts'
 import {
@@ -55,7 +57,7 @@ export interface WalOptions {
    * was lost. Default: `extent` in the directory.
    */
   readonly extentFile?: string
-  /** A new segment begins when the current one is this long. Default: 64 MiB. */
+  /** A new segment begins when the current one is this long. Default: 64 MiB, less on a small disk. */
   readonly segmentBytesMax?: number
   /** When records are reported durable. Default: `sync`. */
   readonly fsync?: FsyncPolicy
@@ -164,9 +166,10 @@ export class Wal {
     this.#options = options
     this.#directory = options.directory
     this.#policy = this.#nextPolicy = options.fsync ?? 'sync'
-    this.#segmentBytesMax = options.segmentBytesMax ?? 64 * 1024 * 1024
     const { extentFile = join(options.directory, 'extent'), owner } = options
     this.#extentFile = new WalExtentFile({ path: extentFile, owner })
+    this.#segmentBytesMax =
+      options.segmentBytesMax ?? reserveShares(diskSpaceAt(options.directory).reserveBytes).segmentBytes
   }
 
   /** All records up to this position are durable, as the fsync policy defines it. 0 if there are none. */

@@ -31,6 +31,7 @@ import {
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import type { PeerMessage } from '../../../protocol/peer-messages.ts'
 import { SCRUB_TABLES } from '../../../protocol/scrub.ts'
+import { SPACE_LEVELS } from '../../../protocol/space.ts'
 
 /** Strips the literal types that fast-check infers, so that unions can be put together. */
 const one = <T>(...options: Arbitrary<T>[]): Arbitrary<T> => fc.oneof(...options)
@@ -119,7 +120,7 @@ const writeResult: Arbitrary<WriteResult> = one<WriteResult>(
   fc.record({ type: kind('unmatched'), current: orNull(versioned) }),
   fc.record({
     type: kind('refused'),
-    code: fc.constantFrom('NOT_A_NUMBER', 'TOO_LARGE', 'WRONG_CHAIN'),
+    code: fc.constantFrom('NOT_A_NUMBER', 'TOO_LARGE', 'WRONG_CHAIN', 'DISK_FULL'),
     message: text,
   }),
   fc.record({
@@ -313,6 +314,18 @@ const scrubProgress = fc.record({
   }),
 })
 
+const spaceLimit = fc.record({ server, level: fc.constantFrom(...SPACE_LEVELS), windowBytes: count })
+const ackFields = {
+  type: kind('ack'),
+  epoch,
+  attempt: count,
+  commit: seq,
+  received: seq,
+  belowMs: count,
+  readsPerSecond: count,
+  echo: fc.oneof(millis, fc.constant(asMillis(-1))),
+}
+
 const transfer = fc.oneof(fc.constant(-1), count)
 const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   fc.record({
@@ -348,16 +361,8 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
     sentAt: millis,
     aboveMs: count,
   }),
-  fc.record({
-    type: kind('ack'),
-    epoch,
-    attempt: count,
-    commit: seq,
-    received: seq,
-    belowMs: count,
-    readsPerSecond: count,
-    echo: fc.oneof(millis, fc.constant(asMillis(-1))),
-  }),
+  fc.record(ackFields),
+  fc.record({ ...ackFields, space: fc.array(spaceLimit, { minLength: 1, maxLength: 3 }) }),
   fc.record({
     type: kind('snapshot-page'),
     epoch,

@@ -1,0 +1,27 @@
+/** The size of a disk's reserve, and of its parts (docs/architecture/space.md). This file reads no disk. */
+
+const MIB = 1024 * 1024
+export const RESERVE_BYTES_MAX = 1024 * 1024 * 1024
+
+/** Returns the reserve of a disk: 50 MB of 200 MB, 80 MiB of 1 GiB, and 1 GiB from 60 GiB on. */
+export const reserveBytesForDisk = (totalBytes: number): number =>
+  Math.floor(Math.min(totalBytes / 4, 64 * MIB + totalBytes / 64, RESERVE_BYTES_MAX))
+
+/** Returns the sizes of what lives in the reserve. They shrink with it, so that it suffices on a small disk. */
+export function reserveShares(reserveBytes: number) {
+  const sixteenth = Math.max(64 * 1024, Math.floor(reserveBytes / 16))
+  return {
+    /** One file of a log, at a data server and at a coordinator. */
+    segmentBytes: sixteenth,
+    /** The keys and values of one batch of a store. */
+    batchBytes: Math.floor(sixteenth / 2),
+    /** The pages that one batch of a store rewrites. It needs free ones for them, even if it only deletes. */
+    batchPageBytes: sixteenth,
+    /** The changes that wait in memory to be written to the stores, for all chains together. */
+    overlayBytes: 3 * sixteenth,
+  }
+}
+
+/** Whether an error, or one of its causes, says that the disk had no room. */
+export const isOutOfSpaceError = (error: unknown): boolean =>
+  error instanceof Error && (/ENOSPC|no space left/i.test(error.message) || isOutOfSpaceError(error.cause))

@@ -1,0 +1,181 @@
+/** Runs real servers on small file systems. Mounting them needs root. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, type TestContext, test } from 'vitest'
+import { type Client, connect, type StoreError } from '../../client/index.ts'
+import { type LocalClusterOptions, prepareLocalCluster } from '../../launcher/local-cluster.ts'
+import { builtEntry, membersOf, STORY_TIMEOUT_MS, until, untilDropped } from '../support/cluster.ts'
+import { RedisWire } from '../support/redis-wire.ts'
+
+const LARGE = 1_000_000
+const options = { timeout: 2 * STORY_TIMEOUT_MS }
+
+/** Starts three servers. Those in `sizes` get a small disk, and the coordinator shares that of n1. */
+async function startOnDisks(
+  { skip, onTestFinished }: TestContext,
+  sizes: Record<string, string>,
+  more: Partial<LocalClusterOptions> = {},
+) {
+  const directory = mkdtempSync(join(tmpdir(), 'catenary-full-'))
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
+  const mount = (at: string, ...how: string[]) => {
+    mkdirSync(at, { recursive: true })
+    if (spawnSync('mount', [...how, at]).status !== 0) skip('this user may not mount a file system')
+    onTestFinished(() => void execFileSync('umount', ['--lazy', at]))
+  }
+  const diskOf = (name: string) => join(directory, `disk-${name}`)
+  for (const [name, size] of Object.entries(sizes)) {
+    mount(diskOf(name), '-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs')
+    for (const user of name === 'n1' ? [name, 'coordinator-1'] : [name]) {
+      mkdirSync(join(diskOf(name), user))
+      mount(join(directory, user), '--bind', join(diskOf(name), user))
+    }
+  }
+  const cluster = await prepareLocalCluster({
+    directory,
+    entry: builtEntry(),
+    coordinators: 1,
+    sessionTimeoutMs: 10_000,
+    silenceMs: 10_000,
+    redis: 'proxy',
+    ...more,
+  })
+  onTestFinished(() => cluster.kill())
+  for (const each of cluster.processes) each.start()
+  await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
+  const client = await connect({ servers: cluster.clientServers, timeoutMs: 60_000 })
+  onTestFinished(() => client.close())
+  const cli = (...words: string[]) => {
+    const args = [builtEntry(), ...words, '--servers', cluster.clientServers.join(',')]
+    return spawnSync(process.execPath, args, { encoding: 'utf8' })
+  }
+  const expectNoFailedWrite = () => {
+    for (const each of cluster.processes) expect(each.output).not.toContain('ENOSPC')
+  }
+  return { cluster, client, directory, diskOf, cli, expectNoFailedWrite }
+}
+
+/** Runs many writers at once until each is refused. @returns the stored keys, and the refused ones. */
+async function fillStore(client: Client, name: string, valueBytes: number, writers: number) {
+  const [stored, refused]: [string[], string[]] = [[], []]
+  const value = new Uint8Array(valueBytes).fill(7)
+  const write = async () => {
+    for (;;) {
+      const key = `${name}/${Math.random()}`
+      const error = await client.put(key, value).then(() => null, errorOf)
+      if (error === null) stored.push(key)
+      else {
+        expect(error, error.message).toMatchObject({ code: 'DISK_FULL', outcome: 'definite' })
+        return void refused.push(key)
+      }
+    }
+  }
+  await Promise.all(Array.from({ length: writers }, write))
+  return { stored, refused }
+}
+
+const errorOf = (error: unknown) => error as StoreError
+const untilWritten = (client: Client, key: string) =>
+  until(`${key} is written`, async () => (await client.put(key, new Uint8Array(LARGE)).catch(() => 0)) !== 0)
+const ALL_SMALL = { n1: '90m', n2: '90m', n3: '90m' }
+
+test.for(['craq', 'primary-backup'] as const)(
+  '%s: on full disks everything goes on except growth, also after a restart',
+  options,
+  async (protocol, context) => {
+    const { cluster, client, directory, cli, expectNoFailedWrite } = await startOnDisks(context, ALL_SMALL, {
+      protocol,
+    })
+    const { stored, refused } = await fillStore(client, 'large', LARGE, 40)
+    expect(stored.length).toBeGreaterThan(45)
+    for (const key of refused) expect(await client.get(key)).toBeNull()
+    expect(cli('health').stdout).toMatch(/n1: its disk (is full|has room for)/)
+    expect(cli('backup', join(directory, 'backup')).status).toBe(0)
+
+    // Unwritten changes count a little more than they take, so a few more values may fit later.
+    await fillStore(client, 'rest', LARGE, 1)
+    const redis = await RedisWire.open(cluster.redisPort('n2'))
+    const set = async () => redis.ask('set', `redis/${Math.random()}`, 'x'.repeat(LARGE))
+    await until('Redis is refused', async () => (await set()).startsWith('-OOM '))
+    redis.close()
+
+    await cluster.kill()
+    for (const each of cluster.processes) each.start()
+    await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
+    const later = await connect({ servers: cluster.clientServers, timeoutMs: 60_000 })
+    context.onTestFinished(() => later.close())
+    for (const key of stored) expect((await later.get(key))?.value.length).toBe(LARGE)
+    for (const key of stored.slice(0, 20)) await later.delete(key)
+    await untilWritten(later, 'after deletes')
+    expect((await fillStore(later, 'again', LARGE, 8)).stored.length).toBeGreaterThan(8)
+    expectNoFailedWrite()
+  },
+)
+
+test('many chains and small values do not run through the reserve', options, async (context) => {
+  const { client, diskOf, expectNoFailedWrite } = await startOnDisks(
+    context,
+    { n1: '48m', n2: '48m', n3: '48m' },
+    { chains: 6 },
+  )
+  const { stored } = await fillStore(client, 'small', 1500, 200)
+  for (let i = 0; i < stored.length; i += 500)
+    await Promise.all(stored.slice(i, i + 500).map((key) => client.delete(key)))
+  await untilWritten(client, 'after deletes')
+  expect(statfsSync(diskOf('n1')).bavail).toBeGreaterThan(0)
+  expectNoFailedWrite()
+})
+
+test('a member with a small disk leaves without a failed write, and returns', options, async (context) => {
+  const { cluster, client, diskOf, expectNoFailedWrite } = await startOnDisks(context, { n2: '48m' })
+  for (const round of ['a', 'b'])
+    await Promise.all(Array.from({ length: 40 }, (_, i) => client.put(`${round}${i}`, new Uint8Array(LARGE))))
+  await untilDropped(cluster, 'n2')
+  await until('the manager says why n2 stays out', async () =>
+    JSON.stringify((await cluster.serverStatus('n1'))?.managerNotes).includes('no room on the disk of n2'),
+  )
+  expect(await membersOf(cluster)).toHaveLength(2)
+  execFileSync('mount', ['-o', 'remount,size=400m', diskOf('n2')])
+  await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
+  expectNoFailedWrite()
+})
+
+test('another program takes the last byte of all disks; with room, all returns', options, async (context) => {
+  const { cluster, client, diskOf } = await startOnDisks(context, ALL_SMALL)
+  await client.put('before', 'kept')
+  // A signal ends a process whose disk fills just while LMDB creates a file (see `checkDiskHasRoom`).
+  const hasStoreFile = (name: string) =>
+    statSync(join(diskOf(name), name, 'chains/c0/data.mdb'), { throwIfNoEntry: false })?.size
+  await until('all stores have a file', async () => Object.keys(ALL_SMALL).every(hasStoreFile))
+  const fillers = Object.keys(ALL_SMALL).map((name) => join(diskOf(name), 'filler'))
+  for (const filler of fillers) expect(() => writeFileSync(filler, Buffer.alloc(100e6))).toThrow('ENOSPC')
+  // Even a delete needs room in the log, and so does a znode.
+  const hasFailed = (name: string) => cluster.process(name).output.includes('ENOSPC')
+  await until(
+    'the head and the coordinator have failed',
+    async () => {
+      await client.delete('k'.repeat(4000), { timeoutMs: 500 }).catch(errorOf)
+      spawnSync(
+        process.execPath,
+        [
+          builtEntry(),
+          'znode',
+          'create',
+          `/z${Math.random()}`,
+          'x'.repeat(100_000),
+          '--coordinator',
+          cluster.address('coordinator-1'),
+        ],
+        { timeout: 10_000 },
+      )
+      return hasFailed('coordinator-1') && Object.keys(ALL_SMALL).some(hasFailed)
+    },
+    STORY_TIMEOUT_MS,
+  )
+  for (const filler of fillers) rmSync(filler)
+  await untilWritten(client, 'after')
+  await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
+  expect(Buffer.from((await client.get('before'))?.value ?? []).toString()).toBe('kept')
+})

@@ -1,0 +1,55 @@
+import { expect, test } from 'vitest'
+import type { ServerRegistration } from '../../../protocol/cluster.ts'
+import { asServerId } from '../../../protocol/ids.ts'
+import type { SpaceLevel } from '../../../protocol/space.ts'
+import { C0, config, next, server } from './sketch.ts'
+
+/** A server with a reserve of 100 bytes. One with `stored` bytes has been a member. */
+function withSpace(id: string, level: SpaceLevel, roomBytes: number, stored = 0): ServerRegistration {
+  return {
+    ...server(id, { holds: stored > 0 ? { c0: { epoch: 4, last: 9 } } : {} }),
+    bytes: { [C0]: stored },
+    space: { reserveBytes: 100, roomBytes, chains: stored > 0 ? { [C0]: { level, roomBytes } } : {} },
+  }
+}
+const ample = (id: string) => withSpace(id, 'ample', 5000, 1000)
+const full = (id: string) => withSpace(id, 'full', -5, 1000)
+const joins = (...servers: ServerRegistration[]) => next({ servers, chain: config(5, 'n1 n2') })
+const [JOINS, STAYS_OUT] = ['join: n1 n2 +n3', expect.stringContaining('there is no room on the disk of n3')]
+
+test('a member that is low on space leaves only beside two with ample room', () => {
+  const chain = config(5, 'n1 n2 n3')
+  const low = withSpace('n2', 'low', 20, 1000)
+  expect(next({ servers: [ample('n1'), low, ample('n3')], chain })).toBe('demote: n1 n2- n3')
+  expect(next({ servers: [ample('n1'), low, withSpace('n3', 'enough', 90, 1000)], chain })).toMatch(
+    /^nothing/,
+  )
+  expect(next({ servers: [full('n1'), full('n2'), full('n3')], chain })).toMatch(/^nothing/)
+})
+
+test('it returns only with clearly more room than it left with, after it has caught up', () => {
+  const beside = (n3: ServerRegistration) => joins(ample('n1'), ample('n2'), n3)
+  expect(beside(withSpace('n3', 'enough', 30, 1000))).toEqual(STAYS_OUT)
+  expect(beside(withSpace('n3', 'enough', 60, 1000))).toEqual(JOINS)
+  expect(beside(withSpace('n3', 'ample', 300, 600))).toEqual(STAYS_OUT)
+  expect(beside(withSpace('n3', 'ample', 900))).toEqual(STAYS_OUT)
+})
+
+test('it returns if the chain has shrunk, although its old copy still fills its disk', () => {
+  expect(joins(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 1500))).toEqual(STAYS_OUT)
+  expect(joins(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 3000))).toEqual(JOINS)
+})
+
+test('a full chain takes a former member back, and a new one with an equal disk', () => {
+  const beside = (n3: ServerRegistration) => joins(full('n1'), full('n2'), n3)
+  expect(beside(withSpace('n3', 'exhausted', -60, 1000))).toEqual(JOINS)
+  expect(beside(withSpace('n3', 'ample', 995))).toEqual(JOINS)
+  expect(beside(withSpace('n3', 'ample', 500))).toEqual(STAYS_OUT)
+  expect(beside(withSpace('n3', 'exhausted', -60, 500))).toEqual(STAYS_OUT)
+})
+
+test('a chain that was down takes its second member back, however full that is', () => {
+  const chain = { ...config(5, 'n1'), lastMembers: ['n1', 'n2'].map(asServerId) }
+  const servers = [full('n1'), withSpace('n2', 'exhausted', -60, 500)]
+  expect(next({ servers, chain })).toBe('join: n1 +n2')
+})

@@ -1,0 +1,63 @@
+/** Disks fill gradually. The simulator checks ReserveKept meanwhile, and that no refused write took effect. */
+import { expect, test } from 'vitest'
+import { Bench, FOR_EVER, type Position } from './bench.ts'
+
+function fill(bench: Bench, position: Position, isEverywhere: boolean): string {
+  const target = bench.at(position)
+  bench.inject({
+    type: 'filling-disk',
+    target,
+    isEverywhere,
+    fillMs: 1000,
+    leftReserves: 0.9,
+    forMs: FOR_EVER,
+  })
+  return target.name
+}
+
+const refusals = ({ cluster }: Bench): number =>
+  cluster.history.events.filter((event) => event.type === 'fail' && event.reason === 'refused').length
+const membersOf = ({ cluster }: Bench) =>
+  cluster.config('c0')?.members.flatMap(({ server, serving }) => (serving ? server : []))
+
+test.for([
+  ['craq', 'head'],
+  ['primary-backup', 'tail'],
+] as const)(
+  '%s: a full %s leaves, no write is refused, and it returns with room',
+  async ([replication, at]) => {
+    const bench = await Bench.begin({ shape: { servers: 3, replication } })
+    const name = fill(bench, at, false)
+    await bench.seconds(4)
+    const epoch = bench.cluster.config('c0')?.epoch
+    await bench.seconds(6)
+    expect(bench.dropped).toEqual([name])
+    expect(bench.cluster.config('c0')?.epoch).toBe(epoch)
+    expect(refusals(bench)).toBe(0)
+    bench.heal()
+    await bench.seconds(5)
+    expect(membersOf(bench)).toHaveLength(3)
+    await bench.check()
+  },
+)
+
+test.for(['craq', 'primary-backup'] as const)(
+  '%s: with all disks full, growing writes are refused, and a head that has crashed returns',
+  async (replication) => {
+    const bench = await Bench.begin({ shape: { servers: 3, replication } })
+    fill(bench, 'head', true)
+    await bench.seconds(3)
+    expect(bench.dropped).toEqual([])
+    expect(refusals(bench)).toBeGreaterThan(0)
+    bench.inject({ type: 'crash', targets: [bench.at('head')], downMs: [1000] })
+    await bench.seconds(6)
+    expect(membersOf(bench)).toHaveLength(3)
+    expect(bench.writeRate(4000)).toBeGreaterThan(0) // deletes and failed conditions
+    bench.heal()
+    await bench.seconds(1)
+    const before = refusals(bench)
+    await bench.seconds(2)
+    expect(refusals(bench)).toBe(before)
+    await bench.check()
+  },
+)
