@@ -2,9 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
 import type { LocalProcess } from '../../launcher/local-process.ts'
+import { Rng } from '../../sim/kernel/rng.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { membersOf, ms, STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
+import { tearLogEnd } from '../support/torn-log.ts'
 
 /**
  * The clients' timeout. It is longer than any outage in these tests, so a request in flight waits for the
@@ -91,5 +93,32 @@ test(
       expect(Buffer.from((await client.get('k'))?.value ?? []).toString()).toBe('acknowledged')
       for (const process of others) process.start()
       await cluster.untilWhole()
+    }),
+)
+
+test.each(['sync', 'interval', 'memory'] as const)(
+  'durability %s: all logs have torn ends, no server counts as damaged, and the chain comes back',
+  { timeout: STORY_TIMEOUT_MS },
+  (durability) =>
+    withCluster({ coordinators: 1, sessionTimeoutMs: 3000, durability }, async ({ cluster, connect }) => {
+      await cluster.untilWhole()
+      const client = await connect({ timeoutMs: PATIENCE_MS })
+      const keys = Array.from({ length: 30 }, (_, i) => `key-${i}`)
+      for (const key of keys) await client.put(key, key.repeat(100))
+      await cut(cluster.servers)
+      for (const server of cluster.servers) {
+        tearLogEnd(cluster.dataDirectory(server.name), new Rng(1).fork(server.name), durability)
+        server.start()
+      }
+      await cluster.untilWhole()
+      for (const { output } of cluster.servers) {
+        expect(output).toContain('incomplete record, which was cut')
+        expect(output).not.toContain('"event":"damaged"')
+      }
+      await client.put('afterwards', 'written')
+      const kept: string[] = []
+      for (const key of keys) if ((await client.get(key))?.text() === key.repeat(100)) kept.push(key)
+      // Without `sync`, the newest writes may be lost.
+      expect(kept).toEqual(durability === 'sync' ? keys : keys.slice(0, kept.length))
     }),
 )

@@ -16,6 +16,10 @@ type DirectRead =
   /** The server refused, or its connection broke. */
   | { readonly ok: false; readonly code: string }
 
+interface ReachableCluster extends Pick<LocalCluster, 'secret' | 'port'> {
+  readonly options: { readonly transport?: string }
+}
+
 interface DirectValue {
   readonly version: number
   readonly text: string
@@ -32,7 +36,7 @@ export class DirectServer {
     this.#server = server
   }
 
-  static async open(cluster: LocalCluster, server: string): Promise<DirectServer> {
+  static async open(cluster: ReachableCluster, server: string): Promise<DirectServer> {
     const direct = new DirectServer(server)
     const transport = await openClientTransport({
       transport: cluster.options.transport ?? 'tcp',
