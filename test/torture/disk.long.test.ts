@@ -12,6 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { Rng } from '../../sim/kernel/rng.ts'
 import { FaultableDisk } from './disk.ts'
 
 const BYTES = 64 * 1024 ** 2
@@ -51,6 +52,23 @@ describe('a disk of its own', () => {
       await own.cutPower()
       expect(readFileSync(file, 'utf8')).toBe('synced')
       expect(existsSync(join(own.path, 'never-synced'))).toBe(false)
+    }))
+
+  test('tears the end of a long file', () =>
+    withDisk(async (own, file) => {
+      const [syncedBytes, endBytes] = [8 * 1024 ** 2, 1024 ** 2]
+      let isTorn = false
+      for (let seed = 1; seed <= 20 && !isTorn; seed++) {
+        const fd = openSync(file, 'w')
+        writeSync(fd, Buffer.alloc(syncedBytes + endBytes))
+        fsyncSync(fd)
+        writeSync(fd, Buffer.alloc(endBytes, 1), 0, endBytes, syncedBytes)
+        closeSync(fd)
+        await own.cutPower(new Rng(seed))
+        const end = readFileSync(file).subarray(syncedBytes)
+        isTorn = end.includes(0) && end.includes(1)
+      }
+      expect(isTorn).toBe(true)
     }))
 
   test('is full until it is freed, also after a power cut', () =>

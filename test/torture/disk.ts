@@ -36,8 +36,8 @@ const SHUT_DOWN =
 const SYNC_FILE_RANGE: Readonly<Record<string, number>> = { x64: 277, arm64: 84 }
 const RANGE_BYTES = 16 * 1024
 /**
- * Before a power cut, random blocks of unsynced data are written to the disk. They are chosen among the first
- * `RANGES_MAX` blocks of each file.
+ * Before a power cut, random blocks of unsynced data are written to the disk. They are chosen among the last
+ * `RANGES_MAX` blocks of each file, because a log has its unsynced records at its end, and among the first.
  */
 const RANGES_MAX = 256
 const WRITE_RANGES = `my $call = shift @ARGV;
@@ -154,8 +154,8 @@ export class FaultableDisk {
       const path = join(file.parentPath, file.name)
       const blocks = Math.ceil(statSync(path).size / RANGE_BYTES)
       const share = rng.pick([0, 0.2, 0.8])
-      for (let block = 0; block < Math.min(blocks, RANGES_MAX); block++)
-        if (rng.chance(share)) ranges.push(path, String(block * RANGE_BYTES))
+      for (let block = 0; block < blocks; block++)
+        if ((block < RANGES_MAX || block >= blocks - RANGES_MAX) && rng.chance(share)) ranges.push(path, String(block * RANGE_BYTES))
     }
     await runSystemCommand('perl', ['-e', WRITE_RANGES, String(number), ...ranges])
     // Half of the time, force a commit of ext4's journal, so that the names and lengths of all files survive.

@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { requireIntegerInRange, requireNumberInRange } from '../../cli/options/number-ranges.ts'
 import { UsageError } from '../../cli/options/parse-values.ts'
+import type { Durability } from '../../protocol/cluster.ts'
 import { checkTransportName } from '../../transport/open-client.ts'
 import { runProgram } from '../support/run-program.ts'
 import { TORTURE_FAULT_KINDS, type TortureFaultKind } from './faults.ts'
@@ -18,6 +19,8 @@ Runs a cluster on this machine under all kinds of faults, and checks the answers
   --seed N         the seed of the faults. Default: a random one, which is printed.
   --faults A,B     ${TORTURE_FAULT_KINDS.join(', ')}.
                    Default: all that this machine allows.
+  --durability D   sync, interval or memory. Default: sync. With the others, a power cut may lose writes, so
+                   a run with power cuts checks only that the cluster recovers.
   --clients N      half of them have sessions. Default: 8.
   --transport URL  tcp, or nats://host:port. Default: tcp.
   --out FOLDER     keeps the history and the logs there. Default: they are kept only if something is wrong.
@@ -27,9 +30,9 @@ Exit status 0: linearizable, and back to full strength. 1: not. 3: the checker c
 await runProgram(HELP, () => {
   const text = { type: 'string' } as const
   const options = { minutes: text, seed: text, faults: text, clients: text, transport: text, out: text }
-  const { out = null, ...given } = parseArgs({ options }).values
+  const { out = null, ...given } = parseArgs({ options: { ...options, durability: text } }).values
   const values = { seed: `${Math.floor(Math.random() * 2 ** 32)}`, ...given }
-  const { minutes = '2', seed, faults, clients = '8', transport = 'tcp' } = values
+  const { minutes = '2', seed, faults, clients = '8', transport = 'tcp', durability = 'sync' } = values
   checkTransportName(transport)
   return runTorture({
     entry: fileURLToPath(new URL('../../cli/main.js', import.meta.url)),
@@ -41,12 +44,18 @@ await runProgram(HELP, () => {
     servers: 3,
     chains: 2,
     transport,
+    durability: parseDurability(durability),
     out,
     command: [PROGRAM, ...Object.entries(values).map(([name, value]) => `--${name} ${value}`)].join(' '),
   })
 })
 // Exit now, without waiting for timers or sockets that a client may have left open.
 process.exit()
+
+function parseDurability(text: string): Durability {
+  if (text === 'sync' || text === 'interval' || text === 'memory') return text
+  throw new UsageError(`--durability: ${JSON.stringify(text)} is none of sync, interval, memory`)
+}
 
 function parseFaults(text: string): TortureFaultKind[] {
   const words = text.split(',').map((word) => word.trim())

@@ -2,7 +2,7 @@ import type { LocalCluster } from '../../launcher/local-cluster.ts'
 
 /**
  * Finds process output that indicates a bug: a fatal log line (pino's level 60), or anything that is not a
- * log line, such as a stack trace.
+ * log line, such as a stack trace. A report of damage is a bug, too, because no fault damages synced data.
  *
  * @param metFullDisks - processes whose disk was full. For them, library messages about the full disk and a
  * refused start are expected.
@@ -15,5 +15,5 @@ export function findBugsInProcessOutput(cluster: LocalCluster, metFullDisks: Rea
   })
 }
 
-const isFatal = (line: string) => line.startsWith('{"level":60')
+const isFatal = (line: string) => line.startsWith('{"level":60') || line.includes('"event":"damaged"')
 const isForeign = (line: string) => line !== '' && !line.startsWith('{"level":')

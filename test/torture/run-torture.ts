@@ -9,10 +9,12 @@ import {
   formatTable,
 } from '../../cli/output/print.ts'
 import { truncateLongWords } from '../../sim/checker/explain/text.ts'
+import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { failedOrUnknownPartitions } from './checker.ts'
 import { runTortureTest, type TortureOptions, TortureRefusal, type TortureResult } from './torture.ts'
 
 const UNKNOWN = 3
+const NOT_CHECKED = 'The history is not checked: with this durability, a power cut may lose acknowledged writes.'
 /** Time between progress lines if the output is not a terminal. */
 const QUIET_PROGRESS_MS = 10_000
 
@@ -39,16 +41,18 @@ export async function runTorture(options: TortureOptions): Promise<number> {
 }
 
 function report({ figures, checked, problems, out }: TortureResult, { command }: TortureOptions): number {
-  console.log(`${faultTable(figures)}\n\n${verdictTable(checked)}`)
+  console.log(`${faultTable(figures)}\n\n${checked === null ? NOT_CHECKED : verdictTable(checked)}`)
   for (const problem of problems) console.log(`\nPROBLEM: ${problem}`)
   if (out !== null) {
     console.log(`\nHistory and logs: ${out}\nCheck it again:   catenary check ${out}/history.ndjson`)
-    for (const [i, { conclusion, name }] of failedOrUnknownPartitions(checked).entries())
+    const doubtful = checked === null ? [] : failedOrUnknownPartitions(checked)
+    for (const [i, { conclusion, name }] of doubtful.entries())
       console.log(`${conclusion}: ${truncateLongWords(name)}: catenary check ${out}/part-${i + 1}.ndjson`)
   }
-  const isWrong = checked.conclusion === 'not-linearizable' || problems.length > 0
-  const status = isWrong ? 1 : checked.conclusion === 'unknown' ? UNKNOWN : 0
-  const words = ['linearizable, and back to full strength', 'WRONG', '', 'the checker could not tell'][status]
+  const isWrong = checked?.conclusion === 'not-linearizable' || problems.length > 0
+  const status = isWrong ? 1 : checked?.conclusion === 'unknown' ? UNKNOWN : 0
+  const well = `${checked === null ? '' : 'linearizable, and '}back to full strength`
+  const words = [well, 'WRONG', '', 'the checker could not tell'][status]
   console.log(`\nVerdict: ${words}. Once more: ${command}`)
   return status
 }
@@ -69,7 +73,7 @@ function faultTable(figures: TortureResult['figures']): string {
   stalled: the longest time in which not one read (write) of any client was answered.`
 }
 
-function verdictTable({ conclusion, operations, parts }: TortureResult['checked']): string {
+function verdictTable({ conclusion, operations, parts }: LinearizabilityVerdict): string {
   const count = (wanted: typeof conclusion) => parts.filter((part) => part.conclusion === wanted).length
   return formatTable(
     ['groups of keys', 'operations', 'not linearizable', 'unknown', 'verdict'],

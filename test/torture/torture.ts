@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
+import type { Durability } from '../../protocol/cluster.ts'
 import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -37,6 +38,7 @@ export interface TortureOptions {
   readonly servers: number
   readonly chains: number
   readonly transport: string
+  readonly durability: Durability
   /**
    * Directory for the history. If null, the history is written only if something is wrong, and to a temporary
    * directory.
@@ -55,7 +57,8 @@ interface TortureTalk {
 
 export interface TortureResult {
   readonly figures: readonly FaultImpactStats[]
-  readonly checked: LinearizabilityVerdict
+  /** Null if the history was not checked, because a power cut was allowed to lose writes. */
+  readonly checked: LinearizabilityVerdict | null
   /**
    * Problems besides the history: processes that ended unexpectedly, keys that cannot be read, a cluster that
    * does not recover.
@@ -127,7 +130,7 @@ interface Stage {
 }
 
 async function onTestbed(options: TortureOptions, stage: Stage, talk: TortureTalk): Promise<TortureResult> {
-  const { chains, servers, coordinators, transport, entry } = options
+  const { chains, servers, coordinators, transport, entry, durability } = options
   const cluster = await prepareLocalCluster({
     directory: stage.directory,
     entry,
@@ -135,6 +138,7 @@ async function onTestbed(options: TortureOptions, stage: Stage, talk: TortureTal
     servers,
     chains,
     transport,
+    durability,
     replication: Math.min(REPLICATION_MAX, servers),
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
     redis: 'cluster',
@@ -257,21 +261,21 @@ async function checked(
 ): Promise<TortureResult> {
   await cluster.stop()
   const { events } = history
-  talk.say(`checking ${history.operations} operations`)
-  const verdict = await checkHistory(events, {
-    signal: talk.signal,
-    progress: (count, all) => talk.progress(`checked ${count} of ${all} groups of keys`),
-  })
-  const isClean = verdict.conclusion === 'linearizable' && problems.length === 0
+  const mayLoseWrites =
+    options.durability !== 'sync' && nemesis.inflicted.some(({ kind }) => kind === 'power-cut')
+  if (!mayLoseWrites) talk.say(`checking ${history.operations} operations`)
+  const progress = (count: number, all: number) => talk.progress(`checked ${count} of ${all} groups of keys`)
+  const verdict = mayLoseWrites ? null : await checkHistory(events, { signal: talk.signal, progress })
+  const isClean = (verdict === null || verdict.conclusion === 'linearizable') && problems.length === 0
   const out = options.out ?? (isClean ? null : mkdtempSync(join(tmpdir(), 'catenary-torture-out-')))
   if (out !== null) {
     mkdirSync(out, { recursive: true })
     const about = { seed: options.seed, command: options.command }
-    const doubtful = failedOrUnknownPartitions(verdict)
+    const doubtful = verdict === null ? [] : failedOrUnknownPartitions(verdict)
     writeHistoryFile(join(out, 'history.ndjson'), events, about)
     for (const [i, { operations }] of doubtful.entries())
       writeHistoryFile(join(out, `part-${i + 1}.ndjson`), eventsForOperations(events, operations), about)
-    if (doubtful.length > 0) writeVerdictPage(join(out, 'page.html'), verdict, options)
+    if (verdict !== null && doubtful.length > 0) writeVerdictPage(join(out, 'page.html'), verdict, options)
     cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
   }
   return { figures: computeFaultImpact(events, nemesis.inflicted, whole), checked: verdict, problems, out }
