@@ -1,3 +1,4 @@
+import type { Durability } from '../../../protocol/cluster.ts'
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import {
   asChainId,
@@ -55,11 +56,11 @@ export class QuorumWorld extends SimCluster {
   readonly nodes: ReadonlyMap<ServerId, Node>
   #requests = 0
 
-  constructor({ lease } = { lease: false }) {
+  constructor({ lease = false, durability = 'sync' }: { lease?: boolean; durability?: Durability } = {}) {
     const nodes = new Map<ServerId, Node>()
     super({
       rng: new Rng(1),
-      shape: { replication: lease ? 'raft-lease' : 'raft', clients: 0 },
+      shape: { replication: lease ? 'raft-lease' : 'raft', clients: 0, durability },
       environment: { ...FAULT_FREE_ENVIRONMENT, slowMessageShare: 0, slowSyncShare: 0 },
       makeHost: () => (options) => {
         const node = new Node(options, lease)
