@@ -98,6 +98,9 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const cluster = new SimCluster({
     shape: {
       ...shape,
+      ...(plan.kinds.includes('lossy-power-cut') && {
+        durability: options.shape?.durability ?? rng.fork('durability').pick(['interval', 'memory'] as const),
+      }),
       clients: plan.clients,
       // Pipelining clients check the order of their writes by comparing versions, which works only if no
       // write is lost. So a run in which faults may lose writes has no pipelining clients.

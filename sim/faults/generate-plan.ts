@@ -150,6 +150,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'client-clock': [2_000, 20_000],
   'drift-beyond': [4_000, 40_000],
   override: [30_000, 120_000],
+  'lossy-power-cut': [4_000, 20_000],
 }
 
 function drawKind(context: DrawContext, kind: FaultKind): ScheduledFault[] {
@@ -279,11 +280,8 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     downMs: [forMs(context, 200, 15_000), forMs(context, 200, 15_000)],
   }),
   vanish: (context) => ({ type: 'vanish', target: anyNode(context), forMs: forMs(context, 200, 15_000) }),
-  'power-cut': (context) => ({
-    type: 'power-cut',
-    downMs: forMs(context, 10, 10_000),
-    spreadMs: forMs(context, 1, 5_000),
-  }),
+  'power-cut': powerCut,
+  'lossy-power-cut': powerCut,
   pause: (context) => ({ type: 'pause', target: anyNode(context), forMs: forMs(context, 10, 500) }),
   'long-pause': (context) => ({
     type: 'pause',
@@ -487,6 +485,10 @@ const inMove = ({ rng }: DrawContext, what: 'outage' | 'cut', forMs: number): Fa
   stage: rng.pick(['copy', 'handover'] as const),
   forMs,
 })
+
+function powerCut(context: DrawContext): Fault {
+  return { type: 'power-cut', downMs: forMs(context, 10, 10_000), spreadMs: forMs(context, 1, 5_000) }
+}
 
 function moveHead({ rng, chains, servers }: DrawContext): Fault {
   const chain = rng.pick(chains)

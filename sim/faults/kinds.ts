@@ -56,6 +56,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
     'the clock of a client runs faster or slower, within driftBound; only where clients cache reads',
   'drift-beyond':
     'clocks drift apart by more than driftBound: leases, and so linearizable reads, are promised no more',
+  'lossy-power-cut': 'a power cut in a cluster with durability interval or memory, which may lose writes',
   override:
     'an operator seeds a chain from a server that may lack committed writes: linearizability is promised no more',
 } as const
@@ -63,10 +64,10 @@ export const FAULT_KIND_DESCRIPTIONS = {
 export type FaultKind = keyof typeof FAULT_KIND_DESCRIPTIONS
 
 /**
- * Faults that the store does not promise to survive. They are used only if named, in runs that expect a
- * violation.
+ * Faults that the store does not promise to survive. They are used only if named, and their runs check
+ * only the guarantees that remain.
  */
-export const UNTOLERATED_FAULT_KINDS: readonly FaultKind[] = ['drift-beyond', 'override']
+export const UNTOLERATED_FAULT_KINDS: readonly FaultKind[] = ['drift-beyond', 'override', 'lossy-power-cut']
 
 /** Kinds that matter only to clients that cache reads. They are drawn only in runs with such clients. */
 export const CLIENT_CACHE_FAULT_KINDS: readonly FaultKind[] = [
@@ -83,6 +84,7 @@ export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'operator',
   'reshape',
   'override',
+  'lossy-power-cut',
   'slot-moves',
   'scale-chains',
   'crash-in-move',

@@ -283,7 +283,7 @@ export const guaranteesUnderFaultPlan = ({ kinds }: Pick<FaultPlan, 'kinds'>) =>
   /** Strong reads are linearizable, and the observer may check leases. */
   leasesHold: !kinds.includes('drift-beyond'),
   /** No acknowledged write is ever lost. */
-  writesStay: !kinds.includes('override'),
+  writesStay: !kinds.includes('override') && !kinds.includes('lossy-power-cut'),
   /**
    * The coordinators never lose committed data. If false, their data may be lost, and only the part that data
    * servers know is restored.

@@ -88,6 +88,21 @@ export class ChainInvariantObserver {
     if (config.removed) chain.isRemoved = true
     else chain.newest = config
     if (!isRepeated) this.#checkMoved(before, config)
+    if (!this.#sync && before !== null) this.#followRestorer(chain, before, config)
+  }
+
+  /** Without `sync`, the history goes on from what the member has kept that restores a chain. */
+  #followRestorer(chain: Chain, before: ChainConfig, config: ChainConfig): void {
+    const restorer = config.members.find(
+      (one) => one.serving && findMemberByIncarnation(before, one) === null,
+    )
+    const log = restorer && chain.seen.get(restorer.server)?.replica.log
+    if (log === undefined) return
+    for (let seq = log.last; seq > log.commit.seq; seq--) {
+      const entry = log.entryAt(asSeq(seq))
+      if (entry !== null && chain.log.returnTo(entry)) return
+    }
+    chain.log.returnTo(log.commit)
   }
 
   /**
@@ -272,6 +287,8 @@ export class ChainInvariantObserver {
       self,
       () => `${replica.chain}: commit ${upTo} after ${seen.commit}`,
     )
+    // A server that returns late may have committed what a power cut has taken from the others.
+    if (!this.#sync && !replica.serving && chain.log.isLost(log.commit)) return
     // Entries that the replica has already trimmed from its log can be taken from `seen.got`, the entries
     // that it received. Do that only for a serving replica. A joining replica's commit point may be ahead of
     // its log, and that log may still hold entries that the chain has discarded.

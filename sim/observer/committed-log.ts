@@ -2,7 +2,7 @@ import { slotOfStoredKey } from '../../chain/slots/slot-records.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
+import { asSeq, type Key, type LogPosition, type Seq } from '../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../protocol/slots.ts'
 import { assertInvariant } from '../rules/violation.ts'
 
@@ -17,6 +17,8 @@ export class CommittedLog {
   /** The log position (seq) of each committed write, by client session and request number. */
   #requests = new Map<number, Map<number, Seq>>()
   #store = new MemoryStore()
+  /** The history as it was before each loss. */
+  readonly #earlier: Entry[][] = []
 
   constructor(chain: string) {
     this.chain = chain
@@ -69,7 +71,27 @@ export class CommittedLog {
    */
   forgetAbove(seq: number): void {
     if (seq >= this.last) return
-    const kept = this.#entries.slice(0, seq)
+    this.#replaceBy(this.#entries.slice(0, seq))
+  }
+
+  /** Whether this position was committed once, and is no longer part of the history. */
+  isLost(position: LogPosition): boolean {
+    return !hasPosition(this.#entries, position) && this.#earlier.some((one) => hasPosition(one, position))
+  }
+
+  /**
+   * Makes the history end at this position, which may be one that was lost before.
+   *
+   * @returns false, and changes nothing, if the position was never committed.
+   */
+  returnTo(position: LogPosition): boolean {
+    const history = [this.#entries, ...this.#earlier].find((one) => hasPosition(one, position))
+    if (history !== undefined) this.#replaceBy(history.slice(0, position.seq))
+    return history !== undefined
+  }
+
+  #replaceBy(kept: readonly Entry[]): void {
+    this.#earlier.push(this.#entries)
     this.#entries = []
     this.#requests = new Map()
     this.#store = new MemoryStore()
@@ -144,3 +166,6 @@ function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
   return true
 }
+
+const hasPosition = (history: readonly Entry[], { epoch, seq }: LogPosition): boolean =>
+  seq === 0 || history[seq - 1]?.epoch === epoch

@@ -186,7 +186,8 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
       const direct = await DirectServer.open({ options: {}, secret: null, port }, id)
       await until(`${id} answers`, async () => {
         const read = await direct.get([...acknowledged.keys()])
-        if (read.ok) expect(read.values.map((value) => value?.text ?? null)).toEqual([...acknowledged.values()])
+        if (read.ok)
+          expect(read.values.map((value) => value?.text ?? null)).toEqual([...acknowledged.values()])
         return read.ok
       }).finally(() => direct.close())
     }

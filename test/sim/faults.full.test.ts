@@ -116,7 +116,7 @@ describe('--faults', () => {
     expect(parseFaultKinds('all')).toEqual(DEFAULT_FAULT_KINDS)
     expect(parseFaultKinds('-bit-rot')).toEqual(DEFAULT_FAULT_KINDS.filter((kind) => kind !== 'bit-rot'))
     expect(parseFaultKinds('all,drift-beyond,-crash')).toEqual(
-      ALL_FAULT_KINDS.filter((kind) => kind !== 'override' && kind !== 'crash'),
+      ALL_FAULT_KINDS.filter((kind) => !['override', 'lossy-power-cut', 'crash'].includes(kind)),
     )
   })
 

@@ -26,11 +26,19 @@ export function tearLogEnd(dataPath: string, rng: Rng, durability: Durability): 
   const salt = bytes.readUInt32LE(12)
   const first = 30 + bytes.readUInt16LE(24)
   let [afterMark, end] = [first, first]
-  for (let next = findValidRecordEnd(bytes, end, salt); next !== -1; next = findValidRecordEnd(bytes, end, salt)) {
+  for (
+    let next = findValidRecordEnd(bytes, end, salt);
+    next !== -1;
+    next = findValidRecordEnd(bytes, end, salt)
+  ) {
     if (isSyncMark(bytes, end)) afterMark = next
     end = next
   }
-  const torn = Buffer.concat([bytes.subarray(0, end), Buffer.alloc(SECTOR_BYTES), bytes.subarray(afterMark, end)])
+  const torn = Buffer.concat([
+    bytes.subarray(0, end),
+    Buffer.alloc(SECTOR_BYTES),
+    bytes.subarray(afterMark, end),
+  ])
   if (durability !== 'sync') {
     const from = afterMark + rng.below(end - afterMark)
     torn.fill(0, from, from + SECTOR_BYTES)

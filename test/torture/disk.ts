@@ -155,7 +155,8 @@ export class FaultableDisk {
       const blocks = Math.ceil(statSync(path).size / RANGE_BYTES)
       const share = rng.pick([0, 0.2, 0.8])
       for (let block = 0; block < blocks; block++)
-        if ((block < RANGES_MAX || block >= blocks - RANGES_MAX) && rng.chance(share)) ranges.push(path, String(block * RANGE_BYTES))
+        if ((block < RANGES_MAX || block >= blocks - RANGES_MAX) && rng.chance(share))
+          ranges.push(path, String(block * RANGE_BYTES))
     }
     await runSystemCommand('perl', ['-e', WRITE_RANGES, String(number), ...ranges])
     // Half of the time, force a commit of ext4's journal, so that the names and lengths of all files survive.

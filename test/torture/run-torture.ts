@@ -14,7 +14,8 @@ import { failedOrUnknownPartitions } from './checker.ts'
 import { runTortureTest, type TortureOptions, TortureRefusal, type TortureResult } from './torture.ts'
 
 const UNKNOWN = 3
-const NOT_CHECKED = 'The history is not checked: with this durability, a power cut may lose acknowledged writes.'
+const NOT_CHECKED =
+  'The history is not checked: with this durability, a power cut may lose acknowledged writes.'
 /** Time between progress lines if the output is not a terminal. */
 const QUIET_PROGRESS_MS = 10_000
 

@@ -14,7 +14,9 @@ test.each(['sync', 'interval', 'memory'] as const)(
       server.crash()
     }
     const restored = [...world.nodes.keys()].map((name) => world.restart(name).host.raft)
-    const voters = restored.filter((raft) => raft?.term === elected.term && raft?.votedFor === elected.votedFor)
+    const voters = restored.filter(
+      (raft) => raft?.term === elected.term && raft?.votedFor === elected.votedFor,
+    )
     expect(voters.length).toBeGreaterThanOrEqual(2)
   },
 )

@@ -1,5 +1,5 @@
-import type { Durability } from '../../../protocol/cluster.ts'
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
+import type { Durability } from '../../../protocol/cluster.ts'
 import {
   asChainId,
   asKey,
