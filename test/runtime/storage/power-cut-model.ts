@@ -53,7 +53,10 @@ export class PowerCutModel {
   #beginSync(fd: number): () => void {
     const names = this.#names()
     const { ino } = fs.fstatSync(fd)
-    if (ino === fs.statSync(this.#directory).ino) return () => void (this.#syncedNames = names)
+    if (ino === fs.statSync(this.#directory).ino)
+      return () => {
+        this.#syncedNames = names
+      }
     if (!this.#descriptors.has(ino)) return () => {}
     const bytes = this.#bytes(ino)
     return () => void this.#syncedBytes.set(ino, bytes)

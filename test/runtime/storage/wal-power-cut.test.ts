@@ -59,7 +59,9 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
   }
   const model = new PowerCutModel(directory, rng, mayCut)
   try {
-    const promise = (position: number) => void (state.promised = Math.max(state.promised, position))
+    const promise = (position: number) => {
+      state.promised = Math.max(state.promised, position)
+    }
     let required = 0
     const { wal, replay } = openWal({
       directory,
