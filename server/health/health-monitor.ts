@@ -162,7 +162,9 @@ export class HealthMonitor {
   /**
    * Chooses whom to probe. All servers of a chain probe each other, so that a third one can tell which end of
    * a broken link is at fault. A server in no chain and all others probe each other, too, so that the manager
-   * knows whether it would be a good member.
+   * knows whether it would be a good member. A silent link is probed until it answers, whatever the chains are:
+   * 1. The head n1 is cut off. Its successor n2 leaves the chain, but stays a member of another one.
+   * 2. If both forgot their link, n2 would seem well, and join again. n3 would leave next, and n1 never.
    */
   #chooseLinks(): void {
     const { id, view } = this.#server
@@ -175,8 +177,8 @@ export class HealthMonitor {
     for (const [server, incarnation] of this.#incarnations) {
       const sharesChain = inOwnChains.has(server)
       const known = this.#links.get(server)
-      if (!sharesChain && !(this.#registered.has(server) && (this.#isSpare || !inChains.has(server))))
-        this.#links.delete(server)
+      const isOfInterest = this.#isSpare || !inChains.has(server) || known?.sensor.health?.state === 'silent'
+      if (!sharesChain && !(isOfInterest && this.#registered.has(server))) this.#links.delete(server)
       else if (known !== undefined) known.sharesChain = sharesChain
       else
         this.#links.set(server, {

@@ -27,6 +27,20 @@ test('the head of a chain of two is cut off: the spare shows that the head must 
   expect(bench.cluster.isWhole).toBe(true)
 })
 
+test('a head is cut off from servers that also have another chain: they do not take turns in leaving', async () => {
+  const bench = await Bench.begin({ shape: { chains: 2, clients: 2 } })
+  const config = () => bench.cluster.config('c1')
+  const member = (at: number) => ({ role: 'process', name: config()?.members[at]?.server ?? '' }) as const
+  bench.inject(
+    { type: 'crash', targets: [member(1)], downMs: [forMs] },
+    { type: 'server-cut', target: member(0), mute: 'in', forMs },
+  )
+  await bench.seconds(8)
+  const epoch = config()?.epoch
+  await bench.seconds(4)
+  expect(config()?.epoch).toBe(epoch)
+})
+
 test('a probation outlives the manager, and ends when the disk is quick again', async () => {
   const bench = await Bench.begin({ shape: { servers: 3, clients: 2 } })
   const target = bench.at('middle')
