@@ -344,6 +344,8 @@ function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds
     ...(supportsFeature(REPLICATION_PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
     ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
     ...(rebuildsDamagedMembers(replication) ? [] : ['lost-files']),
+    // Only the observer of chains can follow a history that has lost its end.
+    ...(replication === 'craq' || replication === 'chain' ? [] : ['lossy-power-cut']),
   ]
   if (lacking.length === 0) return faults === undefined ? {} : { kinds: faults }
   return { kinds: (faults ?? DEFAULT_FAULT_KINDS).filter((kind) => !lacking.includes(kind)) }

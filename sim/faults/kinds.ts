@@ -84,7 +84,6 @@ export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'operator',
   'reshape',
   'override',
-  'lossy-power-cut',
   'slot-moves',
   'scale-chains',
   'crash-in-move',

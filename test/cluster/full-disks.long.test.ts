@@ -128,6 +128,15 @@ test('many chains and small values do not run through the reserve', options, asy
   expectNoFailedWrite()
 })
 
+test('keys expire on full disks, and make room', options, async (context) => {
+  const { client, expectNoFailedWrite } = await startOnDisks(context, ALL_SMALL)
+  const { stored } = await fillStore(client, 'large', LARGE, 8)
+  await fillStore(client, 'rest', LARGE, 1)
+  for (const key of stored.slice(0, 20)) await client.expire(key, { inMs: 100 })
+  await untilWritten(client, 'after expiry')
+  expectNoFailedWrite()
+})
+
 test('a member with a small disk leaves without a failed write, and returns', options, async (context) => {
   const { cluster, client, diskOf, expectNoFailedWrite } = await startOnDisks(context, { n2: '48m' })
   for (const round of ['a', 'b'])

@@ -3,8 +3,7 @@ import { simulate } from '../../../sim/simulate.ts'
 
 test.each([
   ['craq', 'interval'],
-  ['craq', 'memory'],
-  ['primary-backup', 'memory'],
+  ['chain', 'memory'],
 ] as const)('%s with durability %s is whole again after power cuts', async (replication, durability) => {
   let runs = 0
   for (let seed = 1; runs < 2; seed++) {
