@@ -357,10 +357,20 @@ export class Wal {
       await this.#writeExtent()
       // Delete one at a time, oldest first, so that a power cut leaves no gap.
       for (const { file } of dropped) {
-        fs.unlinkSync(file)
-        await syncDirectoryAsync(this.#directory)
+        fs.rmSync(file, { force: true })
+        await syncDirectoryAsync(this.#existingDirectory())
       }
     })
+  }
+
+  /**
+   * Returns the directory, and creates it again if somebody has deleted it. Deleted segments are no failure of
+   * the disk: the log is whole again once it has dropped them. Until then, the extent file names them, so a
+   * start finds the log damaged.
+   */
+  #existingDirectory(): string {
+    createDirectoryDurably(this.#directory)
+    return this.#directory
   }
 
   #mayDropOldest(position: number): boolean {
@@ -525,7 +535,8 @@ export class Wal {
     await this.#sync(segment, 'the last time')
     const onEnded = this.#options.beginSync?.()
     try {
-      return this.#replace(segment, await createSegmentAsync(this.#directory, this.#headerAfter(segment)))
+      const next = await createSegmentAsync(this.#existingDirectory(), this.#headerAfter(segment))
+      return this.#replace(segment, next)
     } finally {
       onEnded?.()
     }

@@ -553,6 +553,22 @@ describe('segments', () => {
     expect(again.wal.append(1, bytes('seven'))).toBe(7)
   })
 
+  test('a log whose directory is deleted goes on, and counts as damaged until it has dropped the loss', async () => {
+    const options = { directory: join(directory, 'wal'), extentFile: join(directory, 'extent') }
+    const { wal } = start({ ...options, segmentBytesMax: 100 })
+    for (let i = 1; i <= 4; i++) {
+      if (i === 3) fs.rmSync(options.directory, { recursive: true })
+      wal.append(1, Buffer.alloc(200, i))
+      await wal.flush()
+    }
+    expect(() => start(options)).toThrow(WalCorruptError)
+    wal.dropBefore(3)
+    await expect.poll(() => wal.failure ?? fs.readFileSync(options.extentFile).readDoubleLE(0)).toBe(3)
+    await wal.close()
+    expect(wal.failure).toBeNull()
+    expect(start(options).records.map(({ position }) => position)).toEqual([3, 4])
+  })
+
   test('a segment whose creation was interrupted is forgotten', async () => {
     await written('first')
     fs.writeFileSync(`${segment(2)}.tmp`, 'half a head')
