@@ -27,6 +27,10 @@ export const buildLmdbOpenOptions = (path: string) =>
 export const storeFileBytes = (path: string, name = DATA_FILE): number =>
   fs.statSync(join(path, name), { throwIfNoEntry: false })?.size ?? 0
 
+/** Returns the inode of a store's file, or null if it does not exist. */
+export const storeFileInode = (path: string): bigint | null =>
+  fs.statSync(join(path, DATA_FILE), { bigint: true, throwIfNoEntry: false })?.ino ?? null
+
 /** Where each of LMDB's two first pages has its magic number, and the number of the file's last page. */
 const META_PAGE = { magicAt: 24, magic: 0xbeefc0de, lastPageAt: 144 }
 

@@ -14,7 +14,7 @@ import { countedRowsSchema, scrubProgressSchema } from '../../../protocol/scrub.
 import { asError } from '../../../runtime/as-error.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
 import { CheckedDatabase, checkPayload, type LmdbTransaction } from './checked-database.ts'
-import { buildLmdbOpenOptions, isDamageErrorCode, PAGE_BYTES } from './file-options.ts'
+import { buildLmdbOpenOptions, isDamageErrorCode, PAGE_BYTES, storeFileInode } from './file-options.ts'
 import { OrderedTable } from './ordered-table.ts'
 import type { StoreMetaAfterOverlay } from './overlay.ts'
 import { encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
@@ -59,6 +59,7 @@ export class OpenFile {
   readonly expiries: LmdbExpiryIndex
   /** A promise for each open read transaction, which resolves at its end. */
   readonly readings = new Set<Promise<void>>()
+  readonly inode: bigint | null
   readonly #path: string
   readonly #databases: Record<SubDatabaseName, CheckedDatabase>
 
@@ -79,6 +80,7 @@ export class OpenFile {
     }
     const { items, expiries, tails } = this.#databases
     this.root = root
+    this.inode = storeFileInode(path)
     this.items = new LmdbItemTable(new OrderedTable('items', items, tails))
     this.expiries = new LmdbExpiryIndex(new OrderedTable('expiries', expiries, tails))
   }

@@ -9,7 +9,7 @@ import { checkDiskHasRoom } from '../../../runtime/storage/disk-space.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
 import type { StoredRow } from './checked-database.ts'
 import { compactFile, deleteUnfinishedCompactionCopy, freeReplacedFileBlocks } from './compaction.ts'
-import { buildLmdbOpenOptions, LOCK_FILE, storeFileBytes } from './file-options.ts'
+import { buildLmdbOpenOptions, LOCK_FILE, storeFileBytes, storeFileInode } from './file-options.ts'
 import { replaceFileIfOrdered } from './file-replacement.ts'
 import { OpenFile, putMeta, type StoredMeta } from './open-file.ts'
 import type { SealedOverlay, UnflushedItem } from './overlay.ts'
@@ -137,6 +137,7 @@ export class StoreFile implements CompactableFile {
     let meta = this.#meta
     await runInWriterThread(async () => {
       if (this.#broken !== null) throw this.#broken
+      this.#checkIsOwnFile()
       const writes = new EncodedWriteBatch()
       const clears = batch.overlay.cleared
       const added = await prepare(batch, await this.#findLostExpiryTimes(batch), writes, isUrgent)
@@ -169,6 +170,25 @@ export class StoreFile implements CompactableFile {
       this.#report(error)
     }
     return found
+  }
+
+  /**
+   * Reports a file that was deleted, replaced or set back while it was open. Its rows have sound checksums, and
+   * LMDB goes on with a file that has lost its name. The next batch would also hide that the file was set back,
+   * because it writes a new position. No batch may be running.
+   */
+  #checkIsOwnFile(): void {
+    if (this.#opened === null) return
+    try {
+      if (storeFileInode(this.#path) !== this.#opened.inode)
+        throw new DamagedRowError('the file of the store was deleted or replaced')
+      this.#opened.root.resetReadTxn() // an older transaction would not see the file as it is now
+      const [found, written] = [this.#opened.readMeta()?.applied.seq ?? 0, this.#meta?.applied.seq ?? 0]
+      if (found !== written)
+        throw new DamagedRowError(`the file of the store was set back from seq ${written} to ${found}`)
+    } catch (error) {
+      this.#report(error)
+    }
   }
 
   #checkCounts(): void {

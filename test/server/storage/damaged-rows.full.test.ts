@@ -161,3 +161,25 @@ test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open s
   expect(scrubSessions()).toMatch(/does not match its checksum/)
   await store.close()
 })
+
+test.each([
+  ['deleted', (file: string) => fs.rmSync(file)],
+  ['set back', (file: string, old: Buffer) => fs.writeFileSync(file, old, { flag: 'r+' })],
+])('the next batch finds that the file of an open store was %s', async (what, harm) => {
+  const [path, reports] = [copyOfOriginal(), [] as string[]]
+  const store = openLmdbStore({ path, onDamage: (reason) => reports.push(reason) })
+  const writeBatch = (seq: number) => {
+    store.apply(emptyEntry(asEpoch(1), asSeq(seq)))
+    return store.flush()
+  }
+  await store.file.compact(() => {}) // it replaces the file, which is no damage
+  await writeBatch(2)
+  const file = join(path, 'data.mdb')
+  const old = fs.readFileSync(file)
+  for (const seq of [3, 4]) await writeBatch(seq)
+  expect(reports).toEqual([])
+  harm(file, old)
+  await writeBatch(5)
+  expect(reports).toEqual([expect.stringContaining(`the file of the store was ${what}`)])
+  await store.close()
+})
