@@ -299,9 +299,10 @@ export interface ReplicaOutbox {
   flushStore(): void
   /**
    * Empties the store, and keeps its old content and `entries` aside for the operator. If the disk has no room
-   * for that, it returns false: a `damaged` store is then lost, and a `diverged` one is left as it is.
+   * for that, it returns false: a `damaged` store is then lost, and a `diverged` one is left as it is. An
+   * `unopenable` one is always kept.
    */
-  setStoreAside?(cause: 'damaged' | 'diverged', entries?: readonly Entry[]): boolean
+  setStoreAside?(cause: 'damaged' | 'unopenable' | 'diverged', entries?: readonly Entry[]): boolean
   /** Marks this replica's data as damaged. The event `damaged` follows, unless it is marked already. */
   reportDamage?(reason: string): void
   /** Clears the damage mark, because a checked snapshot has durably replaced the data. */

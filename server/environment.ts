@@ -76,7 +76,8 @@ export interface DataServerEnvironment {
 /**
  * Why a store is replaced by an empty one. The cause decides what happens if the disk has no room for two.
  * - `damaged`: a snapshot is about to replace it. It is deleted without room, or if an older one lies aside.
- * - `unopenable`: it cannot be opened. It is always kept, because it may be the last copy.
+ * - `unopenable`: it cannot be opened, or is older than its log allows. It is always kept, because it may be
+ *   the last copy.
  * - `diverged`: it has committed what the chain lacks. Without room it stays in place, unchanged.
  */
 export type SetAsideCause = Exclude<FilesSetAside['cause'], 'log'>

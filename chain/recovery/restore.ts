@@ -51,6 +51,7 @@ export function restoreReplica(
   const { unreadable } = replayed
   if (!fits && unreadable === null) {
     out.note(`log and store do not fit together (applied ${applied.seq}): comes back empty`)
+    setAsideIfStoreLostEntries(replica, replayed, out)
     return becomeEmpty(replica, out)
   }
   if (!fits) log.reset(applied)
@@ -66,6 +67,25 @@ export function restoreReplica(
   replica.walDurable = log.last
   replica.hooks.onLogReplaced(replica)
   if (replayed.memberEpoch > store.meta.memberEpoch) store.setMeta({ memberEpoch: replayed.memberEpoch })
+}
+
+/**
+ * Treats a store as damaged if it lacks entries that the log has dropped. The log drops only what the store has
+ * synced, so the store was deleted or set back. What is left may be the last copy, and is kept aside.
+ *
+ * A crash at the beginning of a snapshot leaves such a gap without any damage. The log then has a `reset`, and
+ * no membership after it.
+ */
+function setAsideIfStoreLostEntries(replica: Replica, replayed: Replayed, out: ReplicaOutbox): void {
+  const { base, entries, memberEpoch } = replayed
+  const { applied, receivingSnapshot } = replica.store.meta
+  if (replica.damage !== null || receivingSnapshot || (base !== null && memberEpoch === NO_EPOCH)) return
+  const dropped = base?.seq ?? (entries[0]?.seq ?? 1) - 1
+  if (dropped <= applied.seq) return
+  out.setStoreAside?.('unopenable', entries)
+  out.reportDamage?.(
+    `the store was deleted or set back: it ends at seq ${applied.seq}, but the log begins after ${dropped}`,
+  )
 }
 
 /** Empties a damaged replica that is no member, and that its chain no longer needs. */

@@ -15,6 +15,7 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asEpoch, type ChainId, type Key, NO_SEQ } from '../../protocol/ids.ts'
+import type { SetAsideCause } from '../../server/environment.ts'
 import type { ReplicaHost, ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import { BaseHost, type MessageCodec, type ProtocolEvent } from '../base-host.ts'
 
@@ -128,7 +129,7 @@ export abstract class ChainOutboxHost
     this.server.peers.tellChain(chain, to, message)
   }
 
-  setStoreAside(cause: 'damaged' | 'diverged', entries?: readonly Entry[]): boolean {
+  setStoreAside(cause: SetAsideCause, entries?: readonly Entry[]): boolean {
     return this.server.damage.setAside(this.chain, cause, entries)
   }
 

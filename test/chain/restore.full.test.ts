@@ -15,10 +15,7 @@ import type { Clients } from '../support/chain-clients.ts'
 import { walk } from '../support/chain-walk.ts'
 import { CHAIN, type ChainServer } from '../support/chain-world.ts'
 
-function restored(
-  records: readonly WriteAheadLogRecord[],
-  store: MemoryStore,
-): { replica: Replica; added: WriteAheadLogRecord[]; out: ReplicaOutbox; sent: ChainMessage[] } {
+function restored(records: readonly WriteAheadLogRecord[], store: MemoryStore) {
   const replica = createReplica({
     chain: CHAIN,
     self: asServerId('n1'),
@@ -27,7 +24,10 @@ function restored(
   })
   const added: WriteAheadLogRecord[] = []
   const sent: ChainMessage[] = []
+  const damage: string[] = []
   const out: ReplicaOutbox = {
+    setStoreAside: (cause, entries = []) => damage.push(`${cause}, with ${entries.length} entries`) > 0,
+    reportDamage: (reason) => damage.push(reason),
     persist: (record) => added.push(record),
     send: (_, message) => sent.push(message),
     reply: () => {},
@@ -36,7 +36,7 @@ function restored(
     note: () => {},
   }
   restoreReplica(replica, records, out)
-  return { replica, added, out, sent }
+  return { replica, added, out, sent, damage }
 }
 
 describe('recovery', () => {
@@ -161,6 +161,26 @@ describe('an entry that cannot be read', () => {
     const { replica, added } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)
     expect([store.meta.applied.seq, added.length]).toEqual([2, 0])
     expect(describeStoredData(replica)?.unreadable).toBe(2)
+  })
+})
+
+describe('a store that ends before its log begins', () => {
+  const reset: WriteAheadLogRecord = { type: 'reset', to: { epoch: asEpoch(1), seq: asSeq(6) } }
+  const member: WriteAheadLogRecord = { type: 'member', epoch: asEpoch(1) }
+  const damageAfter = (...records: WriteAheadLogRecord[]) => {
+    const store = new MemoryStore()
+    store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) }, memberEpoch: asEpoch(1) })
+    return restored([...records, entryRecord(7), entryRecord(8)], store).damage
+  }
+
+  test('is kept aside, and counts as damaged', () => {
+    const found = ['unopenable, with 2 entries', expect.stringMatching(/ends at seq 2, .* begins after 6/)]
+    expect(damageAfter()).toEqual(found)
+    expect(damageAfter(reset, member)).toEqual(found)
+  })
+
+  test('is no damage if a snapshot had just begun', () => {
+    expect(damageAfter(member, reset)).toEqual([])
   })
 })
 
