@@ -26,41 +26,14 @@ export function directoryBytes(path: string): number {
   }
 }
 
+/** With less free space than this, a failed write is blamed on a full disk. */
+const FULL_BELOW_BYTES = 256 * 1024
+
 /** Whether almost no space is free. If the free space cannot be read, the disk does not count as full. */
 export function isDiskFull(path: string): boolean {
   try {
-    return diskSpaceAt(path).freeBytes < PROBE_BYTES
+    return diskSpaceAt(path).freeBytes < FULL_BELOW_BYTES
   } catch {
     return false
-  }
-}
-
-/**
- * The free disk space that we require before we create a database. It is four times what LMDB, the storage
- * engine, writes for a new database.
- */
-const PROBE_BYTES = 256 * 1024
-
-/**
- * Checks that there is room for a new database, by writing and deleting a small file. The check is needed
- * because LMDB, the storage engine, memory-maps its files. If it cannot write its first pages, a signal kills
- * the process without any message.
- *
- * @throws `ENOSPC`, `EDQUOT` and other errors of the disk.
- */
-export function checkDiskHasRoom(directory: string): void {
-  const probe = join(directory, 'probe.tmp')
-  try {
-    fs.writeFileSync(probe, Buffer.alloc(PROBE_BYTES), { mode: 0o600 })
-  } catch (cause) {
-    const { message } = cause as Error
-    throw new Error(
-      `there is no room to create the store in ${directory}: ${message}. Make room, then start again`,
-      {
-        cause,
-      },
-    )
-  } finally {
-    fs.rmSync(probe, { force: true })
   }
 }

@@ -103,7 +103,7 @@ describe('ports and directories', () => {
     mkdirSync(damaged)
     writeFileSync(join(damaged, 'identity.json'), '{"format":1,')
     const attempts: readonly (readonly [Record<string, string>, RegExp])[] = [
-      [{ id: 'n1', data: join(directory, 'n1') }, /n1 is in use by process \d+\. Stop that process/],
+      [{ id: 'n1', data: join(directory, 'n1') }, /n1 is in use by process \d+ of .*\. Stop that process/],
       [{ id: 'n9', data: join(directory, 'n2') }, /n2 belongs to server "n2", not to server "n9"/],
       [
         { id: 'n2', data: elsewhere },

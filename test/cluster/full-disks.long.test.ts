@@ -1,6 +1,6 @@
 /** Runs real servers on small file systems. Mounting them needs root. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, type TestContext, test } from 'vitest'
@@ -154,10 +154,6 @@ test('a member with a small disk leaves without a failed write, and returns', op
 test('another program takes the last byte of all disks; with room, all returns', options, async (context) => {
   const { cluster, client, diskOf } = await startOnDisks(context, ALL_SMALL)
   await client.put('before', 'kept')
-  // A signal ends a process whose disk fills just while LMDB creates a file (see `checkDiskHasRoom`).
-  const hasStoreFile = (name: string) =>
-    statSync(join(diskOf(name), name, 'chains/c0/data.mdb'), { throwIfNoEntry: false })?.size
-  await until('all stores have a file', async () => Object.keys(ALL_SMALL).every(hasStoreFile))
   const fillers = Object.keys(ALL_SMALL).map((name) => join(diskOf(name), 'filler'))
   for (const filler of fillers) expect(() => writeFileSync(filler, Buffer.alloc(100e6))).toThrow('ENOSPC')
   // Even a delete needs room in the log, and so does a znode.

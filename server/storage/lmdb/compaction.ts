@@ -11,10 +11,16 @@ import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asError } from '../../../runtime/as-error.ts'
-import { checkDiskHasRoom, isDiskFull } from '../../../runtime/storage/disk-space.ts'
+import { isDiskFull } from '../../../runtime/storage/disk-space.ts'
 import { syncDirectoryAsync } from '../../../runtime/storage/wal/segments.ts'
 import type { CompactionProgress } from '../durable-store.ts'
-import { buildLmdbOpenOptions, DATA_FILE, LOCK_FILE, storeFileBytes } from './file-options.ts'
+import {
+  buildLmdbOpenOptions,
+  DATA_FILE,
+  LOCK_FILE,
+  prepareStoreDirectory,
+  storeFileBytes,
+} from './file-options.ts'
 import { OpenFile } from './open-file.ts'
 import { runInWriterThread, type WriterJobRunner, withExclusiveWriter } from './writer-thread.ts'
 
@@ -58,7 +64,7 @@ export async function compactFile(store: StoreCompactionHooks): Promise<void> {
   try {
     await fs.promises.rm(copyPath, { recursive: true, force: true })
     await runInWriterThread(async () => {
-      checkDiskHasRoom(path)
+      prepareStoreDirectory(copyPath)
       return { type: 'begin-copy', file, target: buildLmdbOpenOptions(copyPath), stepBytes }
     })
     for (;;) {

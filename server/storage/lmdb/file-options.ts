@@ -1,6 +1,7 @@
 /** The files in a store's directory, and the options with which every thread opens them. */
 import fs from 'node:fs'
 import { join } from 'node:path'
+import { asError } from '../../../runtime/as-error.ts'
 import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
 
 /** The file names that LMDB uses. */
@@ -27,6 +28,31 @@ export const buildLmdbOpenOptions = (path: string) =>
 export const storeFileBytes = (path: string, name = DATA_FILE): number =>
   fs.statSync(join(path, name), { throwIfNoEntry: false })?.size ?? 0
 
+/** The size of the lock file that LMDB creates itself. It also accepts a larger one. */
+const LOCK_BYTES_MIN = 8272
+/** LMDB begins a file with two pages of its own. */
+const HEADER_BYTES = 2 * PAGE_BYTES
+
+/**
+ * Prepares the directory of a store that is not open, so that a full disk cannot end the process.
+ *
+ * LMDB would create its lock file without blocks, and write to it through a memory map. On a full disk that
+ * raises a signal. So the file is written here. A data file whose creation broke off within its header holds no
+ * row, and is deleted.
+ *
+ * @throws `ENOSPC`, `EDQUOT` and other errors of the disk.
+ */
+export function prepareStoreDirectory(path: string): void {
+  fs.mkdirSync(path, { recursive: true })
+  if (storeFileBytes(path) < HEADER_BYTES) fs.rmSync(join(path, DATA_FILE), { force: true })
+  if (storeFileBytes(path, LOCK_FILE) >= LOCK_BYTES_MIN) return
+  try {
+    fs.writeFileSync(join(path, LOCK_FILE), Buffer.alloc(3 * PAGE_BYTES))
+  } catch (cause) {
+    throw new Error(`the store in ${path} cannot be created: ${asError(cause).message}`, { cause })
+  }
+}
+
 /** Returns the inode of a store's file, or null if it does not exist. */
 export const storeFileInode = (path: string): bigint | null =>
   fs.statSync(join(path, DATA_FILE), { bigint: true, throwIfNoEntry: false })?.ino ?? null
@@ -35,13 +61,13 @@ export const storeFileInode = (path: string): bigint | null =>
 const META_PAGE = { magicAt: 24, magic: 0xbeefc0de, lastPageAt: 144 }
 
 /**
- * Whether a store's file lacks its header, or is shorter than the header says. LMDB may crash on such a file.
+ * Whether a store's file has a wrong header, or is shorter than the header says. LMDB may crash on such a file.
  * This is no proof of damage, because LMDB does not write free pages at the end.
  */
 export function seemsCutShort(path: string): boolean {
   const fileBytes = storeFileBytes(path)
-  if (fileBytes === 0) return false
-  const header = Buffer.alloc(2 * PAGE_BYTES)
+  if (fileBytes < HEADER_BYTES) return false
+  const header = Buffer.alloc(HEADER_BYTES)
   const file = fs.openSync(join(path, DATA_FILE), 'r')
   try {
     fs.readSync(file, header)

@@ -5,11 +5,15 @@ import { type ClientSessionRecord, DamagedRowError } from '../../../chain/store/
 import { EXPIRY_INDEX_START } from '../../../chain/store/memory-store.ts'
 import { asMillis, type Key, type Millis, type SessionId } from '../../../protocol/ids.ts'
 import { asError } from '../../../runtime/as-error.ts'
-import { checkDiskHasRoom } from '../../../runtime/storage/disk-space.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
 import type { StoredRow } from './checked-database.ts'
 import { compactFile, deleteUnfinishedCompactionCopy, freeReplacedFileBlocks } from './compaction.ts'
-import { buildLmdbOpenOptions, LOCK_FILE, storeFileBytes, storeFileInode } from './file-options.ts'
+import {
+  buildLmdbOpenOptions,
+  prepareStoreDirectory,
+  storeFileBytes,
+  storeFileInode,
+} from './file-options.ts'
 import { replaceFileIfOrdered } from './file-replacement.ts'
 import { OpenFile, putMeta, type StoredMeta } from './open-file.ts'
 import type { SealedOverlay, UnflushedItem } from './overlay.ts'
@@ -60,8 +64,8 @@ export class StoreFile implements CompactableFile {
     fs.mkdirSync(path, { recursive: true })
     deleteUnfinishedCompactionCopy(path)
     replaceFileIfOrdered(path)
+    prepareStoreDirectory(path)
     const fileBytes = storeFileBytes(path)
-    if (fileBytes === 0 || storeFileBytes(path, LOCK_FILE) === 0) checkDiskHasRoom(path)
     if (fileBytes === 0) return
     this.#opened = new OpenFile(path)
     this.#meta = this.#opened.readMeta()
@@ -143,7 +147,6 @@ export class StoreFile implements CompactableFile {
       const added = await prepare(batch, await this.#findLostExpiryTimes(batch), writes, isUrgent)
       meta = { ...batch.meta, expiryCount: (clears ? 0 : (meta?.expiryCount ?? 0)) + added }
       putMeta(meta, writes)
-      if (!this.exists) checkDiskHasRoom(this.#path)
       return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
     })
     this.#opened ??= new OpenFile(this.#path)

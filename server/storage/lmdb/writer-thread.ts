@@ -193,9 +193,12 @@ function serveJobs(
 
   function open(file: FileOptions): RawLmdbFile {
     const root = lmdb.open(file)
-    return {
-      root,
-      databases: names.map((name): RawLmdbDatabase => root.openDB({ name, keyEncoding: 'binary' })),
+    try {
+      const databases = names.map((name): RawLmdbDatabase => root.openDB({ name, keyEncoding: 'binary' }))
+      return { root, databases }
+    } catch (error) {
+      void root.close() // creating the databases of a new file needs room on the disk
+      throw error
     }
   }
 

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { expect, type TestContext, test, vi } from 'vitest'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { seemsCutShort } from '../../../server/storage/lmdb/file-options.ts'
 import { openLmdbStore } from '../../../server/storage/lmdb-store.ts'
 import { builtEntry } from '../../support/cluster.ts'
 
@@ -68,5 +69,26 @@ test('a store is not created on a disk that is full: LMDB would end the process 
   const script = `import { openLmdbStore } from '${store}'; openLmdbStore({ path: '${path}/c0' })`
   const { status, signal, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', script])
   expect([status, signal]).toEqual([1, null])
-  expect(String(stderr)).toContain('there is no room to create the store')
+  expect(String(stderr)).toContain('cannot be created: ENOSPC')
 })
+
+test.for([0, 1, 2, 3])(
+  'the first batch finds %i free pages; with room, the store opens',
+  async (pages, context) => {
+    const disk = mountSmallDisk('1m', context)
+    const [path, filler, gap] = [join(disk, 'c0'), join(disk, 'filler'), join(disk, 'gap')]
+    const store = openLmdbStore({ path })
+    writeFileSync(gap, Buffer.alloc(pages * 4096))
+    expect(() => writeFileSync(filler, Buffer.alloc(2 * 1024 * 1024))).toThrow('ENOSPC')
+    rmSync(gap)
+    store.apply(entry(1))
+    await expect(store.flush()).rejects.toThrow('cannot be written: ENOSPC')
+    await store.close()
+    rmSync(filler)
+    expect(seemsCutShort(path)).toBe(false)
+    const again = openLmdbStore({ path })
+    again.apply(entry(1))
+    await again.flush()
+    await again.close()
+  },
+)
