@@ -25,7 +25,7 @@ export function describeDamageProblems(cluster: ReportedCluster, wallMs: number)
   return [
     ...statusesOfAnsweringServers(cluster.servers).flatMap((status) => [
       ...(status.damage?.marks ?? []).map((mark) => describeDamageMark(status, mark, cluster)),
-      ...(status.damage?.aside ?? []).map((files) => describeFilesAside(status.server, files)),
+      ...(status.damage?.aside ?? []).map((files) => describeFilesAside(status, files)),
     ]),
     ...cluster.chains.flatMap(describeDifferences),
     ...cluster.chains.flatMap((chain) => describeOverdueScrub(chain, cluster.servers, wallMs)),
@@ -72,12 +72,20 @@ export const describeRepair = (
   { chain, reason, atWallMs }: NonNullable<DamageStatus['lastRepair']>,
 ): string => `${server} had damaged data of ${chain}, and was repaired at ${timeText(atWallMs)}: ${reason}`
 
-function describeFilesAside(server: string, { path, cause, chain, bytes }: FilesSetAside): string {
+function describeFilesAside(
+  { server, damage }: DataServerStatus,
+  { path, cause, chain, bytes }: FilesSetAside,
+): string {
   const where = `aside in ${path} (${formatBinaryBytes(bytes)})`
   if (cause === 'diverged')
     return `${server} keeps writes that ${chain} lacks ${where}: save what you need, and remove that folder`
   const what = cause === 'log' ? 'a damaged log' : `its damaged store of ${chain}`
-  return `${server} keeps ${what} ${where}: it deletes that folder once it is rebuilt`
+  // An operator may have deleted the mark, and then no rebuild follows.
+  const isMarked = damage?.marks.some((mark) => chain === null || mark.chain === chain)
+  const next = isMarked
+    ? 'it deletes that folder once it is rebuilt'
+    : 'save what you need, and remove that folder'
+  return `${server} keeps ${what} ${where}: ${next}`
 }
 
 /** Returns one sentence if a scrub has found rows in which the members differ. */
