@@ -17,7 +17,7 @@ import type { VersionedValue } from '../../protocol/commands.ts'
 import type { KeyWrite } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
 import type { BackgroundStepBudget } from '../background/budget.ts'
-import type { CleanStore } from '../store/clean-store.ts'
+import { type CleanStore, DamagedRowError } from '../store/clean-store.ts'
 
 const NEVER = asMillis(0)
 const EMPTY = new Uint8Array(0)
@@ -96,15 +96,17 @@ export function findPurgeablePartsAndTombstones(
     const after = next?.part ?? null
     next = { tombstone, part: null }
     if (isOwn?.(tombstone) !== false) {
-      const parts = store.scan({
-        prefix: partPrefixOfTombstoneOrTrim(tombstone),
-        after,
-        keysOnly: true,
-        ...budget.scanBounds,
-      })
-      for (const { key } of parts) {
-        keys.push(key)
-        budget.spend(key.length)
+      const prefix = partPrefixOfTombstoneOrTrim(tombstone)
+      try {
+        for (const { key } of store.scan({ prefix, after, keysOnly: true, ...budget.scanBounds })) {
+          keys.push(key)
+          budget.spend(key.length)
+        }
+      } catch (error) {
+        // A part with a damaged value is garbage like the others. If it stayed in the only copy, no backup or
+        // join could ever pass it. The next pass goes on behind it.
+        if (!(error instanceof DamagedRowError && error.key?.startsWith(prefix))) throw error
+        return { keys: [...keys, error.key], next: null }
       }
       if (budget.isSpent) return { keys, next: { tombstone, part: keys.at(-1) ?? null } }
       keys.push(tombstone)
