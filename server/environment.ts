@@ -8,7 +8,7 @@ import type { ServerToClientMessage } from '../protocol/client-messages.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import type { PeerMessageWithChainId } from '../protocol/codec/chain-codec.ts'
 import type { Entry } from '../protocol/entry.ts'
-import type { ChainId, Epoch, LogPosition, ServerId } from '../protocol/ids.ts'
+import type { ChainId, Epoch, Key, LogPosition, ServerId } from '../protocol/ids.ts'
 import type { FilesSetAside } from '../protocol/status.ts'
 import type { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { Timers } from '../protocol/timers.ts'
@@ -132,8 +132,12 @@ export interface DurableStoreCallbacks {
    */
   onFlushed(applied: LogPosition, memberEpoch: Epoch): void
   onFailure(error: Error): void
-  /** Called whenever the open store meets damage in its file, also in the middle of a read or a write. */
-  onDamage(reason: string): void
+  /**
+   * Called whenever the open store meets damage in its file, also in the middle of a read or a write.
+   *
+   * @param key - the key that cannot be read, if that is known.
+   */
+  onDamage(reason: string, key?: Key | null): void
 }
 
 /**

@@ -7,7 +7,7 @@
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { StoredItem } from '../../chain/store/clean-store.ts'
+import { DamagedRowError, type StoredItem } from '../../chain/store/clean-store.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
 import { supportsFeature, unsupportedFeatureMessage } from '../../protocol/replication.ts'
 import { sumOverSlots } from '../../protocol/slots.ts'
@@ -69,17 +69,24 @@ export function backupRoute(options: {
     const begunMs = performance.now()
     running++
     try {
+      if (server.damage.reasonFor(asChainId(name)) !== null)
+        await readWithoutSending(response, head, snapshot)
       const keys = holdsForeign
         ? sumOverSlots(
             head.slots,
             (await measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response))).keys,
           )
         : head.keys
-      response.writeHead(200, { 'content-type': 'application/octet-stream' })
+      response.writeHead(200, { 'content-type': 'application/octet-stream' }).flushHeaders()
       const items = await stream(response, { ...head, keys }, snapshot)
       const ms = Math.round(performance.now() - begunMs)
       logger.info({ event: 'backup', ...head, items, ms }, `${name} was copied at seq ${head.seq}`)
     } catch (error) {
+      if (error instanceof DamagedRowError && !response.headersSent)
+        return refuse(
+          503,
+          `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/OPERATIONS.md`,
+        )
       logger.warn({ event: 'backup', ...head, err: error }, `the copy of ${name} was broken off`)
       response.destroy()
     } finally {
@@ -104,6 +111,7 @@ async function catchUp(server: DataServer, chain: ChainId): Promise<string | nul
   })
   const late = sleep(CATCH_UP_MS, 'the chain does not answer', { ref: false })
   const problem = await Promise.race([answered, late])
+  if (problem !== null && server.damage.reasonFor(chain) !== null) return problem // the lease is not to blame
   return problem === null
     ? null
     : `${server.id} has no lease, and cannot ask the other members of ${chain}: ${problem}`
@@ -185,6 +193,23 @@ async function stream(
   }
   response.end(encodeJsonBlock('chain-end', { chain: head.chain, items }))
   return items
+}
+
+/**
+ * Reads all that a backup would hold. A damaged store needs this first, because a stream that breaks off cannot
+ * tell the client why.
+ */
+async function readWithoutSending(
+  response: ServerResponse,
+  { slots }: Required<BackupChainHeader>,
+  snapshot: StoreSnapshot,
+): Promise<void> {
+  const heartbeat = createHttpProcessingHeartbeat(response)
+  const source = itemsToBackUp(snapshot, slots)
+  for (let begunMs = performance.now(); nextPage(source) !== null; begunMs = performance.now()) {
+    await sleep(performance.now() - begunMs)
+    heartbeat()
+  }
 }
 
 /** Takes the items of one block. @returns null at the end. */

@@ -2,20 +2,24 @@
  * Keeps track of which replicas of this server are damaged (docs/architecture/damage.md). Whoever finds
  * damage calls `report`. The mark stays, also across restarts, until a checked snapshot replaces the data.
  */
+import { decodeCollectionPartKey } from '../../protocol/collections.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import type { ChainId } from '../../protocol/ids.ts'
+import type { ChainId, Key } from '../../protocol/ids.ts'
 import type { DamageStatus } from '../../protocol/status.ts'
 import type { DataServerComponents } from '../context.ts'
 import type { SetAsideCause } from '../environment.ts'
 
 /** A longer reason is cut, because it is copied into registrations and reports. */
 const REASON_CHARACTERS_MAX = 300
+/** The log names at most this many damaged keys of one chain, because clients can ask for any number. */
+const LOGGED_KEYS_MAX = 1000
 
 export class DamageTracker {
   readonly #server: DataServerComponents
   readonly #marks: Map<ChainId, string>
   /** The chains whose replicas have not heard of their mark yet. */
   readonly #untold = new Set<ChainId>()
+  readonly #loggedKeys = new Map<ChainId, Set<Key>>()
   #foundCount = 0
   #repairCount = 0
   #lastRepair: DamageStatus['lastRepair'] = null
@@ -53,6 +57,22 @@ export class DamageTracker {
     if (!replicas.has(chain)) return
     this.#untold.add(chain)
     iteration.schedule()
+  }
+
+  /**
+   * Names a damaged key in the log, once. If this is the only copy, the operator must replace that key. The mark
+   * does not name it, because users who may not see the key can read the mark.
+   */
+  logKey(chain: ChainId, storedKey: Key): void {
+    const key = decodeCollectionPartKey(storedKey)?.key ?? storedKey
+    const logged = this.#loggedKeys.get(chain) ?? new Set()
+    if (logged.has(key) || logged.size >= LOGGED_KEYS_MAX) return
+    this.#loggedKeys.set(chain, logged.add(key))
+    const name = JSON.stringify(new TextDecoder().decode(Uint8Array.from(key, (byte) => byte.charCodeAt(0))))
+    this.#server.ports.logger.error(
+      { event: 'damaged-key', chain },
+      `damage keeps the key ${name} from being read`,
+    )
   }
 
   /** Tells the replicas of their new marks. No replica may be in the middle of a step. */
@@ -99,6 +119,7 @@ export class DamageTracker {
   forget(chain: ChainId): void {
     if (!this.#marks.delete(chain)) return
     this.#untold.delete(chain)
+    this.#loggedKeys.delete(chain)
     this.#onDisk(chain, 'clear the damage mark', () => this.#server.ports.damage?.clear(chain))
   }
 

@@ -206,7 +206,10 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const store = server.ports.openStore(chain, {
       onFlushed: (applied, memberEpoch) => this.#onStoreFlushed(chain, applied, memberEpoch),
       onFailure: (error) => server.failStorage(error),
-      onDamage: (reason) => server.damage.report(chain, reason),
+      onDamage: (reason, key = null) => {
+        server.damage.report(chain, reason)
+        if (key !== null) server.damage.logKey(chain, key)
+      },
     })
     const hosted = protocol.makeHost({
       chain,

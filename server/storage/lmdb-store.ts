@@ -77,8 +77,8 @@ export interface LmdbStoreOptions {
   readonly onFlushed?: (applied: LogPosition, memberEpoch: Epoch) => void
   /** Called once if a batch could not be written. Reads continue, but nothing more is written to the disk. */
   readonly onFailure?: (error: Error) => void
-  /** Called whenever the open store meets damage in its file. */
-  readonly onDamage?: (reason: string) => void
+  /** Called whenever the open store meets damage in its file. `key` is the one that cannot be read, if known. */
+  readonly onDamage?: (reason: string, key?: Key | null) => void
   /**
    * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
    * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `WriteBatchMemoryQuota`).
@@ -177,8 +177,8 @@ export class LmdbStore implements DurableStore {
     }
   }
 
-  readonly #onDamage = ({ message }: DamagedRowError): void => {
-    if (!this.#closed) this.#options.onDamage?.(message) // every read of a closed file fails
+  readonly #onDamage = ({ message, key }: DamagedRowError): void => {
+    if (!this.#closed) this.#options.onDamage?.(message, key) // every read of a closed file fails
   }
 
   /** Reports an error if it is about damage, and returns it. */

@@ -6,13 +6,14 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
-import { pino } from 'pino'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { type Logger, pino } from 'pino'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { readAndVerifyBackup, resolveBackupPath } from '../../../cli/backup/backup-file.ts'
 import { LegacyBackupItemConverter } from '../../../cli/backup/legacy-item-converter.ts'
 import { restoreBackup } from '../../../cli/backup/restore-backup.ts'
 import { takeBackup } from '../../../cli/backup/take-backup.ts'
 import type { ClusterMetadata } from '../../../cli/cluster/cluster-tree.ts'
+import { flipBitInStore } from '../../../cli/demo/flip-bit.ts'
 import { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/index.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
@@ -35,7 +36,7 @@ import { runProgram } from '../../support/program-host.ts'
 import { CRAQ } from '../../support/protocols.ts'
 
 const path = mkdtempSync(join(tmpdir(), 'catenary-backup-'))
-const logger = pino({ level: 'silent' })
+const SILENT: Logger = pino({ level: 'silent' })
 const ACCOUNTS = 120
 const FILLER = 'x'.repeat(9000)
 const LATER = new Date(Date.now() + 3_600_000)
@@ -49,7 +50,7 @@ interface Running {
 }
 
 /** Starts one server that is the only member of every chain, without coordinators. */
-async function start(name: string, clusterId: string, chains = 2): Promise<Running> {
+async function start(name: string, clusterId: string, chains = 2, logger = SILENT): Promise<Running> {
   const data = openDataDirectory({ path: join(path, name), kind: 'server', id: 'n1' })
   const incarnation = data.nextIncarnation()
   const listen = { host: '127.0.0.1', port: 0 }
@@ -480,4 +481,27 @@ test('an old backup brings back no fields that a deleted hash of the same key ha
       ],
     },
   ])
+})
+
+test('the only copy names each damaged key that stops a backup, until all are replaced', async () => {
+  const lines: string[] = []
+  const logger = pino({ level: 'error' }, { write: (line) => lines.push(JSON.parse(line).msg) })
+  const { server, client, tree, close } = await start('damaged', 'cluster-9', 1, logger)
+  onTestFinished(close)
+  const fields = Array.from({ length: 300 }, (_, i) => [`field ${i}`, `value ${i}.`])
+  await client.hash('hash').set(Object.fromEntries(fields))
+  await client.put('plain', 'balance=1000')
+  await server.hosted(asChainId('c0'))?.store.flush()
+  for (const text of ['value 150.', 'balance=1000'])
+    expect(flipBitInStore(join(path, 'damaged', 'chains', 'c0'), text, 0)).toBe(true)
+  const backUp = () => takeBackup(join(path, 'healed.backup'), async () => tree)
+
+  await expect(backUp()).rejects.toThrow(/the data of c0 on n1 is damaged: .* "Damaged data"/)
+  expect(lines.at(-1)).toBe('damage keeps the key "hash" from being read')
+  await client.delete('hash')
+  await expect.poll(() => server.hosted(asChainId('c0'))?.store.rowCount, { timeout: 20_000 }).toBe(1)
+  await expect(backUp()).rejects.toThrow(/is damaged/)
+  expect(lines.at(-1)).toBe('damage keeps the key "plain" from being read')
+  await client.put('plain', 'balance=7')
+  expect((await backUp()).end.items).toBe(1)
 })
