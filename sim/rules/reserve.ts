@@ -85,5 +85,6 @@ function isFull({ disk: { space }, server }: SimDataServer, chain: ChainId): boo
 /** Returns a replica of a chain or of primary/backup. A damaged one is left out, because it cannot be read. */
 function replicaOf(server: SimDataServer, chain: ChainId): Replica | null {
   const host = server.hosted(chain)
-  return host instanceof ChainOutboxHost && host.replica.damage === null ? host.replica : null
+  const isWhole = server.stores.get(chain)?.damage === null
+  return host instanceof ChainOutboxHost && isWhole && host.replica.damage === null ? host.replica : null
 }
