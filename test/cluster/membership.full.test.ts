@@ -226,6 +226,7 @@ test(
       console.log(`its last member was wiped: ${whyStill}`)
 
       // The operator resets the chain to a former member, because slightly old data is better than none.
+      await until(`${head} has registered`, async () => (await cluster.serverStatus(head))?.admitted === true)
       await test.coordinator().create('/catenary/chains/c0/reset', JSON.stringify({ server: head }))
       await until('the chosen one serves, and the wiped one joins', () => cluster.isWhole(2))
       expect((await membersOf(cluster))[0]).toBe(head)
