@@ -274,7 +274,7 @@ export class DataServer implements DataServerComponents {
       ...collectLatenciesAndFailures({ redis: this.local.times, native: this.native.times }),
       durability: this.durability.present,
       unsyncedRecords: this.#wal.lastPosition - this.#wal.durablePosition,
-      disk: this.ports.disk?.() ?? null,
+      disk: this.space.measureDisk(),
       isFull: this.isFull,
       space: this.space.status,
       damage: this.damage.status,

@@ -165,8 +165,8 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   /** Whether the disk has no room for another chain. */
   get isDiskFull(): boolean {
-    const disk = this.#server.ports.disk?.()
-    return disk !== undefined && disk.freeBytes < disk.reserveBytes
+    const disk = this.#server.space.measureDisk()
+    return disk !== null && disk.freeBytes < disk.reserveBytes
   }
 
   /**

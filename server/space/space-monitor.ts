@@ -72,13 +72,8 @@ export class SpaceMonitor {
   look(): void {
     const { ports, replicas, storageError } = this.#server
     this.#bytesUntilLook = Number.POSITIVE_INFINITY
-    if (ports.disk === undefined || storageError !== null) return
-    let disk: DiskSpace
-    try {
-      disk = ports.disk()
-    } catch {
-      return // the next write finds out whether the disk has failed
-    }
+    const disk = storageError === null ? this.measureDisk() : null
+    if (disk === null) return
     const isPlenty = disk.freeBytes >= PLENTY_RESERVES * disk.reserveBytes
     const usages = new Map(Array.from(replicas.values(), (hosted) => [hosted, this.#measure(hosted)]))
     const room = new DiskRoom(disk, isPlenty ? 0 : (ports.logBytes?.() ?? 0), [...usages.values()])
@@ -96,6 +91,19 @@ export class SpaceMonitor {
       isSpaceAtOrBelow(level, 'low') && ports.clock.nowMs() - this.#flushedAtMs >= LOW_FLUSH_EVERY_MS
     if (room.needsFlush || isDue) this.#flushStores()
     this.#logChange(isSpaceAtOrBelow(level, 'full'), disk)
+  }
+
+  /** Returns the free space, or null if it is not known. No replica may be in the middle of a step. */
+  measureDisk(): DiskSpace | null {
+    try {
+      return this.#server.ports.disk?.() ?? null
+    } catch (cause) {
+      // Writes to open files still succeed after the data directory was deleted, but nothing of them is kept.
+      // After any other error, the next write finds out whether the disk has failed.
+      if ((cause as { code?: unknown }).code === 'ENOENT')
+        this.#server.failStorage(new Error('the data directory was deleted', { cause }))
+      return null
+    }
   }
 
   #trackOf(hosted: ReplicaHost): Track {

@@ -10,7 +10,7 @@ import { asChainId, type ChainId } from '../../protocol/ids.ts'
 import type { FilesSetAside } from '../../protocol/status.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
 import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
-import { syncDirectory } from '../../runtime/storage/wal/segments.ts'
+import { createFolderDurably, syncDirectory } from '../../runtime/storage/wal/segments.ts'
 import type { DamageStorage, SetAsideCause } from '../environment.ts'
 import { storeFileBytes } from './lmdb/file-options.ts'
 import { orderFileReplacement } from './lmdb/file-replacement.ts'
@@ -112,7 +112,7 @@ export function createAsideFolder(dataPath: string, what: string): string {
 
 function createFolder(parent: string, name: string): string {
   const path = join(parent, name)
-  if (fs.mkdirSync(path, { recursive: true }) !== undefined) syncDirectory(parent)
+  createFolderDurably(path)
   return path
 }
 

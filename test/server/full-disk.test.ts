@@ -58,3 +58,28 @@ test('a server without room refuses a chain, says so, and is no spare; with room
     rmSync(path, { recursive: true, force: true })
   }
 })
+
+test('a server whose data directory is deleted leaves its chains, and says why', async () => {
+  const path = mkdtempSync(join(tmpdir(), 'catenary-deleted-'))
+  const data = openDataDirectory({ path, kind: 'server', id: 'n4' })
+  const failures: string[] = []
+  const server = await openDataServer({
+    id: asServerId('n4'),
+    data,
+    incarnation: data.nextIncarnation(),
+    clusterId: 'blue',
+    clusterName: 'catenary',
+    listen: { host: '127.0.0.1', port: 0 },
+    transport: 'tcp',
+    fsync: 'never',
+    logger: pino({ level: 'silent' }),
+    onStorageFailed: ({ message }) => failures.push(message),
+    protocol: CRAQ,
+    onReport: () => {},
+  })
+  rmSync(path, { recursive: true })
+  expect(server.status()).toMatchObject({ disk: null, storage: 'the data directory was deleted' })
+  expect(failures).toHaveLength(1)
+  await server.stop()
+  data.close()
+})

@@ -179,6 +179,13 @@ export function createDirectoryDurably(path: string, mode?: number): void {
     syncDirectory(dirname(created))
 }
 
+/** Creates a directory durably, unless it exists. @throws if its parent is missing. */
+export function createFolderDurably(path: string): void {
+  if (fs.existsSync(path)) return
+  fs.mkdirSync(path)
+  syncDirectory(dirname(path))
+}
+
 /** Makes creations, renames and deletions in a directory survive a power cut. */
 export function syncDirectory(directory: string): void {
   const fd = fs.openSync(directory, 'r')

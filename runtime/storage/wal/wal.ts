@@ -19,6 +19,7 @@ import { replaySegments, type TornTail, type WalEndPosition, type WalRecord } fr
 import { keepDamagedLogAside } from './salvage.ts'
 import {
   createDirectoryDurably,
+  createFolderDurably,
   createSegment,
   createSegmentAsync,
   deleteUnfinishedSegments,
@@ -367,9 +368,11 @@ export class Wal {
    * Returns the directory, and creates it again if somebody has deleted it. Deleted segments are no failure of
    * the disk: the log is whole again once it has dropped them. Until then, the extent file names them, so a
    * start finds the log damaged.
+   *
+   * @throws if the parent is gone, too. A data directory must not come back without its identity and its lock.
    */
   #existingDirectory(): string {
-    createDirectoryDurably(this.#directory)
+    createFolderDurably(this.#directory)
     return this.#directory
   }
 

@@ -569,6 +569,17 @@ describe('segments', () => {
     expect(start(options).records.map(({ position }) => position)).toEqual([3, 4])
   })
 
+  test('a log does not bring back a data directory that was deleted', async () => {
+    const data = join(directory, 'data')
+    const { wal } = start({ directory: join(data, 'wal'), segmentBytesMax: 100 })
+    wal.append(1, Buffer.alloc(200))
+    await wal.flush()
+    fs.rmSync(data, { recursive: true })
+    wal.append(1, Buffer.alloc(200))
+    await expect(wal.flush()).rejects.toThrow(WalFailedError)
+    expect(fs.existsSync(data)).toBe(false)
+  })
+
   test('a segment whose creation was interrupted is forgotten', async () => {
     await written('first')
     fs.writeFileSync(`${segment(2)}.tmp`, 'half a head')
