@@ -1,4 +1,4 @@
-import { type ChainConfig, lastMembersOf } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastMembersOf, toServerIds } from '../../protocol/chain-config.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { hasFixedMembers, isLeaderless, rebuildsDamagedMembers } from '../../protocol/replication.ts'
 import { isOutOfService } from './health-reports.ts'
@@ -6,7 +6,6 @@ import { lastEntryOf } from './last-member.ts'
 import { initialHashSlots } from './placement.ts'
 import {
   type ChainView,
-  formatServerIds,
   isMemberAlive,
   type ManagerClusterView,
   newestEpochSeen,
@@ -53,7 +52,8 @@ export function planForcedChainReset(
   // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
   const epochs = [...view.servers.values()].map((server) => newestEpochSeen(server, chain))
   const epoch = asEpoch(Math.max(config?.epoch ?? 0, ...epochs) + 1)
-  const lost = config ? (config.lastMembers?.join(', ') ?? formatServerIds(config.members)) : 'nobody'
+  const former = config === null ? [] : (config.lastMembers ?? toServerIds(config.members))
+  const lost = former.filter((server) => server !== seed.server).join(', ') || 'nobody'
   // A member that has served until now, or that the manager has chosen, lacks no acknowledged write.
   const hasAll = config?.members.some(
     (member) => member.serving && member.server === seed.server && isMemberAlive(view, member),
