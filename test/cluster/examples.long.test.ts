@@ -72,6 +72,11 @@ const putGreeting: Step = async (reader) => {
   await reader.type('catenary put greeting hello')
 }
 
+const untilHealthSays = (reader: Reader, text: string, times: number) =>
+  reader.type(
+    `for _ in $(seq 60); do [ "$(catenary health | grep -c '${text}')" = ${times} ] && exit; sleep 1; done; false`,
+  )
+
 async function forgetCluster(reader: Reader): Promise<void> {
   await crash(reader, ...HOSTS)
   for (const host of HOSTS) await reader.type('rm -rf data n? coordinator-? cluster.secret .variables', host)
@@ -99,6 +104,13 @@ const SCENES: Readonly<Record<string, Scene>> = {
       await forgetCluster(reader)
       await threeNodes(reader)
       await crash(reader, '10.0.0.2', '10.0.0.3')
+    },
+    isUnfinished: true,
+  },
+  'To let n1 go on alone now': {
+    async before(reader) {
+      await untilHealthSays(reader, 'n1 goes on alone', 1)
+      reader.answer = 'c0'
     },
     isUnfinished: true,
   },
@@ -139,6 +151,9 @@ const SCENES: Readonly<Record<string, Scene>> = {
     },
     async after(reader) {
       for (const n of [1, 3, 4]) await reader.type(`systemctl start catenary-server@n${n}`, `10.0.0.${n}`)
+      // The two former members have the write that n2 lacks.
+      await untilHealthSays(reader, 'keeps writes', 2)
+      for (const n of [1, 3]) await reader.type(`rm -r n${n}/aside`, `10.0.0.${n}`)
     },
   },
   '## Apache ZooKeeper as the ensemble': { after: putGreeting },
