@@ -4,12 +4,7 @@ import { hasFixedMembers, isLeaderless, rebuildsDamagedMembers } from '../../pro
 import { isOutOfService } from './health-reports.ts'
 import { lastEntryOf } from './last-member.ts'
 import { initialHashSlots } from './placement.ts'
-import {
-  type ChainView,
-  isMemberAlive,
-  type ManagerClusterView,
-  newestEpochSeen,
-} from './view.ts'
+import { type ChainView, isMemberAlive, type ManagerClusterView, newestEpochSeen } from './view.ts'
 
 type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | { readonly refused: string }
 
