@@ -116,7 +116,8 @@ describe('sizes', () => {
 
 describe('answers that hold values', () => {
   test('a burst of failed conditions on a large value blocks no chain', async () => {
-    const client = await world().connect()
+    // A blocked chain would never answer. A busy machine needs half a minute for 70 MiB of results.
+    const client = await world().connect({ timeoutMs: 120_000 })
     await client.put('guarded', bytes(MIB))
     const burst = Array.from({ length: 70 }, () => client.put('guarded', 'x', { ifAbsent: true }))
     for (const outcome of await Promise.all(burst)) expect(outcome.applied).toBe(false)

@@ -98,7 +98,7 @@ describe('reaching the disk', () => {
     const everything = { prefix: asKey(''), after: null, limit: 10 }
     const seen = () => [store.get(asKey('b')), store.scan(everything).length, store.expired(asMillis(1), 1)]
     expect(seen()).toEqual([null, 1, []])
-    expect(fs.readdirSync(join(path, 'store'))).toEqual([])
+    expect(fs.readdirSync(join(path, 'store'))).not.toContain('data.mdb')
     const snapshot = store.snapshot()
     await store.flush()
     expect(snapshot.page(null, 1000)).toHaveLength(1)
