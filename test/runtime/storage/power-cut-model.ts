@@ -11,15 +11,21 @@ import type { Rng } from '../../../sim/kernel/rng.ts'
 /** The content of each file, by name. */
 export type DirectoryImage = ReadonlyMap<string, Buffer>
 
+type WriteDone = (error: null, written: number) => void
+
 export class PowerCutModel {
   readonly #directory: string
   /** Each file stays open, so that it can be read after its deletion, and its inode is not reused. */
   readonly #descriptors = new Map<number, number>()
   readonly #syncedBytes = new Map<number, Buffer>()
   #syncedNames: ReadonlyMap<string, number>
+  #syncCount = 0
+  /** The number of the newest sync that has ended, by inode. */
+  readonly #newestEndedSyncs = new Map<number, number>()
 
   /**
-   * Takes the present files as synced, and replaces all syncs of `fs` until `close`.
+   * Takes the present files as synced, and replaces the syncs and background writes of `fs` until `close`.
+   * They end after a random number of event loop iterations, so a run depends on `rng` alone.
    *
    * @param onSync - called before and after each sync.
    */
@@ -47,19 +53,25 @@ export class PowerCutModel {
           done(null)
         })
       })
+    const write = (fd: number, bytes: Buffer, from: number, length: number, at: number, done: WriteDone) =>
+      later(rng.below(4), () => done(null, fs.writeSync(fd, bytes, from, length, at)))
+    vi.spyOn(fs, 'write').mockImplementation(write as unknown as typeof fs.write)
   }
 
-  /** A sync covers only what was there when it began. */
+  /** A sync covers only what was there when it began. It never undoes a sync that began later. */
   #beginSync(fd: number): () => void {
     const names = this.#names()
     const { ino } = fs.fstatSync(fd)
-    if (ino === fs.statSync(this.#directory).ino)
-      return () => {
-        this.#syncedNames = names
-      }
-    if (!this.#descriptors.has(ino)) return () => {}
-    const bytes = this.#bytes(ino)
-    return () => void this.#syncedBytes.set(ino, bytes)
+    const isDirectory = ino === fs.statSync(this.#directory).ino
+    if (!isDirectory && !this.#descriptors.has(ino)) return () => {}
+    const bytes = isDirectory ? null : this.#bytes(ino)
+    const number = ++this.#syncCount
+    return () => {
+      if (number < (this.#newestEndedSyncs.get(ino) ?? 0)) return
+      this.#newestEndedSyncs.set(ino, number)
+      if (bytes === null) this.#syncedNames = names
+      else this.#syncedBytes.set(ino, bytes)
+    }
   }
 
   cut(rng: Rng): DirectoryImage {
