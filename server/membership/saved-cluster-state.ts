@@ -72,7 +72,10 @@ export class SavedClusterState {
     const directory = join(this.#directory, CONFIGURATIONS)
     this.#write(async () => {
       if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
-      if (mkdirSync(directory, { recursive: true }) !== undefined) await syncDirectoryAsync(this.#directory)
+      if (!existsSync(directory)) {
+        mkdirSync(directory)
+        await syncDirectoryAsync(this.#directory)
+      }
       await writeJsonAtomicallyAsync(join(directory, `${chain}.json`), withChecksum(config))
       this.#chains.set(chain, config)
     }, onStored)

@@ -1,6 +1,6 @@
 /** The files in a store's directory, and the options with which every thread opens them. */
 import fs from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { asError } from '../../../runtime/as-error.ts'
 import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
 
@@ -43,7 +43,7 @@ const HEADER_BYTES = 2 * PAGE_BYTES
  * @throws `ENOSPC`, `EDQUOT` and other errors of the disk.
  */
 export function prepareStoreDirectory(path: string): void {
-  fs.mkdirSync(path, { recursive: true })
+  createStoreDirectory(path)
   if (storeFileBytes(path) < HEADER_BYTES) fs.rmSync(join(path, DATA_FILE), { force: true })
   if (storeFileBytes(path, LOCK_FILE) >= LOCK_BYTES_MIN) return
   try {
@@ -89,3 +89,12 @@ const DAMAGE_CODES = [-30797, -30796, -30794, -30793, -30787, -30786, -30784, -3
 
 /** Whether the `code` of an error from LMDB blames the file, and not permissions, memory or disk space. */
 export const isDamageErrorCode = (code: unknown): boolean => DAMAGE_CODES.includes(code as number)
+
+/**
+ * Creates a store's directory and the folder of all stores, unless they exist.
+ *
+ * @throws `ENOENT` if the data directory is gone. It must not come back without its identity and its lock.
+ */
+export function createStoreDirectory(path: string): void {
+  for (const folder of [dirname(path), path]) if (!fs.existsSync(folder)) fs.mkdirSync(folder)
+}

@@ -7,7 +7,7 @@ import fs from 'node:fs'
 import { join, relative } from 'node:path'
 import { writeFileAtomically } from '../../../runtime/storage/atomic-file.ts'
 import { syncDirectory } from '../../../runtime/storage/wal/segments.ts'
-import { DATA_FILE, LOCK_FILE } from './file-options.ts'
+import { createStoreDirectory, DATA_FILE, LOCK_FILE } from './file-options.ts'
 
 /** Holds the folder for the old file, relative to the store's. It is empty if that file is to be deleted. */
 const ORDER_FILE = 'replace'
@@ -19,7 +19,7 @@ const ORDER_FILE = 'replace'
  */
 export function orderFileReplacement(path: string, keepIn: string | null): void {
   const order = join(path, ORDER_FILE)
-  fs.mkdirSync(path, { recursive: true })
+  createStoreDirectory(path)
   if (!fs.existsSync(order)) writeFileAtomically(order, keepIn === null ? '' : relative(path, keepIn))
 }
 

@@ -1,4 +1,3 @@
-import fs from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type ClientSessionRecord, DamagedRowError } from '../../../chain/store/clean-store.ts'
@@ -10,6 +9,7 @@ import type { StoredRow } from './checked-database.ts'
 import { compactFile, deleteUnfinishedCompactionCopy, freeReplacedFileBlocks } from './compaction.ts'
 import {
   buildLmdbOpenOptions,
+  createStoreDirectory,
   prepareStoreDirectory,
   storeFileBytes,
   storeFileInode,
@@ -61,7 +61,7 @@ export class StoreFile implements CompactableFile {
   constructor(path: string, onDamage: (error: DamagedRowError) => void) {
     this.#path = path
     this.#onDamage = onDamage
-    fs.mkdirSync(path, { recursive: true })
+    createStoreDirectory(path)
     deleteUnfinishedCompactionCopy(path)
     replaceFileIfOrdered(path)
     prepareStoreDirectory(path)

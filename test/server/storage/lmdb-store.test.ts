@@ -147,3 +147,9 @@ describe('reaching the disk', () => {
     expect(again.keyCount).toBe(30_000)
   })
 })
+
+test('a new store does not bring a deleted data directory back', () => {
+  const data = join(path, 'deleted')
+  expect(() => start({ path: join(data, 'chains', 'c0') })).toThrow(/ENOENT/)
+  expect(fs.existsSync(data)).toBe(false)
+})
