@@ -60,7 +60,7 @@ test('a large trim, which first writes a record and deletes the parts later', ()
   expect(isTaken(3000, 'ltrim list 1 1')).toBe(true)
 })
 
-test('a transaction is judged as a whole', () => {
+test('a transaction counts as a whole', () => {
   expect(isTaken(3, 'del text', 'set new v')).toBe(true)
   expect(isTaken(3, 'del text', `set new ${'v'.repeat(100)}`)).toBe(false)
   expect(isTaken(3, 'lpop list', `set new ${'v'.repeat(10_000)}`)).toBe(false)
