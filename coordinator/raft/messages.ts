@@ -155,7 +155,7 @@ export interface ReadIndexReply {
 }
 
 /** "Start an election now" (Raft thesis §3.10). */
-interface TimeoutNow {
+export interface TimeoutNow {
   readonly type: 'timeout-now'
   readonly term: Term
 }

@@ -8,6 +8,7 @@ export class PendingDiskWrites {
   #durableLast: LogIndex
   /** Writes that extend the log, oldest first. */
   #pending: { readonly write: DiskWriteId; last: LogIndex }[] = []
+  #waitedTicks = 0
 
   /** Starts with the entries that a restart found on disk, which are durable. */
   constructor(durableLast: LogIndex) {
@@ -22,6 +23,11 @@ export class PendingDiskWrites {
   /** The newest write that is not durable yet, or null if all writes are durable. */
   get lastPending(): DiskWriteId | null {
     return this.#issued > this.#durable ? this.#issued : null
+  }
+
+  /** Returns for how many ticks, with this one, writes have been pending and none has finished. */
+  countTick(): number {
+    return this.lastPending === null ? 0 : ++this.#waitedTicks
   }
 
   issue(): DiskWriteId {
@@ -65,6 +71,7 @@ export class PendingDiskWrites {
       throw new RangeError(`durable: write ${write} was not issued; the last is ${this.#issued}`)
     if (write <= this.#durable) return
     this.#durable = write
+    this.#waitedTicks = 0
     const done = this.#pending.findIndex((pending) => pending.write > write)
     for (const { last } of this.#pending.splice(0, done < 0 ? this.#pending.length : done)) {
       this.#durableLast = asLogIndex(Math.max(this.#durableLast, last))

@@ -32,6 +32,7 @@ import {
   serveQuorumConfirmedReads,
 } from './read-index.ts'
 import { advanceCommit, onAppendReply, onHeartbeatTick, onPropose } from './replication.ts'
+import { onDiskWaitTick } from './slow-disk.ts'
 import {
   onLogCompacted,
   onSnapshotChunk,
@@ -87,6 +88,7 @@ function dispatch(raft: RaftNodeState, event: RaftEvent, out: RaftOutbox): void 
 
 function onTick(raft: RaftNodeState, out: RaftOutbox): void {
   onForwardedReadsTick(raft, out)
+  onDiskWaitTick(raft, out)
   if (raft.role.type !== 'leader') return onElectionTick(raft, out)
   const leader = raft.role
   stepDownIfQuorumLost(raft, leader, out)

@@ -62,6 +62,18 @@ export const BREAKABLE_RAFT_RULES = {
     rule: 'a follower that reads is sent the commit index at once',
     mutant: { change: 'remove', noticed: { story: 'a follower reads' } },
   },
+  'stalled-follower-is-silent': {
+    rule: 'a follower whose disk stalls shows the leader that it is alive',
+    mutant: { change: 'remove', noticed: { story: 'a leader stays while the disk of its only follower' } },
+  },
+  'hung-follower-answers': {
+    rule: 'a follower whose disk hangs falls silent',
+    mutant: { change: () => true, noticed: { story: 'a hung follower keeps no leader' } },
+  },
+  'hung-leader-stays': {
+    rule: 'a leader whose disk hangs steps down if the others can go on',
+    mutant: { change: 'remove', noticed: { story: 'a hung leader makes way' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
 function forgettingItsVote(raft: RaftNodeState, message: RaftMessage): RaftMessage {

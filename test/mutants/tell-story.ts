@@ -1,5 +1,6 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
+import { SLOW_DISK_STORIES } from '../coordinator/raft/slow-disk-stories.ts'
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
 import { ABD_STORIES } from '../replication/abd/abd-stories.ts'
 import { HERMES_STORIES } from '../replication/hermes/hermes-stories.ts'
@@ -16,6 +17,7 @@ const stories = [
   restoreStories('craq'),
   DAMAGE_STORIES,
   SESSION_STORIES,
+  SLOW_DISK_STORIES,
   PRIMARY_BACKUP_STORIES,
   QUORUM_STORIES,
   ABD_STORIES,
