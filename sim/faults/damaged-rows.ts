@@ -1,6 +1,6 @@
 /** Damages one row in the store of a data server, and follows it until the damage is gone. */
 import { lastMembersOf } from '../../protocol/chain-config.ts'
-import type { ChainId } from '../../protocol/ids.ts'
+import type { ChainId, Key } from '../../protocol/ids.ts'
 import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RowDamageKind } from '../server/damageable-store.ts'
@@ -43,16 +43,17 @@ export class DamagedRows {
     store.wasTamperedWith = true
     if (kind === 'session' || kind === 'position') store.damageRow(kind)
     else store.damageRow(kind, key)
-    this.#follow(server, chain, this.#cluster.scheduler.nowUs + hiddenMs * 1000)
+    this.#follow(server, chain, key, this.#cluster.scheduler.nowUs + hiddenMs * 1000)
     return true
   }
 
-  #follow(server: SimDataServer, chain: ChainId, foundAtUs: number): void {
+  #follow(server: SimDataServer, chain: ChainId, key: Key, foundAtUs: number): void {
     const { scheduler, atlas } = this.#cluster
     const store = server.stores.get(chain)
     const config = this.#cluster.config(chain)
     const isMarked = server.damage.marks().has(chain)
     if (store === undefined || config === null || (store.damage === null && !isMarked)) return
+    if (store.damage === 'skipped') atlas.onRowMissing(key, scheduler.nowUs + LOOK_EVERY_US)
     const isFound = this.isHealing || scheduler.nowUs >= foundAtUs
     if (isFound && !isMarked && server.process.alive)
       server.process.run(() => store.damage && server.server?.damage.report(chain, 'a row is damaged'))
@@ -62,6 +63,6 @@ export class DamagedRows {
         atlas.suspension ??= `${server.name} lacks a row, and is the only last member of ${chain}`
       else if (isFound && store.damage !== 'session' && store.damage !== 'position') store.mend()
     }
-    scheduler.after(LOOK_EVERY_US, () => this.#follow(server, chain, foundAtUs))
+    scheduler.after(LOOK_EVERY_US, () => this.#follow(server, chain, key, foundAtUs))
   }
 }

@@ -7,7 +7,7 @@
  * member may go on alone after it was damaged, and then nothing more can be checked.
  */
 import { type ChainConfig, findMember, lastMembersOf, servingMembers } from '../../protocol/chain-config.ts'
-import type { ChainId } from '../../protocol/ids.ts'
+import type { ChainId, Key } from '../../protocol/ids.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 interface AtlasCluster {
@@ -26,9 +26,20 @@ export class FaultAtlas {
   readonly #cluster: AtlasCluster
   /** The servers that have lost files, each with the chains that it has not joined again since. */
   readonly #lacking = new Map<SimDataServer, Set<ChainId>>()
+  /** The keys that some store has left out of its ranges, each with the time by which that had ended. */
+  readonly #missingUntilUs = new Map<Key, number>()
 
   constructor(cluster: AtlasCluster) {
     this.#cluster = cluster
+  }
+
+  onRowMissing(key: Key, untilUs: number): void {
+    this.#missingUntilUs.set(key, untilUs)
+  }
+
+  /** Whether a scan that began then may lack this key. No checksum shows a missing row (docs/GUARANTEES.md). */
+  wasMissingSince(key: Key, sinceUs: number): boolean {
+    return (this.#missingUntilUs.get(key) ?? -1) >= sinceUs
   }
 
   /** Whether the files of this server may be damaged now. */

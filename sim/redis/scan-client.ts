@@ -200,10 +200,14 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
   }
 
   #checkShown(what: string, { sinceUs, keyOf, has }: Scope, names: readonly string[]): void {
-    const { committed } = this.context
+    const { committed, cluster } = this.context
     const shown = new Set(names.map(keyOf))
     const missing = committed.keys.filter(
-      (key) => !shown.has(key) && has(key) && committed.stayedSince(key, sinceUs),
+      (key) =>
+        !shown.has(key) &&
+        has(key) &&
+        committed.stayedSince(key, sinceUs) &&
+        !cluster.atlas.wasMissingSince(key, sinceUs),
     )
     if (missing.length > 0)
       this.fail(

@@ -15,7 +15,7 @@ import { invariant } from '../../protocol/invariants.ts'
  * - `item`: a bit of a key's value has flipped.
  * - `file`: no item can be read any more, as when the root of the tree is damaged.
  * - `expiry`: the key's row in the index of expiries is damaged.
- * - `skipped`: the long ranges that copies read leave the key out, without an error.
+ * - `skipped`: long ranges of the whole store leave the key out, without an error. Copies read those.
  * - `session`, `position`: a row that is read when the store is opened is damaged.
  */
 export const ROW_DAMAGE_KINDS = ['item', 'file', 'expiry', 'skipped', 'session', 'position'] as const
