@@ -10,8 +10,9 @@ export type RedisCommandWithArguments = readonly string[]
 export type RespReply = string | readonly RespReply[]
 
 export const RESP_NULL = '_'
+/** A proxy puts the name of its request before the error about a damaged row. */
 const REFUSAL =
-  /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot|ERR a row) /
+  /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot|ERR (.+: )?a row that) /
 
 export const encodeRequest = (words: RedisCommandWithArguments): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
