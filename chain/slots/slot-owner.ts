@@ -194,5 +194,7 @@ export function ownedKeyFilter(replica: Replica): ((key: Key) => boolean) | null
 export function countOwnedKeys({ config, store }: Replica): number | null {
   if (config === null || !hasPastOrCurrentSlotMove(config)) return store.keyCount
   const { copy, swept } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
-  return swept === lastSlotMoveNumber(config) ? store.keyCount - (copy?.keys ?? 0) : null
+  const count = store.keyCount - (copy?.keys ?? 0)
+  // A store that has lost a copied row may have fewer keys than the record of the copy says.
+  return swept === lastSlotMoveNumber(config) && count >= 0 ? count : null
 }

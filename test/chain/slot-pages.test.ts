@@ -2,11 +2,12 @@
  * Tests how the head of one chain copies the keys of moving slots from the head of another chain, page by
  * page (docs/architecture/shards.md).
  */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { trimLogToBytes } from '../../chain/commit.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
+import { countOwnedKeys } from '../../chain/slots/slot-owner.ts'
 import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
@@ -449,4 +450,12 @@ test('the count of the moving rows stays exact while keys are added before and b
   // A copy that had to begin again would not have come so far.
   expect(source.store.get(SLOT_HANDOVER_KEY)).not.toBeNull()
   expect(source.damage).toEqual([])
+})
+
+test('a target that has lost a copied row does not report a negative number of keys', () => {
+  const { source, target } = sourceWithKeys(3)
+  exchange(source, target)
+  expect(countOwnedKeys(target.replica)).toBe(0)
+  vi.spyOn(target.store, 'keyCount', 'get').mockReturnValue(2)
+  expect(countOwnedKeys(target.replica)).toBeNull()
 })
