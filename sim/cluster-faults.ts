@@ -154,9 +154,11 @@ function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing'): () =>
   }
 }
 
-/** The newest configuration of a chain that a data server remembers. */
+/** The newest configuration of a chain that a data server has on its disk, or would report to an operator. */
 function newestRemembered({ servers }: SimCluster, chain: string): ChainConfig | null {
-  const all = servers.flatMap(({ memory }) => memory.configurations.filter((one) => one.chain === chain))
+  const all = servers
+    .flatMap(({ memory, server }) => [...memory.configurations, ...(server?.view.newestConfigs ?? [])])
+    .filter((one) => one.chain === chain)
   return all.reduce<ChainConfig | null>((best, one) => (one.epoch > (best?.epoch ?? 0) ? one : best), null)
 }
 
