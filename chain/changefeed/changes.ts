@@ -36,6 +36,8 @@ export interface WaitingChangefeedRequest {
   readonly command: ChangefeedCommand
   after: LogPosition
   readonly since: Millis
+  /** Whether the position lay beyond the log when the request came. Such a request never gets changes. */
+  readonly isBeyondLog: boolean
 }
 
 interface Changefeed {
@@ -83,12 +85,8 @@ export function onChangefeedRequest(
   const refusal = refuse(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
   if (command.after === null) return begin(replica, request, command, out)
-  const waiting = {
-    request,
-    command,
-    after: clientPositionToLogPosition(replica, command.after),
-    since: replica.nowMs,
-  }
+  const after = clientPositionToLogPosition(replica, command.after)
+  const waiting = { request, command, after, since: replica.nowMs, isBeyondLog: after.seq > replica.log.last }
   const isLate = replica.changefeed.lookedAt >= LOOKED_AT_IN_ITERATION
   if (isLate) replica.changefeed.shownUpTo = NO_SEQ
   if (isLate || !answer(replica, waiting, out)) replica.changefeed.waiting.push(waiting)
@@ -139,10 +137,11 @@ function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
 /** Answers a request if possible. @returns false if there are no changes for it yet. */
 function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): boolean {
   const { log } = replica
-  if (waiting.after.seq < log.base.seq || isOfOtherLog(replica, waiting.after)) {
+  if (waiting.after.seq < log.base.seq || isOfOtherLog(replica, waiting)) {
     out.reply(waiting.request, lost(replica, waiting.after))
     return true
   }
+  if (waiting.isBeyondLog) return false
   const page = pageAfter(replica, waiting)
   if (page.changes.length === 0 && page.next.seq >= log.commit.seq && page.move === undefined) {
     waiting.after = page.next
@@ -156,13 +155,14 @@ function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: Replic
  * Whether the client's position belongs to another log, because the chain was restored or reset since. A
  * client sees only committed entries, and every serving member has all of those. So there are two signs of
  * another log:
- * - The position is beyond this replica's last entry. This counts only with a lease, because a replica
- *   without one may have been removed from the chain and may just be behind.
+ * - The position lay beyond this replica's last entry. This counts only with a lease, because a replica
+ *   without one may have been removed from the chain and may just be behind. An idle server has none, so the
+ *   request waits for it. The log may grow past the position meanwhile, which must not hide the sign.
  * - The committed entry at that seq has another epoch.
  */
-const isOfOtherLog = (replica: Replica, after: LogPosition): boolean => {
+const isOfOtherLog = (replica: Replica, { after, isBeyondLog }: WaitingChangefeedRequest): boolean => {
   const { log } = replica
-  if (after.seq > log.last) return isLeaseValid(replica)
+  if (isBeyondLog) return isLeaseValid(replica)
   return after.epoch !== NO_EPOCH && after.seq <= log.commit.seq && !log.has(after)
 }
 
@@ -244,8 +244,10 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
   const { nowMs, limits } = replica
   const waitingChanges = replica.changefeed.waiting
   if (waitingChanges.length === 0) return
-  const isLate = ({ since, command }: WaitingChangefeedRequest) =>
-    nowMs - since >= Math.min(command.waitMs, limits.changesWaitMsMax)
+  const isLate = ({ since, command, isBeyondLog }: WaitingChangefeedRequest) =>
+    isBeyondLog
+      ? isLeaseValid(replica) || nowMs - since >= limits.changesWaitMsMax
+      : nowMs - since >= Math.min(command.waitMs, limits.changesWaitMsMax)
   const isOver = (waiting: WaitingChangefeedRequest) =>
     isLate(waiting) || out.isWanted?.(waiting.request) === false
   if (!waitingChanges.some(isOver)) return
@@ -260,9 +262,10 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
  */
 function endWait(
   replica: Replica,
-  { request, command, after }: WaitingChangefeedRequest,
+  { request, command, after, isBeyondLog }: WaitingChangefeedRequest,
   out: ReplicaOutbox,
 ): void {
+  if (isBeyondLog && isLeaseValid(replica)) return out.reply(request, lost(replica, after))
   const hasAdvanced =
     command.after !== null && after.seq > clientPositionToLogPosition(replica, command.after).seq
   if (hasAdvanced || isLeaseValid(replica))

@@ -236,7 +236,21 @@ test('a position of a log that was set back since, by a restore or a reset, is l
   one.lease(2000)
   one.clock(1000)
   one.tick()
-  expect([withoutLease, held].map(one.shown)).toEqual(['next 3', 'next 2'])
+  expect([withoutLease, held].map(one.shown)).toEqual(['POSITION_LOST', 'next 2'])
+})
+
+test('an idle replica skips no changes for a position beyond its log, while it waits for its lease', () => {
+  const one = soleMember()
+  const request = one.changes(2)
+  for (const key of ['a', 'b', 'c']) {
+    one.put(key, 'x')
+    one.commit()
+  }
+  one.tick()
+  expect(one.shown(request)).toBe(null)
+  one.lease(1000)
+  one.tick()
+  expect(one.shown(request)).toBe('POSITION_LOST')
 })
 
 test('a replica without a lease does not say that nothing has changed', () => {
