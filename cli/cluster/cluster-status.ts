@@ -185,7 +185,8 @@ function replicaRow(
 ): Row {
   const { role, epoch, commit = '', dirty = '', keys, file, leaseMs = 0 } = replica
   const lag = replicaLagInEntries(picture, replica)
-  const storage = servers.find((other) => other.server === server)?.status?.storage
+  const { storage, hearsCoordinators = false } =
+    servers.find((other) => other.server === server)?.status ?? {}
   const remarks = remarksOf(picture, server, replica)
   if (storage !== undefined && storage !== 'ok') remarks.push(`storage: ${storage}`)
   const { chain } = picture
@@ -200,7 +201,7 @@ function replicaRow(
     lag,
     keys,
     ...space,
-    leaseText(leaseMs),
+    leaseText(leaseMs, hearsCoordinators),
     remarks.join(', '),
   ]
 }
@@ -223,7 +224,11 @@ function remarksOf(picture: ReportedChain, server: string, replica: HostedReplic
 
 const percentText = (share: number) => `${Math.floor(100 * share)} %`
 
-const leaseText = (ms: number) => (ms > 0 ? `${(ms / 1000).toFixed(1)} s` : 'none')
+/** A server that hears the coordinators gets a lease as soon as a reader needs one. */
+function leaseText(ms: number, hearsCoordinators: boolean): string {
+  if (ms > 0) return `${(ms / 1000).toFixed(1)} s`
+  return hearsCoordinators ? 'idle' : 'none'
+}
 
 export const MIB = 1024 * 1024
 

@@ -43,7 +43,7 @@ export const statusCommand = defineCommand({
     'role, epoch, commit: as the replica itself sees them; a replica that has not heard of the newest epoch says an older one.',
     'dirty: writes held and not yet committed.  lag: writes that the newest replica holds and this one does not.',
     'file, free: the size of the file of its store, and the share of it that `catenary compact` would give back to the disk.',
-    'lease: how long it may go on answering strong reads by itself without hearing from the coordinator. A server without readers has none.',
+    'lease: how long it may go on answering strong reads by itself without hearing from the coordinator. idle: it has no readers, and needs no lease. none: it cannot get one.',
     '! before a line: what a chain or a server waits for, or lacks.',
     'Servers that do not answer are listed. If none answers, the exit status is 1, and the coordinators are asked, if they are known.',
   ].join('\n'),

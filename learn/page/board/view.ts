@@ -49,6 +49,8 @@ export interface ServerView extends ProcessView {
   readonly replicas: readonly ReplicaView[]
   /** The server's lease, or null if it has none. */
   readonly lease: LeaseView | null
+  /** Whether the server would get a lease as soon as a reader needed one. Default: false. */
+  readonly mayGetLease?: boolean
 }
 
 export interface LeaseView {
@@ -243,7 +245,8 @@ export interface ZnodeView {
   readonly dataVersion: number
   readonly mzxid: number
   /**
-   * The session that owns this ephemeral znode, as in `CoordinatorSessionView.id`. Null if the znode is not ephemeral.
+   * The session that owns this ephemeral znode, as in `CoordinatorSessionView.id`. Null if the znode is not
+   * ephemeral.
    */
   readonly owner: string | null
 }

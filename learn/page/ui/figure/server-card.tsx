@@ -26,8 +26,14 @@ const THREE_DIGITS = 100
  */
 const DIGITS_SHOWN = 3
 
-/** Draws a ring that empties as the lease runs out. */
-function LeaseRing({ lease }: { readonly lease: LeaseView | null }) {
+/** Draws a ring that empties as the lease runs out. It is crossed out unless the server is only idle. */
+function LeaseRing({
+  lease,
+  mayGetLease = false,
+}: {
+  readonly lease: LeaseView | null
+  readonly mayGetLease: boolean | undefined
+}) {
   const arc = useRef<SVGCircleElement>(null)
   const root = useRef<SVGSVGElement>(null)
   let shown = -1
@@ -37,11 +43,12 @@ function LeaseRing({ lease }: { readonly lease: LeaseView | null }) {
       if (left === shown) return
       shown = left
       arc.current?.setAttribute('stroke-dashoffset', String(RING * (1 - left)))
-      const text = left > 0 ? `lease: ${Math.round(left * 100)} % left` : 'no lease'
+      const absent = mayGetLease ? 'idle: needs no lease' : 'no lease'
+      const text = left > 0 ? `lease: ${Math.round(left * 100)} % left` : absent
       root.current?.setAttribute('aria-label', text)
-      root.current?.classList.toggle('gone', left === 0)
+      root.current?.classList.toggle('gone', left === 0 && !mayGetLease)
     },
-    [lease],
+    [lease, mayGetLease],
   )
   return (
     <svg class="ring" ref={root} viewBox="0 0 22 22" role="img">
@@ -203,7 +210,7 @@ export const ServerCard = memo(({ server, chain, namesChain, epoch, isWide, at }
     >
       <header>
         <Name node={server} kind="server" />
-        <LeaseRing lease={server.lease} />
+        <LeaseRing lease={server.lease} mayGetLease={server.mayGetLease} />
         {replica !== null && replica.epoch > 0 && (
           <span
             class={stale ? 'epoch stale' : 'epoch'}

@@ -1,6 +1,6 @@
 /**
- * Converts the status of a real cluster to the format (`SimulatedClusterView`) in which the page draws a simulated
- * cluster. The functions are pure.
+ * Converts the status of a real cluster to the format (`SimulatedClusterView`) in which the page draws a
+ * simulated cluster. The functions are pure.
  */
 
 import type {
@@ -98,6 +98,7 @@ function serverView(server: LiveServerStatus, { atMs, leaseLengthMs }: LiveMomen
     ...processView(name, answers),
     replicas: replicas.map(replicaView),
     lease: leaseMs > 0 ? { untilMs: atMs + leaseMs, lengthMs: leaseLengthMs } : null,
+    mayGetLease: answers && server.hearsCoordinators,
   }
 }
 
