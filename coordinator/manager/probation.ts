@@ -97,9 +97,26 @@ function isServed(
   const isWell = flaw === null || (flaw === 'slow' && record.cause !== 'slow')
   if (!isWell) probation.well = null
   else if (probation.well?.incarnation !== incarnation) probation.well = { incarnation, sinceMs: view.nowMs }
-  const goodMs = Math.min(goodProbesMaxMs, Math.max(probationMs, record.lengthMs / 4))
+  const lengthMs = presentLengthMs(view, state.limits, config, record)
+  const goodMs = Math.min(goodProbesMaxMs, Math.max(probationMs, lengthMs / 4))
   const hasGoodProbes = probation.well !== null && view.nowMs - probation.well.sinceMs >= goodMs
-  return hasGoodProbes && view.nowMs - sinceMs >= record.lengthMs
+  return hasGoodProbes && view.nowMs - sinceMs >= lengthMs
+}
+
+/**
+ * Returns how long a probation lasts in the chain as it is now. Redundancy comes first: if no spare has taken
+ * the server's place, even a probation that has doubled many times lasts only as long as a first one.
+ */
+function presentLengthMs(
+  view: ManagerClusterView,
+  limits: PlannerLimits,
+  config: ChainConfig,
+  { lengthMs, cause }: ServerDemotionRecord,
+): number {
+  const count = registeredMembersNotLeaving(view, config).length + Number(config.joining !== null)
+  const isShort = count < desiredChainLength(view.options, config.chain)
+  const isCut = isShort && cause !== 'full'
+  return isCut ? Math.min(lengthMs, limits.slowProbationMs) : lengthMs
 }
 
 /** Returns what the probes now show against a server as a member of the chain, or null if they are good. */
@@ -119,8 +136,8 @@ function flawOf(
 
 /**
  * Returns why a server must not join a chain, or null if it may. A chain that commits nothing ignores
- * probations. A chain with one serving member ignores slowness if it needs a second copy, because a slow one
- * is better than none.
+ * probations. A chain with one serving member ignores them and slowness if it needs a second copy, because a
+ * slow or unsteady one is better than none.
  */
 export function whyUnfitToJoin(
   view: ManagerClusterView,
@@ -132,7 +149,8 @@ export function whyUnfitToJoin(
   const needsCopy =
     desiredChainLength(view.options, config.chain) > 1 ||
     serving.some((one) => isServerDraining(view, one.server))
-  const takesSlow = (serving.length < SERVING_MEMBERS_MIN && needsCopy) || !isSlowMemberEvictionEnabled(view)
+  const lacksSecondCopy = serving.length < SERVING_MEMBERS_MIN && needsCopy
+  const takesSlow = lacksSecondCopy || !isSlowMemberEvictionEnabled(view)
   const flaw = flawOf(view, state, config, server)
   if (flaw === 'hung' || flaw === 'unreachable') return flaw
   if (isChainStalled(view, config) || awaitsSecondMember(config)) return null
@@ -140,7 +158,7 @@ export function whyUnfitToJoin(
   const isExcused =
     probation?.cause === 'full'
       ? !hasEnoughAmpleMembers(view, config)
-      : probation?.cause === 'slow' && takesSlow
+      : lacksSecondCopy || (probation?.cause === 'slow' && takesSlow)
   if (probation !== null && !isExcused) return 'on probation'
   return takesSlow ? null : flaw
 }
@@ -153,10 +171,13 @@ function runningProbation({ probations }: PlannerState, chain: ChainId, server: 
 /** Tells operators which of the running servers are on probation, and why. */
 export const describeRejoinProbations = (
   view: ManagerClusterView,
-  { probations }: PlannerState,
+  { probations, limits }: PlannerState,
 ): ChainStatusNote[] =>
-  [...probations.values()].flatMap(({ record: { chain, server, cause, why, lengthMs, isOver } }) => {
-    if (isOver || !view.servers.has(server) || view.chains.get(chain)?.config?.removed) return []
+  [...probations.values()].flatMap(({ record }) => {
+    const { chain, server, cause, why, isOver } = record
+    const config = view.chains.get(chain)?.config
+    if (isOver || !view.servers.has(server) || config?.removed) return []
+    const lengthMs = config ? presentLengthMs(view, limits, config, record) : record.lengthMs
     const reason = `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, once ${cause === 'full' ? 'it has room' : 'its probes are good'}`
     return [{ chain, reason }]
   })

@@ -3,6 +3,7 @@
  * measured about themselves and their links. It never looks at the duration of writes, which includes load
  * and the wait for clients' caches.
  */
+
 import type { ChainConfig, ServerIncarnation } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import { registeredMembersNotLeaving, reportedHealth, reportedLinkHealth } from './health-reports.ts'
@@ -13,6 +14,7 @@ import type {
   ServerSlownessRecord,
   WriteDelayWithAndWithoutServer,
 } from './view.ts'
+import { isServerDraining } from './view.ts'
 
 /** A round trip may be this many times the normal one before the rest counts as a delay. */
 const DISTANCE_TOLERANCE = 1.7
@@ -90,7 +92,35 @@ function draggingAmong(
     const slowdown = slowdownOf(view, withMs, others)
     if (isDrag(limits, slowdown)) return { server: member.server, slowdown }
   }
-  return null
+  return slowestBesideBestPair(view, limits, members)
+}
+
+/**
+ * Several slow members shield each other, because the chain stays slow without any one of them. So the
+ * slowest is also compared with the best chain that the members and spares allow, which has two servers. One
+ * of those must be a member, because an idle spare may be quick only for lack of load.
+ */
+function slowestBesideBestPair(
+  view: ManagerClusterView,
+  limits: PlannerLimits,
+  members: readonly ServerIncarnation[],
+): Dragging | null {
+  const byDelay = (a: ServerIncarnation, b: ServerIncarnation) =>
+    ownDelayOf(view, a.server) - ownDelayOf(view, b.server)
+  const sorted = [...members].sort(byDelay)
+  const [quickest, slowest] = [sorted[0], sorted.at(-1)]
+  if (quickest === undefined || slowest === undefined) return null
+  const partners = [...view.servers.values()].filter(
+    (other) =>
+      other.server !== quickest.server &&
+      !isServerDraining(view, other.server) &&
+      reportedHealth(view, other.server)?.isDiskHung === false &&
+      measured(view, quickest.server, other.server, 'roundTripMs') !== null,
+  )
+  const { server } = slowest
+  const slowdowns = partners.map((partner) => slowdownOf(view, ownDelayOf(view, server), [quickest, partner]))
+  const slowdown = slowdowns.find((one) => isDrag(limits, one))
+  return slowdown === undefined ? null : { server, slowdown }
 }
 
 /** Whether one of the members would be demoted once the spare serves beside them. */

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState, type PlannerState } from '../../../coordinator/manager/view.ts'
 import { serverProbationsFromJson, serverProbationsToJson } from '../../../runtime/cluster-znodes.ts'
-import { config, first, health, next, three, view } from './sketch.ts'
+import { config, first, four, health, next, three, view } from './sketch.ts'
 
 const whole = { servers: three, chain: config(5, 'n1 n2 n3') }
 const short = { servers: three, chain: config(7, 'n1 n2') }
@@ -57,6 +57,26 @@ describe('probation', () => {
     expect(probations).toMatchObject([{ why: 'x'.repeat(400), lengthMs: 1_800_000 }])
   })
 
+  const LONG = serverProbationsFromJson(
+    JSON.stringify([
+      { chain: 'c0', server: 'n3', cause: 'unreachable', why: 'x', lengthMs: 1_800_000, isOver: false },
+    ]),
+  )
+
+  test('lasts seconds while no spare fills the place', () => {
+    expect(first({ ...short, probations: LONG })).toBe('10000 ms, join: n1 n2 +n3')
+  })
+
+  test('does not keep a server with good probes from a chain that has one copy', () => {
+    const alone = {
+      servers: three.filter(({ server }) => server !== 'n2'),
+      chain: config(7, 'n1'),
+      probations: LONG,
+    }
+    expect(next(alone)).toBe('join: n1 +n3')
+    expect(next({ ...alone, health: [health('n1', { n3: 'silent' })] })).not.toMatch(/^join/)
+  })
+
   test('does not hold while the chain commits nothing', () => {
     const hung = ['n1', 'n2'].map((id) => health(id, {}, { isDiskHung: true, syncMs: 2_000 }))
     expect(next({ ...short, health: hung }, afterSlowness())).toBe('join: n1 n2 +n3')
@@ -66,5 +86,25 @@ describe('probation', () => {
     const servers = three.filter(({ server }) => server !== 'n2')
     expect(next({ servers, chain: config(7, 'n1'), health: SLOW }, afterSlowness())).toBe('join: n1 +n3')
     expect(next({ ...short, health: SLOW, demoteSlow: false }, afterSlowness())).toBe('join: n1 n2 +n3')
+  })
+})
+
+describe('two slow members', () => {
+  const healthWith = (n1SyncMs: number) => [
+    health('n1', { n2: 'answers', n3: 'answers', n4: 'answers' }, { syncMs: n1SyncMs }),
+    health('n2', {}, { syncMs: 400 }),
+    health('n3', {}, { syncMs: 150 }),
+    health('n4'),
+  ]
+
+  test('do not shield each other from a quick spare', () => {
+    expect(first({ ...whole, servers: four, health: healthWith(1) })).toBe('2000 ms, demote: n1 n2- n3')
+  })
+
+  test.each([
+    ['there is no spare', three, 1],
+    ['only the idle spare is quick', four, 150],
+  ])('stay if %s', (_, servers, n1SyncMs) => {
+    expect(first({ ...whole, servers, health: healthWith(n1SyncMs) })).not.toMatch(/demote/)
   })
 })
