@@ -7,6 +7,7 @@ import {
   connect as tlsConnect,
 } from 'node:tls'
 import type { Address } from '../protocol/transport.ts'
+import { lookupForSocket as lookup } from './name-lookup.ts'
 import type { TlsOptions, TlsSource } from './tls-options.ts'
 
 /**
@@ -41,13 +42,14 @@ export function cachedTlsContext(options: TlsOptions): SecureContext {
  * @param tls - null for a connection without TLS.
  */
 export function dialSocket({ host, port }: Address, tls: TlsSource | null): Socket {
-  if (tls === null) return connect({ host, port, noDelay: true })
+  if (tls === null) return connect({ host, port, lookup, noDelay: true })
   const options = typeof tls === 'function' ? tls() : tls
   const servername = options.servername ?? (isIP(host) === 0 ? host : undefined)
   const secureContext = cachedTlsContext(options)
   const socket = tlsConnect({
     host,
     port,
+    lookup,
     secureContext,
     checkServerIdentity: createServerIdentityChecker(options),
     ...(servername !== undefined && { servername }),

@@ -1,0 +1,55 @@
+/** Lookups of host names, while the name server does not answer for some of them. */
+import dns, { type LookupAddress } from 'node:dns'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { lookUpName } from '../../transport/name-lookup.ts'
+
+/** The lookups of this process that have not ended. A test ends them. */
+let pending: { readonly host: string; readonly end: (error: Error | null, found?: LookupAddress[]) => void }[]
+
+beforeEach(() => {
+  pending = []
+  vi.spyOn(dns, 'lookup').mockImplementation(((host: string, _: unknown, end: () => void) => {
+    pending.push({ host, end })
+  }) as never)
+})
+
+afterEach(() => vi.restoreAllMocks())
+
+const at = (address: string) => [{ address, family: 4 }]
+const answer = (address: string) => pending.shift()?.end(null, at(address))
+const fail = (code: string) => pending.shift()?.end(Object.assign(new Error(code), { code }))
+const settled = () => new Promise((resolve) => setImmediate(resolve))
+
+async function known(host: string, address: string): Promise<void> {
+  const lookup = lookUpName(host)
+  answer(address)
+  await lookup
+}
+
+test('a name has one lookup in flight, and its last good address meanwhile', async () => {
+  await known('a.test', '10.0.0.1')
+  for (let i = 0; i < 5; i++) expect(await lookUpName('a.test')).toEqual(at('10.0.0.1'))
+  expect(pending).toHaveLength(1)
+  answer('10.0.0.2')
+  await settled()
+  const again = lookUpName('a.test')
+  fail('EAI_AGAIN')
+  expect(await again).toEqual(at('10.0.0.2'))
+})
+
+test('a name that no longer exists loses its address', async () => {
+  await known('b.test', '10.0.0.1')
+  for (const code of ['ENOTFOUND', 'EAI_AGAIN']) {
+    const lookup = lookUpName('b.test')
+    fail(code)
+    await expect(lookup).rejects.toMatchObject({ code })
+  }
+})
+
+test('while one lookup hangs, another name is found without a further thread of this process', async () => {
+  const dead = lookUpName('dead.test')
+  expect(await lookUpName('localhost')).toContainEqual(at('127.0.0.1')[0])
+  expect(pending.map(({ host }) => host)).toEqual(['dead.test'])
+  fail('EAI_AGAIN')
+  await expect(dead).rejects.toMatchObject({ code: 'EAI_AGAIN' })
+})
