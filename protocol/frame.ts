@@ -7,6 +7,11 @@ import type { ProtocolVersionRange } from './versions.ts'
 
 export const FRAME_HEADER_BYTES = 4
 /**
+ * `LIVE` stands in the place of a length, and no payload follows. It only shows that the connection works.
+ */
+export const SIGN_OF_LIFE = Uint8Array.of(0x4c, 0x49, 0x56, 0x45)
+const SIGN_OF_LIFE_LENGTH = 0x4c495645
+/**
  * If a frame announces a payload of at most this size, the whole buffer is allocated immediately. For a
  * longer payload, the buffer grows as the bytes arrive.
  */
@@ -104,6 +109,8 @@ export class FrameSplitter {
       if (byte === undefined) return false
       header[this.#headerCount++] = byte
       this.#at++
+      if (this.#headerCount === FRAME_HEADER_BYTES && readU32(header, 0) === SIGN_OF_LIFE_LENGTH)
+        this.#headerCount = 0
     }
     this.#headerCount = 0
     const length = readU32(header, 0)

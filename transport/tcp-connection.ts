@@ -11,11 +11,13 @@ import {
   FrameSplitter,
   HANDSHAKE_FRAME_BYTES_MAX,
   type Hello,
+  SIGN_OF_LIFE,
   writeFrameHeader,
 } from '../protocol/frame.ts'
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { PerIterationOutputFlusher } from './iteration-flusher.ts'
+import { type LinkActivityObserver, SignOfLifeSender, SilenceDetector } from './link-silence.ts'
 import { runInMicrotask } from './microtask.ts'
 import { adviceIfPeerUsesTls, outboundTlsFailureText } from './tls-mistakes.ts'
 
@@ -112,6 +114,8 @@ export class TcpConnection {
   /** The name of the peer, or null until the connection is accepted. */
   #peer: string | null = null
   #principal = UNRESTRICTED_PRINCIPAL
+  /** Null until the connection is accepted. */
+  #activity: LinkActivityObserver | null = null
   #over = false
   /**
    * Why this side has destroyed the socket, or '' if it has not. It is reported when the socket emits
@@ -181,14 +185,28 @@ export class TcpConnection {
     if (!this.#over) this.#socket.write(encodeFrame(new TextEncoder().encode(text)))
   }
 
+  /** Sends a sign of life, unless other bytes still wait for the peer. */
+  sendSignOfLife(): void {
+    if (this.#failure === '' && this.waitingBytes === 0) this.#socket.write(SIGN_OF_LIFE)
+  }
+
   /** Gives the next step of the handshake the whole of `helloTimeoutMs`. */
   restartHandshakeTimer(): void {
     if (!this.#over) this.#helloTimer.refresh()
   }
 
-  /** Ends the handshake. All later frames are delivered as payloads of this peer. */
-  accept(peer: string, principal: Principal): void {
+  /**
+   * Ends the handshake. All later frames are delivered as payloads of this peer.
+   *
+   * @param silenceMs - given by the dialler, which closes the connection if a write gets no answer for this
+   *   long.
+   */
+  accept(peer: string, principal: Principal, silenceMs?: number): void {
     if (this.#over) return
+    this.#activity =
+      silenceMs === undefined
+        ? new SignOfLifeSender(this)
+        : new SilenceDetector(silenceMs, () => this.#fail(`silent for ${silenceMs} ms`))
     this.#peer = peer
     this.#principal = principal
     clearTimeout(this.#helloTimer)
@@ -247,6 +265,7 @@ export class TcpConnection {
     if (queue.length === 0) return
     this.#queue = []
     this.#queueBytes = 0
+    this.#activity?.onSent()
     let at = this.#writeRun(queue, 0)
     if (at === queue.length) return
     this.#socket.cork()
@@ -322,6 +341,7 @@ export class TcpConnection {
     if (this.#over || this.#failure !== '') return
     const beganMs = performance.now()
     const { partialBytes } = this.#splitter
+    this.#activity?.onReceived()
     let payloads = 0
     try {
       this.#splitter.push(chunk)
@@ -352,12 +372,18 @@ export class TcpConnection {
     setImmediate(() => this.#isPaused || this.#socket.resume())
   }
 
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+
   /** Stops or resumes reading. Payloads that have arrived are still delivered. */
   setPaused(isPaused: boolean): void {
     if (this.#over) return
     this.#isPaused = isPaused
-    if (isPaused) this.#socket.pause()
-    else this.#socket.resume()
+    if (isPaused) {
+      this.#socket.pause()
+      this.#activity?.onReceived()
+    } else this.#socket.resume()
     this.#timeFrame(false)
   }
 
@@ -428,6 +454,7 @@ export class TcpConnection {
     this.#queueBytes = 0
     clearTimeout(this.#helloTimer)
     if (this.#frameTimer !== null) clearTimeout(this.#frameTimer)
+    this.#activity?.stop()
     this.#held?.forget(this)
   }
 }

@@ -26,6 +26,7 @@ import { reconnectBackoffMs } from './backoff.ts'
 import { dialSocket } from './dial-socket.ts'
 import { OutboundConnectionLogin } from './dialler-login.ts'
 import { PerIterationOutputFlusher } from './iteration-flusher.ts'
+import { silenceLimitMs } from './link-silence.ts'
 import { runInMicrotask } from './microtask.ts'
 import { type PasswordCredentials, ScramCredentials } from './node-scram.ts'
 import { TcpConnection } from './tcp-connection.ts'
@@ -188,6 +189,7 @@ class TcpLink {
   #proof: OutboundConnectionLogin | null = null
   /** Whether the peer's hello has arrived and, if required, authentication has succeeded. */
   #up = false
+  #dialledMs = 0
   #upSinceMs = 0
   #failures = 0
   #dialNotBeforeMs = 0
@@ -257,6 +259,7 @@ class TcpLink {
       auth: prover === null ? 'none' : 'scram',
     }
     const remote = formatAddress(this.address)
+    this.#dialledMs = performance.now()
     const socket = dialSocket(this.address, tls)
     if (this.#dialler.unref) socket.unref()
     let isRefused = false
@@ -320,6 +323,7 @@ class TcpLink {
     connection.accept(
       this.#peer,
       this.#dialler.prover === null ? UNRESTRICTED_PRINCIPAL : CLUSTER_MEMBER_PRINCIPAL,
+      silenceLimitMs(performance.now() - this.#dialledMs),
     )
     this.#proof = null
     this.#up = true

@@ -1,0 +1,96 @@
+/**
+ * Finds TCP connections that have gone silent, as they do when a firewall forgets them. The kernel would
+ * retry for a quarter of an hour. So the listener answers all bytes soon, if only with a sign of life, and
+ * the dialler closes a connection on which it has sent something and then hears nothing. An idle connection
+ * costs nothing.
+ */
+import { performance } from 'node:perf_hooks'
+import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
+
+/** One end's part in this. Its connection calls these methods once the handshake is over. */
+export interface LinkActivityObserver {
+  onSent(): void
+  onReceived(): void
+  stop(): void
+}
+
+/** The listener sends something at most this long after bytes have arrived. */
+const SIGN_OF_LIFE_MS = 250
+/** This allows for a peer whose process pauses, and for several retransmissions by TCP. */
+const SILENCE_MS_MIN = 3000
+
+/** Returns how long a connection may stay silent. Its handshake has taken at least two round trips. */
+export const silenceLimitMs = (handshakeMs: number): number => Math.round(SILENCE_MS_MIN + 2 * handshakeMs)
+
+/** The dialler's part. Any byte counts as an answer, so a slow or full link is not taken for a silent one. */
+export class SilenceDetector implements LinkActivityObserver {
+  readonly #limitMs: number
+  readonly #onSilent: () => void
+  /** The time of the oldest write since which nothing has arrived, or null. */
+  #unansweredSinceMs: number | null = null
+  #timer: NodeJS.Timeout | null = null
+
+  constructor(limitMs: number, onSilent: () => void) {
+    this.#limitMs = limitMs
+    this.#onSilent = onSilent
+  }
+
+  onSent(): void {
+    this.#unansweredSinceMs ??= performance.now()
+    if (this.#timer === null) this.#lookIn(this.#limitMs)
+  }
+
+  onReceived(): void {
+    this.#unansweredSinceMs = null
+  }
+
+  stop(): void {
+    this.#unansweredSinceMs = null
+    clearTimeout(this.#timer ?? undefined)
+  }
+
+  #lookIn(ms: number): void {
+    // Let the event loop read the socket first. If this process has stood still, the answer may wait there.
+    this.#timer = setTimeout(() => setImmediate(() => this.#look()), ms).unref()
+  }
+
+  #look(): void {
+    this.#timer = null
+    if (this.#unansweredSinceMs === null) return
+    const leftMs = this.#unansweredSinceMs + this.#limitMs - performance.now()
+    if (leftMs > 0) this.#lookIn(leftMs)
+    else this.#onSilent()
+  }
+}
+
+/** The listener's part. */
+export class SignOfLifeSender implements LinkActivityObserver {
+  readonly #connection: { readonly isPaused: boolean; sendSignOfLife(): void }
+  #owesAnswer = false
+  #timer: NodeJS.Timeout | null = null
+
+  constructor(connection: { readonly isPaused: boolean; sendSignOfLife(): void }) {
+    this.#connection = connection
+  }
+
+  onSent(): void {
+    this.#owesAnswer = false
+  }
+
+  onReceived(): void {
+    this.#owesAnswer = true
+    this.#timer ??= setTimeout(() => this.#answer(), SIGN_OF_LIFE_MS).unref()
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer ?? undefined)
+  }
+
+  #answer(): void {
+    this.#timer = null
+    if (this.#owesAnswer) this.#connection.sendSignOfLife()
+    this.#owesAnswer = false
+    // While we do not read, we cannot know whether bytes have arrived.
+    if (this.#connection.isPaused) this.onReceived()
+  }
+}
