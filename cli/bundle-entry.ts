@@ -10,6 +10,7 @@ async function run(words: readonly string[]): Promise<void> {
     console.log(formatHelpOverview())
   } else {
     const { runCommandLine } = await import('./command-line.ts')
-    await runCommandLine(await loadCommands(words[0] ?? ''))
+    const meant = words[0] === 'help' ? [...words.slice(1), '--help'] : words
+    await runCommandLine(meant, await loadCommands(meant[0] ?? ''))
   }
 }

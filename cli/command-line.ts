@@ -1,5 +1,4 @@
 import yargs, { type CommandModule } from 'yargs'
-import { hideBin } from 'yargs/helpers'
 import { packageVersion } from '../runtime/package-version.ts'
 import { setPrivateUmask } from '../runtime/storage/private-files.ts'
 import { escapeDashArguments, unescapeDashArguments } from './options/dash-arguments.ts'
@@ -12,14 +11,12 @@ import { refuseRepeatedOptions } from './options/repeated-options.ts'
 import { exitWithError } from './output/exit-with-error.ts'
 import { exitOnBrokenPipe } from './output/print.ts'
 
-/** Reads the command line of this process, and runs the command that it names. */
-export async function runCommandLine(commands: CommandModule[]): Promise<void> {
+/** Runs the command that these words of a command line name. */
+export async function runCommandLine(given: readonly string[], commands: CommandModule[]): Promise<void> {
   setPrivateUmask()
   exitOnBrokenPipe()
 
-  const words = escapeDashArguments(hideBin(process.argv)).map((word) =>
-    word === HELP_ALL_FLAG ? '--help' : word,
-  )
+  const words = escapeDashArguments(given).map((word) => (word === HELP_ALL_FLAG ? '--help' : word))
   const parser = yargs(words)
     .scriptName('catenary')
     .command(commands)

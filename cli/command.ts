@@ -28,7 +28,10 @@ export function defineCommand<
 >(definition: Definition<Positionals, Given>): CommandModule {
   const { command, aliases = [], describe, handler = () => {} } = definition
   const builder = (yargs: Argv) => build(yargs, definition as unknown as Definition<Table, Table>)
-  return { command, aliases, describe, builder, handler: handler as CommandModule['handler'] }
+  // yargs reports the error of a rejected promise, but lets one that is thrown end the process with a stack
+  // trace.
+  const run: CommandModule['handler'] = async (args) => handler(args as Parameters<typeof handler>[0])
+  return { command, aliases, describe, builder, handler: run }
 }
 
 function build(yargs: Argv, definition: Definition<Table, Table>): Argv {

@@ -48,7 +48,7 @@ export function parseCoordinatorNumber(text: string): number {
   const number = Number(/^(?:[A-Za-z0-9_-]+-)?(\d{1,3})$/.exec(text)?.[1] ?? 0)
   if (number >= 1 && number <= 127) return number
   throw new UsageError(
-    `"${text}" names no coordinator: give its id, as in coordinator-4, or its number alone`,
+    `"${text}" names no coordinator: give its id, as in coordinator-4, or its number alone. For a node, see \`catenary node --help\``,
   )
 }
 

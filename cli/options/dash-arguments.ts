@@ -1,7 +1,7 @@
 /**
- * Lets keys and values begin with a dash. yargs does not pass on what follows `--`, and reads a single `-` as
- * an option. This module therefore marks such arguments before yargs sees them, and removes the mark
- * afterwards.
+ * Lets keys and values begin with a dash, or be the word `help`. yargs does not pass on what follows `--`,
+ * reads a single `-` as an option, and shows the help instead of running a command that ends in `help`. This
+ * module therefore marks such arguments before yargs sees them, and removes the mark afterwards.
  */
 import type { Arguments } from 'yargs'
 
@@ -13,8 +13,8 @@ export function escapeDashArguments(words: readonly string[]): string[] {
   const [before, after] = end < 0 ? [words, []] : [words.slice(0, end), words.slice(end + 1)]
   const shielded = (word: string) => `${SHIELD}${word}`
   return [
-    ...before.map((word) => (word === '-' ? shielded(word) : word)),
-    ...after.map((word) => (word.startsWith('-') ? shielded(word) : word)),
+    ...before.map((word) => (word === '-' || word === 'help' ? shielded(word) : word)),
+    ...after.map((word) => (word.startsWith('-') || word === 'help' ? shielded(word) : word)),
   ]
 }
 
