@@ -13,6 +13,7 @@ import { inboundTlsFailureText } from '../../transport/tls-mistakes.ts'
 import type { ListenerTlsCertificates, TlsOptions } from '../../transport/tls-options.ts'
 import { createClosedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
+import { firstToExpire } from './certificate-chain.ts'
 
 /** Paths of the files. */
 export interface TlsFilePaths {
@@ -153,27 +154,29 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     }
   }
 
-  /** Time until the certificate expires. */
+  /** Time until the certificate expires, or that of a CA that vouches for it. */
   get secondsLeft(): number {
     return Math.round((Date.parse(this.#validTo) - Date.now()) / 1000)
   }
 
   get #validTo(): string {
-    return new X509Certificate(this.#pem.cert ?? '').validTo
+    return firstToExpire(chainOf(this.#pem)).validTo
   }
 
   #warnOfExpiry(): void {
     const days = Math.floor((Date.parse(this.#validTo) - Date.now()) / DAY_MS)
     if (days >= WARN_DAYS) return
     const { cert } = this.#files
+    const { subject } = firstToExpire(chainOf(this.#pem))
     this.#logger.warn(
-      { cert, until: this.#validTo, days },
+      { cert, subject, until: this.#validTo, days },
       'the certificate expires soon: replace it, then SIGHUP',
     )
   }
 }
 
 const bufferOf = (pem: string | Uint8Array | undefined): Buffer => Buffer.from(pem ?? '')
+const chainOf = ({ cert, ca }: TlsOptions): string => `${bufferOf(cert)}\n${bufferOf(ca)}`
 
 /** @throws if a file is invalid. The message names the file, and never contains its content. */
 function load({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
@@ -194,6 +197,11 @@ function load({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
   if (Date.parse(certificate.validTo) < Date.now())
     throw new Error(`--tls-cert ${cert} has expired on ${certificate.validTo}: get a new one`)
   parsed('--tls-cert', cert, () => cachedTlsContext(pem))
+  const { subject, validTo } = parsed('--tls-ca', ca ?? cert, () => firstToExpire(chainOf(pem)))
+  if (Date.parse(validTo) < Date.now())
+    throw new Error(
+      `the CA ${subject}, which vouches for --tls-cert ${cert}, has expired on ${validTo}: renew it`,
+    )
   return pem
 }
 
