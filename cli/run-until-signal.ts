@@ -1,4 +1,5 @@
 import { type DestinationStream, type Logger, pino } from 'pino'
+import { exitDespiteWaitingOutput, serverOutput } from '../runtime/server-output.ts'
 
 /** A server or another process that a command has started. */
 interface Stoppable {
@@ -14,7 +15,7 @@ interface Stoppable {
 export async function runServerUntilSignal(
   level: string,
   start: (logger: Logger) => Promise<Stoppable>,
-  destination?: DestinationStream,
+  destination: DestinationStream = serverOutput().stdout,
 ): Promise<void> {
   const logger = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination)
   const die = (error: unknown) => {
@@ -39,4 +40,5 @@ export async function runServerUntilSignal(
   for (const again of ['SIGTERM', 'SIGINT'] as const) process.once(again, () => process.exit(1))
   logger.info({ signal }, 'stopping')
   await running.stop()
+  exitDespiteWaitingOutput()
 }

@@ -3,6 +3,7 @@
 import { Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
 import { formatRemoteAddress } from '../protocol/address.ts'
+import { unidentifiedConnectionsMax } from './descriptor-limits.ts'
 import type { ListenerTlsCertificates } from './tls-options.ts'
 
 interface SocketServerOptions {
@@ -88,7 +89,7 @@ class Handshakes {
   begin(socket: Socket): void {
     const remote = formatRemoteAddress(socket)
     const [oldest] = this.#sockets.entries()
-    if (this.#sockets.size >= HANDSHAKES_MAX && oldest !== undefined) {
+    if (this.#sockets.size >= unidentifiedConnectionsMax(HANDSHAKES_MAX) && oldest !== undefined) {
       this.#sockets.delete(oldest[0])
       oldest[1].destroy()
     }

@@ -8,6 +8,7 @@ import { PerAddressConnectionLimiter } from './address-counts.ts'
 import { ScramAuthenticator, type ScramAuthenticatorOptions } from './authenticator.ts'
 import { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { CertificateAuthenticator } from './certificates.ts'
+import { takeClientDescriptor, unidentifiedConnectionsMax } from './descriptor-limits.ts'
 import { InboundConnection } from './inbound.ts'
 import { listen } from './listen.ts'
 import { createSocketServer } from './socket-server.ts'
@@ -183,7 +184,8 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     this.#unauthenticated.add(accepted)
     const [oldest] = this.#unauthenticated
     if (
-      this.#unauthenticated.size > (this.#options.unauthenticatedMax ?? UNAUTHENTICATED_MAX) &&
+      this.#unauthenticated.size >
+        (this.#options.unauthenticatedMax ?? unidentifiedConnectionsMax(UNAUTHENTICATED_MAX)) &&
       oldest !== undefined
     )
       oldest.connection.refuse('too many connections have not told who they are')
@@ -203,6 +205,10 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
    * announces the name of a server or of another user's client, or if the user has too many connections.
    */
   #refusalOfPrincipal({ peer, listens, principal, socket }: InboundConnection): string | null {
+    // Without authentication, everybody has the rights of a member. A server then differs only by listening.
+    const isOfCluster = principal.member && (this.#asks || listens)
+    if (!isOfCluster && !takeClientDescriptor(socket))
+      return 'clients have all the file descriptors that they may: raise the limit of open files (ulimit -n)'
     if (principal.member) return null
     if (listens || this.links.has(peer))
       return `user "${principal.name}" comes in the name of a server: only the servers of the cluster may`
@@ -267,7 +273,8 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
  * (`EADDRINUSE`, `EACCES`).
  *
  * @example
- * const transport = await openTcpServerTransport({ self: 'n1', cluster: 'main', host: '127.0.0.1', port: 0, events })
+ * const transport = await openTcpServerTransport({ self: 'n1', cluster: 'main', host: '127.0.0.1', port: 0,
+ * events })
  */
 export async function openTcpServerTransport(
   options: TcpServerTransportOptions,

@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import type { DevStore } from '../../launcher/dev-store.ts'
 import { LOOPBACK_ADDRESS } from '../../launcher/forwarder.ts'
 import { LOCAL_STORE_REPLICAS_MAX } from '../../launcher/test-store-messages.ts'
+import { serverOutput } from '../../runtime/server-output.ts'
 import { defineCommand } from '../command.ts'
 import { serveDevPageOnDemand } from '../dev/lazy-page.ts'
 import { chooseDevPorts, DEFAULT_DEV_PORTS } from '../dev/ports.ts'
@@ -82,7 +83,7 @@ export const devCommand = defineCommand({
       }
     }
     const level = args['log-level']
-    await runServerUntilSignal(level ?? 'warn', start, level === undefined ? log : process.stderr)
+    await runServerUntilSignal(level ?? 'warn', start, level === undefined ? log : serverOutput().stderr)
   },
 })
 

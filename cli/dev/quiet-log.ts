@@ -1,4 +1,5 @@
 /** The log of a `catenary dev` that was started without `--log-level`. */
+import { serverOutput } from '../../runtime/server-output.ts'
 import { createPrettyLogStream } from '../output/readable-log.ts'
 
 /** A start that takes longer than this prints its warnings, because they say what it waits for. */
@@ -10,14 +11,15 @@ const SLOW_START_MS = 10_000
  * It also drops those of a stop, when the servers lose their links to each other.
  */
 export class StartupMutingLogStream {
+  readonly #output = serverOutput().stderr
   #held: string[] | null = []
   readonly #slowStart = setTimeout(() => {
-    process.stderr.write(this.#held?.join('') ?? '')
+    this.#output.write(this.#held?.join('') ?? '')
     this.#held = null
   }, SLOW_START_MS).unref()
   readonly #readable = createPrettyLogStream((line) => {
     if (this.#held !== null && line.startsWith('warning')) this.#held.push(line)
-    else process.stderr.write(line)
+    else this.#output.write(line)
   })
 
   write(json: string): void {

@@ -1,6 +1,8 @@
 /** The log of a `node` or a `dev` that was started without `--log-level`: short lines for a person. */
+
 import * as v from 'valibot'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
+import { serverOutput } from '../../runtime/server-output.ts'
 
 const WARN = 40
 /** A message is not printed again for this long, unless another one has come between. */
@@ -15,7 +17,7 @@ const lineSchema = v.looseObject({ level: v.number(), time: v.string(), msg: v.s
  *
  * @param print - gets each line for the person. Default: standard error.
  */
-export function createPrettyLogStream(print = (text: string): void => void process.stderr.write(text)): {
+export function createPrettyLogStream(print = (text: string): void => serverOutput().stderr.write(text)): {
   write(line: string): void
 } {
   let last = { msg: '', atMs: 0 }

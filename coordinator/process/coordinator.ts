@@ -2,6 +2,7 @@
  * Runs one coordinator in a real process. It gives `CoordinatorMember`, which has the logic, its files,
  * sockets and clocks.
  */
+
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { nodeTimers } from '../../client/node-timers.ts'
@@ -11,10 +12,12 @@ import { createClosedConnectionLogger } from '../../runtime/closed-connection-lo
 import { LatencyHistogram } from '../../runtime/latency.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
 import { CertificateAuthenticator } from '../../transport/certificates.ts'
+import { CLIENT_DESCRIPTORS_MAX, unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
 import type { RaftMemberId } from '../raft/ids.ts'
 import { asRaftMemberId } from '../raft/ids.ts'
 import { newestMembership } from '../raft/membership.ts'
+import { DEFAULT_OUTSIDE_CONNECTION_BOUNDS } from '../zookeeper/connection-slots.ts'
 import { ZookeeperSocketServer } from '../zookeeper/listener.ts'
 import { CoordinatorMember } from './member.ts'
 import { parseMemberAddresses } from './member-addresses.ts'
@@ -34,6 +37,8 @@ export interface Coordinator {
   readonly peerAddress: Address | null
   /** Client addresses of all members, from the log. Empty until the ensemble has stored its members there. */
   readonly memberAddresses: readonly Address[]
+  /** Returns the data of a znode as this member has applied it, or null. */
+  localZnodeData(path: string): Uint8Array | null
   status(): CoordinatorMemberStatus
   /**
    * Time from the arrival of a packet to its reply, by operation. Counted since the start, or since
@@ -94,6 +99,10 @@ class MemberHost implements Coordinator {
   constructor(options: CoordinatorOptions) {
     this.#options = options
     this.#snapshots = new SnapshotFiles(join(options.data.path, 'snapshots'))
+  }
+
+  localZnodeData(path: string): Uint8Array | null {
+    return this.#member?.tree.nodes.get(path)?.data ?? null
   }
 
   get clientAddress(): Address {
@@ -161,7 +170,15 @@ class MemberHost implements Coordinator {
     this.#wal = wal
     if (wal.tornTail !== null)
       logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was cut')
-    return new CoordinatorMember(this.#options, this.#ports, { storage, stored, snapshot })
+    const outsideConnections = {
+      slotsMax: Math.min(DEFAULT_OUTSIDE_CONNECTION_BOUNDS.slotsMax, CLIENT_DESCRIPTORS_MAX),
+      trialsMax: unidentifiedConnectionsMax(DEFAULT_OUTSIDE_CONNECTION_BOUNDS.trialsMax),
+    }
+    return new CoordinatorMember({ outsideConnections, ...this.#options }, this.#ports, {
+      storage,
+      stored,
+      snapshot,
+    })
   }
 
   async #openPeers(member: CoordinatorMember): Promise<void> {

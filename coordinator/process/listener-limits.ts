@@ -40,6 +40,7 @@ export function zookeeperListenerLimits(
     tickMs,
     sessionTimeout: sessionTimeoutBounds(settings),
     maxClientConnections: settings.maxClientConnections ?? MAX_CLIENT_CONNECTIONS,
+    outsideConnections: settings.outsideConnections,
     packetBytesMax: settings.packetBytesMax ?? DEFAULT_PACKET_BYTES_MAX,
     fourLetterWords: settings.fourLetterWords ?? DEFAULT_ENABLED_ADMIN_COMMANDS,
     superDigest: settings.superDigest ?? null,

@@ -7,6 +7,7 @@ import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { RaftLimits } from '../raft/limits.ts'
+import type { OutsideConnectionBounds } from '../zookeeper/connection-slots.ts'
 
 /** One coordinator of the ensemble. Every coordinator is started with a list of these. */
 export interface EnsembleMember {
@@ -54,6 +55,8 @@ export interface CoordinatorMemberSettings {
    * once. 0 means no limit. Default: 60.
    */
   readonly maxClientConnections?: number
+  /** Default: as many as a process with plenty of file descriptors allows. */
+  readonly outsideConnections?: OutsideConnectionBounds
   /**
    * ZooKeeper's `jute.maxbuffer`: the maximum size of a packet. A larger packet closes its connection. At
    * most `CONFIGURABLE_PACKET_BYTES_MAX`. Default: 1,048,575.

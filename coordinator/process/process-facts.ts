@@ -5,7 +5,9 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { bracketedHost } from '../../protocol/address.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
+import { residentBytes } from '../../runtime/resident-bytes.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
+import { DESCRIPTORS_MAX } from '../../transport/descriptor-limits.ts'
 import { placeholderElectionPort } from '../znodes/ensemble-rows.ts'
 import type { NameValuePairs, ProcessDiagnostics } from '../zookeeper/server-view.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
@@ -31,7 +33,7 @@ export function collectProcessDiagnostics(
       ['user.dir', process.cwd()],
       ['os.memory.free', `${megabytes(os.freemem())}MB`],
       ['os.memory.max', `${megabytes(os.totalmem())}MB`],
-      ['process.memory', `${megabytes(process.memoryUsage.rss())}MB`],
+      ['process.memory', `${megabytes(residentBytes())}MB`],
     ],
     dataBytes: () => bytesIn(snapshots),
     logBytes: () => bytesIn(walPath),
@@ -42,9 +44,7 @@ export function collectProcessDiagnostics(
 /** The number of open file descriptors and their limit, as Linux reports them. */
 function fileDescriptors(): { readonly open: number; readonly max: number } | null {
   const open = namesIn('/proc/self/fd').length
-  if (open === 0) return null
-  const [, max] = /^Max open files +(\d+)/m.exec(fs.readFileSync('/proc/self/limits', 'utf8')) ?? []
-  return { open, max: Number(max ?? 0) }
+  return open === 0 ? null : { open, max: DESCRIPTORS_MAX ?? 0 }
 }
 
 function configurationOf(options: CoordinatorOptions, clientPort: number): NameValuePairs {

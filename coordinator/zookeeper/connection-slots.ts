@@ -11,11 +11,20 @@ import type { ClientConnection } from './client-connection.ts'
 
 /** Total number of slots for clients from outside the cluster. One network may use half of them. */
 const UNAUTHENTICATED_MAX = 10_000
-/**
- * A connection that finds no free slot is "on trial": it may stay only if it soon authenticates as a process
- * of the cluster. If more than this many connections are on trial, the oldest is closed.
- */
+/** If more than this many connections are on trial, the oldest is closed. */
 const TRIALS_MAX = 1000
+
+/** A process with few file descriptors lowers those two bounds. */
+export interface OutsideConnectionBounds {
+  readonly slotsMax: number
+  readonly trialsMax: number
+}
+
+export const DEFAULT_OUTSIDE_CONNECTION_BOUNDS: OutsideConnectionBounds = {
+  slotsMax: UNAUTHENTICATED_MAX,
+  trialsMax: TRIALS_MAX,
+}
+
 /**
  * Maximum number of packets from a connection that found no free slot and has not yet authenticated as a
  * process of the cluster. It allows for the handshake and several auth requests.
@@ -26,7 +35,8 @@ const TRIAL_PACKET_BYTES_MAX = 4096
 export class ClientConnectionLimiter {
   readonly #perAddressMax: number
   readonly #perAddress = new Map<string, number>()
-  readonly #networks = new PerAddressConnectionLimiter(UNAUTHENTICATED_MAX / 2, UNAUTHENTICATED_MAX)
+  readonly #trialsMax: number
+  readonly #networks: PerAddressConnectionLimiter
   readonly #holders = new Set<ClientConnection>()
   /**
    * The connections on trial, each with its buffered packets. They found no free slot, and may stay only if
@@ -35,7 +45,9 @@ export class ClientConnectionLimiter {
   readonly #trials = new Map<ClientConnection, Uint8Array[]>()
 
   /** @param perAddressMax - slots per client address; 0 means no limit. */
-  constructor(perAddressMax: number) {
+  constructor(perAddressMax: number, { slotsMax, trialsMax } = DEFAULT_OUTSIDE_CONNECTION_BOUNDS) {
+    this.#trialsMax = trialsMax
+    this.#networks = new PerAddressConnectionLimiter(slotsMax / 2, slotsMax)
     this.#perAddressMax = perAddressMax === 0 ? Number.POSITIVE_INFINITY : perAddressMax
   }
 
@@ -51,7 +63,7 @@ export class ClientConnectionLimiter {
 
   putOnTrial(connection: ClientConnection): void {
     const [oldest] = this.#trials.keys()
-    if (this.#trials.size >= TRIALS_MAX && oldest !== undefined) {
+    if (this.#trials.size >= this.#trialsMax && oldest !== undefined) {
       this.#trials.delete(oldest)
       oldest.destroy()
     }

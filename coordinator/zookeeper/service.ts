@@ -37,7 +37,7 @@ import {
   type ClientSocket,
   type ListenerEnvironment,
 } from './client-connection.ts'
-import { ClientConnectionLimiter } from './connection-slots.ts'
+import { ClientConnectionLimiter, type OutsideConnectionBounds } from './connection-slots.ts'
 import {
   type AdminCommandMutableState,
   answerFourLetterWord,
@@ -81,6 +81,7 @@ export interface ListenerLimits {
    * count.
    */
   readonly maxClientConnections: number
+  readonly outsideConnections?: OutsideConnectionBounds | undefined
   /** Longest packet (`jute.maxbuffer`). */
   readonly packetBytesMax: number
   /** The enabled admin commands of ZooKeeper, such as `srvr`; `*` means all. */
@@ -143,7 +144,10 @@ export class ZookeeperListener {
     this.#options = options
     this.#services = options.services
     this.#held = new BufferMemoryLimit(options.limits.heldBytesMax)
-    this.#slots = new ClientConnectionLimiter(options.limits.maxClientConnections)
+    this.#slots = new ClientConnectionLimiter(
+      options.limits.maxClientConnections,
+      options.limits.outsideConnections,
+    )
     const { timers } = options.ports
     this.#sweeper = timers.every(SWEEP_MS, () => this.#sweep(timers.nowMs()))
   }

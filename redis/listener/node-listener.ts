@@ -1,7 +1,9 @@
 /** The Redis listener on the sockets of Node.js. */
+
 import type { AddressInfo, Server, Socket } from 'node:net'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { PerAddressConnectionLimiter } from '../../transport/address-counts.ts'
+import { takeClientDescriptor } from '../../transport/descriptor-limits.ts'
 import { listen } from '../../transport/listen.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
 import { RedisListenerCore, type RedisListenerCoreOptions } from './listener.ts'
@@ -71,7 +73,8 @@ export class TcpRedisListener extends RedisListenerCore {
   #admits(socket: Socket): boolean {
     this.statistics.connectionsReceived++
     const { connectionsMax = REDIS_LISTENER_LIMITS.connectionsMax } = this.#options
-    if (this.sessionCount < connectionsMax && this.#addresses.admits(socket)) return true
+    if (this.sessionCount < connectionsMax && this.#addresses.admits(socket) && takeClientDescriptor(socket))
+      return true
     this.statistics.connectionsRejected++
     return false
   }

@@ -1,5 +1,7 @@
 import { randomBytes } from 'node:crypto'
+import { getHeapStatistics } from 'node:v8'
 import { nodeEventLoop } from '../../client/node-timers.ts'
+import { residentBytes } from '../../runtime/resident-bytes.ts'
 import { nodeScriptTimer } from '../lua/node-script-timer.ts'
 import { threadCpuTimeMs } from '../lua/thread-time.ts'
 import type { ProcessInfo, RedisListenerRuntime } from './ports.ts'
@@ -18,14 +20,14 @@ export const nodeJsRedisListenerRuntime: RedisListenerRuntime = {
 }
 
 function processFacts(): ProcessInfo {
-  const { rss, heapUsed, heapTotal } = process.memoryUsage()
+  const { used_heap_size: heapUsed, total_heap_size: heapTotal } = getHeapStatistics()
   const { user, system } = process.cpuUsage()
   return {
     pid: process.pid,
     os: `${process.platform} ${process.arch}`,
     executable: process.execPath,
     uptimeSeconds: Math.floor(process.uptime()),
-    residentBytes: rss,
+    residentBytes: residentBytes(),
     heapUsedBytes: heapUsed,
     heapBytes: heapTotal,
     userCpuSeconds: user / 1e6,

@@ -1,8 +1,10 @@
 /** The http listener, which reports a process's health, status and metrics. */
+
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
+import { unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
 import { listen } from '../../transport/listen.ts'
 import { packageVersion } from '../package-version.ts'
 import type { LoginChecker } from '../security/logins.ts'
@@ -81,7 +83,9 @@ export interface HttpListener {
  * @throws as `listen` does, for example `EADDRINUSE`.
  */
 export async function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
-  const connections = new HttpConnectionLimiter(options.connectionsMax ?? CONNECTIONS_MAX)
+  const connections = new HttpConnectionLimiter(
+    options.connectionsMax ?? unidentifiedConnectionsMax(CONNECTIONS_MAX),
+  )
   let metrics: Promise<MetricsPage> | null = null
   const server = createHttpServer(options.tls ?? null, (request, response) => {
     const { socket } = request

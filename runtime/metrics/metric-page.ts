@@ -1,7 +1,9 @@
 /** The page of metrics for Prometheus. Numbers are only computed when the page is read. */
+
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
 import { type CumulativeLatencyHistogram, LATENCY_BUCKET_BOUNDS_MS } from '../../protocol/status.ts'
 import { packageVersion } from '../package-version.ts'
+import { droppedLineCount } from '../server-output.ts'
 
 /** All labels of counters and gauges. The library rejects others, and so does the type `MetricSample`. */
 const LABELS = ['chain', 'listener', 'code', 'role', 'successor', 'member', 'operation', 'peer'] as const
@@ -50,6 +52,12 @@ export const defineCounter = <View>(name: string, help: string, rows: Rows<View>
  */
 const LOOP_SAMPLE_MS = 50
 
+const DROPPED_LINES = defineCounter<unknown>(
+  'catenary_log_lines_dropped_total',
+  'Lines of the log that could not be written',
+  droppedLineCount,
+)
+
 /** The answer to `GET /metrics`. */
 export class PrometheusMetricsPage<View> {
   readonly #registry = new Registry()
@@ -62,12 +70,12 @@ export class PrometheusMetricsPage<View> {
 
   /** @param look - returns the data for all families; called once for each page. */
   constructor(families: readonly MetricFamily<View>[], look: () => View) {
-    this.#families = families
+    this.#families = [...families, DROPPED_LINES]
     this.#look = look
     const registers = [this.#registry]
     const about = { name: 'catenary_version', help: 'Always 1; its label says what runs here' }
     new Gauge({ ...about, registers, labelNames: ['version'] }).set({ version: packageVersion() }, 1)
-    for (const { type, name, help } of families) {
+    for (const { type, name, help } of this.#families) {
       if (type === 'histogram') this.#times.set(name, new CollectedHistogram({ name, help, registers }))
       else {
         const options = { name, help, registers, labelNames: LABELS }

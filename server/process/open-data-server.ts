@@ -10,6 +10,7 @@ import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
+import { residentBytes } from '../../runtime/resident-bytes.ts'
 import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { overwriteFileStartAsync } from '../../runtime/storage/atomic-file.ts'
@@ -161,7 +162,7 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
     ...(options.memory !== undefined && { memory: options.memory }),
     resources: () => ({
       version,
-      residentBytes: process.memoryUsage.rss(),
+      residentBytes: residentBytes(),
       uptimeMs: Math.round(performance.now()),
       traffic: { ...sent, syncs: wal?.syncs ?? 0 },
     }),
