@@ -6,7 +6,7 @@ import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 import type { RedisCommandArguments } from '../protocol/programs.ts'
-import { READ_POLICIES, type ReadPolicy } from './core/events.ts'
+import { READ_POLICIES, type ReadPolicy } from './core/read-policy.ts'
 import { type OptionFieldType, whyInvalidOptions } from './fields.ts'
 
 /** Keys and values: a string stands for its UTF-8 bytes. */
@@ -91,7 +91,7 @@ export function parseValueArgument(value: Bytes): Uint8Array {
   throw new StoreError('TOO_LARGE', `the value has ${bytes.length} bytes; the limit is ${VALUE_BYTES_MAX}`)
 }
 
-/** Packs the arguments of a Redis command into one buffer. */
+/** Packs the arguments of a Redis command into one buffer. @internal */
 export function packRedisArguments(parts: readonly Bytes[]): RedisCommandArguments {
   const values = parts.map(parseValueArgument)
   const [starts, ends]: [number[], number[]] = [[], []]

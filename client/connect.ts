@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { parseHostPort } from '../protocol/address.ts'
+import type { ClusterMap } from '../protocol/cluster.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
 import { unsupportedFeatureMessage } from '../protocol/replication.ts'
@@ -11,14 +12,15 @@ import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError, throwIfAborted } from './abortable-calls.ts'
 import { badArgumentError, parseReadPolicyOption, parseTimeoutOption } from './arguments.ts'
 import { Client } from './client.ts'
-import type { ReadPolicy } from './core/events.ts'
 import { type ClientLimits, checkClientLimits, DEFAULT_CLIENT_LIMITS } from './core/limits.ts'
 import { type CacheLimits, DEFAULT_CACHE_LIMITS } from './core/read-cache.ts'
+import type { ReadPolicy } from './core/read-policy.ts'
 import { createClientState } from './core/state.ts'
 import { ClientEngine } from './engine.ts'
 import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './fields.ts'
 import { nodeEventLoop } from './node-timers.ts'
 import { checkOptionFields } from './option-fields.ts'
+import { mapsOfOneCluster, surveyAddresses } from './survey.ts'
 import { DEFAULT_NATIVE_PORT } from './url.ts'
 import { mergeUrlOptions } from './url-options.ts'
 
@@ -35,7 +37,8 @@ export interface ConnectOptions {
   readonly cluster?: string
   /**
    * The id of the only cluster that this client may use. To keep using the watch positions or versions of an
-   * earlier client, pass that client's `clusterId`. Default: the first cluster that answers.
+   * earlier client, pass that client's `clusterId`. Default: the cluster that answers at the
+   * addresses in `servers`. If there are several, `connect` fails.
    */
   readonly clusterId?: string
   /**
@@ -130,9 +133,10 @@ const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_NATIVE_PORT}`, `localhost:${DEFAULT_
  * @param options - further options. They win over the parts of the URL.
  * @returns when a server has sent the list of servers and chains.
  * @throws {StoreError} `BAD_ARGUMENT`. `OTHER_CLUSTER`: only servers of another cluster than `clusterId` have
- * answered. `TIMEOUT`: no server has answered in `connectTimeoutMs`. `UNAUTHENTICATED`, at once: the login is
- * wrong or missing. `INCOMPATIBLE_VERSION`, at once: a server's release is too old or too new for this
- * client. `CONNECTION_LOST`, at once: nothing listens at the address of `catenary dev`.
+ * answered, or several clusters have. `TIMEOUT`: no server has answered in `connectTimeoutMs`.
+ * `UNAUTHENTICATED`, at once: the login is wrong or missing. `INCOMPATIBLE_VERSION`, at once: a server's
+ * release is too old or too new for this client. `CONNECTION_LOST`, at once: nothing listens at the address
+ * of `catenary dev`.
  *
  * @example
  * const client = await connect()
@@ -163,7 +167,28 @@ export async function connect(
       'connect: a URL is for tcp; over another transport, give the ids of servers as servers',
     )
   const options = servers === undefined ? mergeUrlOptions(url, given) : { ...given, servers }
-  return connectOverTransport(options, dialler(options))
+  const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS)
+  const beganMs = nodeEventLoop.timers.nowMs()
+  const needsSurvey = transport === 'tcp' && options.servers.length > 1
+  const maps = needsSurvey ? mapsOfOneCluster(await surveyServers(options, timeoutMs), options.clusterId) : []
+  return connectOverTransport(options, dialler(options), { maps, beganMs })
+}
+
+/** Returns the map of each address in `servers` that answers, by that address. For tcp only. @internal */
+export function surveyServers(options: ConnectOptions, timeoutMs: number) {
+  throwIfAborted('connect', options.signal)
+  return surveyAddresses(addressesOf(options.servers), dialler(options), {
+    timeoutMs,
+    signal: options.signal,
+    clusterId: options.clusterId,
+  })
+}
+
+/** What `connect` has done before it starts the engine. */
+interface Survey {
+  /** Maps of one cluster, which servers have sent. */
+  readonly maps: readonly ClusterMap[]
+  readonly beganMs: number
 }
 
 function checkOptions(options: Partial<ConnectOptions>): void {
@@ -193,10 +218,14 @@ function dialler(options: ConnectOptions): OpenTransport {
 }
 
 /** Connects over a transport that the caller provides. @internal */
-export async function connectOverTransport(options: ConnectOptions, open: OpenTransport): Promise<Client> {
+export async function connectOverTransport(
+  options: ConnectOptions,
+  open: OpenTransport,
+  survey?: Survey,
+): Promise<Client> {
   const timeoutMs = parseTimeoutOption(options.timeoutMs ?? TIMEOUT_MS)
   const readPolicy = parseReadPolicyOption(options.readPolicy ?? 'spread')
-  return new Client({ engine: await startClientEngine(options, open), timeoutMs, readPolicy })
+  return new Client({ engine: await startClientEngine(options, open, survey), timeoutMs, readPolicy })
 }
 
 /**
@@ -207,6 +236,7 @@ export async function connectOverTransport(options: ConnectOptions, open: OpenTr
 export async function startClientEngine(
   options: ConnectOptions,
   open = dialler(options),
+  { maps, beganMs }: Survey = { maps: [], beganMs: nodeEventLoop.timers.nowMs() },
 ): Promise<ClientEngine> {
   const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits, signal } = options
   throwIfAborted('connect', signal)
@@ -236,8 +266,9 @@ export async function startClientEngine(
     options.user === undefined && options.servers.every((server) => DEV_ADDRESSES.includes(server))
   try {
     const endsIfRefused = isDev && options.connectTimeoutMs === undefined
+    const leftMs = connectTimeoutMs - (nodeEventLoop.timers.nowMs() - beganMs)
     const isKnown = await awaitUnlessAborted(
-      engine.start(transport, connectTimeoutMs, { endsIfRefused }),
+      engine.start(transport, leftMs, { endsIfRefused, maps }),
       signal,
       aborted,
     )

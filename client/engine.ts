@@ -108,20 +108,29 @@ export class ClientEngine implements ClientOutbox {
 
   /**
    * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`. With
-   * `endsIfRefused`, it does so as soon as a connection is refused.
+   * `endsIfRefused`, it does so as soon as a connection is refused. It begins with `maps`, if they are given.
    *
    * @throws {StoreError} `UNAUTHENTICATED`: a server rejected our login, or failed to authenticate itself.
    * `INCOMPATIBLE_VERSION`: its release is too old or too new. A retry would fail in the same way.
    */
-  start(transport: Transport, timeoutMs: number, { endsIfRefused = false } = {}): Promise<boolean> {
+  start(
+    transport: Transport,
+    timeoutMs: number,
+    {
+      endsIfRefused = false,
+      maps = [],
+    }: { readonly endsIfRefused?: boolean; readonly maps?: readonly ClusterMap[] } = {},
+  ): Promise<boolean> {
     this.#transport = transport
     for (const [peer, address] of this.#bootstrap) transport.setAddress(peer, address)
     this.#slowTicker = this.loop.timers.every(SLOW_TICK_MS, () => this.#onSlowTick())
     this.#slowTicker.unref?.()
     return new Promise((ready, refused) => {
       this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, endsIfRefused, ready, refused }
+      for (const map of maps) this.learnMap(map)
       step(this.#state, { type: 'start', nowMs: this.#now() }, this)
       this.#startTicking()
+      if (maps.length > 0) this.#checkReady()
     })
   }
 

@@ -22,7 +22,8 @@ import {
   parseReadPolicyOption,
   parseTimeoutOption,
 } from './arguments.ts'
-import type { OperationResult, ReadPolicy, RequestDestination } from './core/events.ts'
+import type { OperationResult, RequestDestination } from './core/events.ts'
+import type { ReadPolicy } from './core/read-policy.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
 import type { OptionsSchema } from './fields.ts'

@@ -1,7 +1,7 @@
 /** The options and results of single operations. */
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { Bytes, ConditionOptions, ConsistencyOption, ExpiryOptions } from './arguments.ts'
-import type { ReadPolicy } from './core/events.ts'
+import type { ReadPolicy } from './core/read-policy.ts'
 import type { StoredValue } from './stored-value.ts'
 
 export interface CallOptions {

@@ -150,7 +150,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
   readonly #stopListening: () => void
   #abortError: Error | null = null
 
-  /** Applications do not call this constructor. They call `client.watch`. */
+  /** Applications do not call this constructor. They call `client.watch`. @internal */
   constructor(
     starts: readonly ChainFeedStartPosition[],
     ports: Omit<ChangeFeedReadFunctions, 'waitMs'>,

@@ -1,4 +1,4 @@
-import { READ_POLICIES } from '../../client/core/events.ts'
+import { READ_POLICIES } from '../../client/core/read-policy.ts'
 import type { StoredValue } from '../../client/index.ts'
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { defineCommand } from '../command.ts'

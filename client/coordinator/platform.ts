@@ -18,6 +18,17 @@ export interface CoordinatorSocket {
   destroy(): void
 }
 
+/** Tells a process's own ensemble from a foreign one at the same address, by a znode. */
+export interface EnsembleCheck {
+  readonly path: string
+  /**
+   * Returns why the ensemble must not be used, or null if it may.
+   *
+   * @param data - null if the znode is missing, or closed to us.
+   */
+  refusalOf(data: Uint8Array | null, address: Address): string | null
+}
+
 /** The environment of a session: sockets and clock, from Node.js or from the simulator. */
 export interface CoordinatorSessionEnvironment {
   readonly timers: Timers
@@ -28,6 +39,11 @@ export interface CoordinatorSessionEnvironment {
    */
   uniqueId(): string
   dial(address: Address, events: CoordinatorSocketEvents): CoordinatorSocket
+  /**
+   * If given, each new session reads that znode before it sends or reports anything else. A foreign
+   * coordinator is skipped like a dead one.
+   */
+  readonly ensembleCheck?: EnsembleCheck
   /** Called with an error that is a bug of ours, or of a callback. It must end the process. */
   readonly onBug: (error: unknown) => void
 }

@@ -33,7 +33,7 @@ import {
   type CoordinatorErrorCode,
   coordinatorErrorFromWireCode,
 } from './errors.ts'
-import type { CoordinatorSessionEnvironment } from './platform.ts'
+import type { CoordinatorSessionEnvironment, EnsembleCheck } from './platform.ts'
 import { ClientWatchTable, type WatchPathsByKind } from './watch-table.ts'
 
 /** A call of the application. `what` names it in errors. */
@@ -84,6 +84,12 @@ export class CoordinatorSession {
   /** How long it took to open the last connection. */
   #openedInMs = 0
   #lastZxid = 0
+  /**
+   * Set while the connection has a session of its own for the check of the ensemble. `expiry`: the
+   * coordinator has said that our session has expired, as a foreign one would, too.
+   */
+  #checking: 'new session' | 'expiry' | null = null
+  readonly #chroot: string
 
   constructor(options: {
     readonly platform: CoordinatorSessionEnvironment
@@ -93,6 +99,7 @@ export class CoordinatorSession {
     readonly chroot: string
   }) {
     this.watches = new ClientWatchTable(options.chroot)
+    this.#chroot = options.chroot
     this.#platform = options.platform
     this.#addresses = options.addresses
     this.#askedTimeoutMs = options.sessionTimeoutMs
@@ -236,6 +243,7 @@ export class CoordinatorSession {
     const address = addresses[this.#nextAddress % addresses.length]
     this.#nextAddress += 1
     if (!address || this.#state === 'closed') return
+    const resumes = this.#checking === null
     const dialledAtMs = this.#platform.timers.nowMs()
     const connection = new CoordinatorConnection({
       platform: this.#platform,
@@ -243,10 +251,10 @@ export class CoordinatorSession {
       openTimeoutMs: this.#openTimeoutMs,
       request: {
         protocolVersion: 0,
-        lastZxidSeen: this.#lastZxid,
+        lastZxidSeen: resumes ? this.#lastZxid : 0,
         timeoutMs: this.#askedTimeoutMs,
-        sessionId: this.#sessionId,
-        password: this.#password,
+        sessionId: resumes ? this.#sessionId : 0n,
+        password: resumes ? this.#password : NO_PASSWORD,
         readOnly: false,
       },
       // Send the credentials together with the connect request. A coordinator that has reached its connection
@@ -255,7 +263,7 @@ export class CoordinatorSession {
       events: {
         onOpen: (response) => {
           this.#openedInMs = Math.ceil(this.#platform.timers.nowMs() - dialledAtMs)
-          this.#onOpen(response)
+          this.#onOpen(response, address)
         },
         onPacket: (packet) => this.#onPacket(packet),
         onClose: (reason) => this.#onClose(connection, `${formatAddress(address)}: ${reason}`),
@@ -281,17 +289,52 @@ export class CoordinatorSession {
     return Math.max(share, Math.min(this.#timeoutMs, share * 2 ** rounds))
   }
 
-  #onOpen(response: ConnectResponse): void {
+  #onOpen(response: ConnectResponse, address: Address): void {
+    const { ensembleCheck } = this.#platform
     if (response.timeoutMs <= 0) {
-      this.#onExpired()
+      if (ensembleCheck === undefined || this.#checking !== null) this.#onExpired()
+      else this.#doubtExpiry()
       return
     }
+    if (this.#checking === null) this.#timeoutMs = response.timeoutMs
+    this.#heartbeat?.cancel()
+    this.#heartbeat = this.#platform.timers.every(Math.max(5, this.#timeoutMs / 12), () => this.#beat())
+    for (const request of this.#auths.rest())
+      this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
+    // Only our own ensemble can resume our session, so that needs no check.
+    const isResumed = this.#sessionId !== 0n && this.#checking === null
+    if (ensembleCheck === undefined || isResumed) this.#useSession(response)
+    else this.#checkEnsemble(ensembleCheck, response, address)
+  }
+
+  /** Dials the same coordinator again, to find out whether it is one of ours. */
+  #doubtExpiry(): void {
+    this.#drop('the session may have expired')
+    this.#checking = 'expiry'
+    this.#nextAddress -= 1
+    this.#dial()
+  }
+
+  /** A session that is not used after this check expires by itself. */
+  #checkEnsemble(check: EnsembleCheck, response: ConnectResponse, address: Address): void {
+    this.#checking ??= 'new session'
+    const onReply = (err: number, body: JuteReader) => {
+      const data = err === 0 ? decodeResponseBody('getData', body).data : null
+      const refusal = check.refusalOf(data, address)
+      if (refusal !== null) this.#connection?.close(refusal)
+      else if (this.#checking === 'expiry') this.#onExpired()
+      else this.#useSession(response)
+    }
+    const request = { type: 'getData', path: this.#chroot + check.path, watch: false } as const
+    this.#send({ xid: this.#nextXid(), request, onReply, onFail: () => {} })
+  }
+
+  #useSession(response: ConnectResponse): void {
+    this.#checking = null
     this.#isOpen = true
     this.#sessionId = response.sessionId
     this.#password = response.password?.slice() ?? NO_PASSWORD
-    this.#timeoutMs = response.timeoutMs
-    this.#heartbeat?.cancel()
-    this.#heartbeat = this.#platform.timers.every(Math.max(5, this.#timeoutMs / 12), () => this.#beat())
+    // Logins that were added during the check of the ensemble.
     for (const request of this.#auths.rest())
       this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     // Register the watches on the new connection before the waiting requests are sent. ZooKeeper promises
@@ -327,6 +370,7 @@ export class CoordinatorSession {
     const wasOpen = this.#isOpen
     this.#connection = null
     this.#isOpen = false
+    this.#checking = null
     this.#heartbeat?.cancel()
     const sent = this.#sent
     this.#sent = []
@@ -361,6 +405,7 @@ export class CoordinatorSession {
     const connection = this.#connection
     this.#connection = null
     this.#isOpen = false
+    this.#checking = null
     this.#heartbeat?.cancel()
     connection?.close(reason)
   }
@@ -413,8 +458,10 @@ export class CoordinatorSession {
       this.watches.fire(decodeWatchNotification(body))
       return
     }
-    if (header.zxid > this.#lastZxid) this.#lastZxid = header.zxid
-    this.#failures = 0
+    if (this.#checking === null) {
+      this.#lastZxid = Math.max(this.#lastZxid, header.zxid)
+      this.#failures = 0
+    }
     if (header.xid === RESERVED_XIDS.ping) return
     if (header.xid === RESERVED_XIDS.auth) {
       this.#auths.onReply(header.err)

@@ -2,6 +2,7 @@
  * The inputs and outputs of the client's core, which is a state machine without I/O. Events go in, and
  * effects such as messages to send come out (docs/architecture/chain.md).
  */
+
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type {
   ChangefeedCommand,
@@ -15,21 +16,7 @@ import type {
 import type { StoreError } from '../../protocol/errors.ts'
 import type { ChainId, Millis, RequestId, ServerId } from '../../protocol/ids.ts'
 import type { Address } from '../../protocol/transport.ts'
-
-export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as const
-
-/**
- * Which replica a read goes to.
- * - `spread`: round-robin. While many requests are in flight, each replica is used for 20 ms.
- * - `nearest`: the replica that answers fastest, preferably in the client's zone.
- * - `head`: the replica that accepts writes. With a quorum protocol, this saves a follower's request to the
- *   leader.
- * - `tail`: only the tail, as in plain chain replication.
- * - `no-tail`: all but the tail, which then only answers version queries and commits writes (CRAQ §2.3).
- *
- * If the client knows its site, `spread` and `nearest` choose among the replicas in that site.
- */
-export type ReadPolicy = (typeof READ_POLICIES)[number]
+import type { ReadPolicy } from './read-policy.ts'
 
 /**
  * Where a request goes: to the chain that owns a slot (the hash bucket of the request's key), or to a named

@@ -5,8 +5,9 @@ import { asServerId } from '../../protocol/ids.ts'
 import type { MembersServingStrongReads } from '../../protocol/replication.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import type { Address } from '../../protocol/transport.ts'
-import type { ClientRng, ReadPolicy } from './events.ts'
+import type { ClientRng } from './events.ts'
 import type { ServerHealthTracker } from './health.ts'
+import type { ReadPolicy } from './read-policy.ts'
 
 /**
  * Which servers get the writes and the reads of one chain. It is computed from the chain's configuration, and

@@ -1,5 +1,6 @@
 /** Translates the operations of a workload for Catenary's client, which may be a real or a simulated one. */
-import type { ReadPolicy, RequestDestination, SubmittedOperation } from '../../client/core/events.ts'
+import type { RequestDestination, SubmittedOperation } from '../../client/core/events.ts'
+import type { ReadPolicy } from '../../client/core/read-policy.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import { asKey, asMillis, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'

@@ -4,7 +4,7 @@
  */
 
 import type { ConnectOptions } from '../../client/connect.ts'
-import type { ReadPolicy } from '../../client/core/events.ts'
+import type { ReadPolicy } from '../../client/core/read-policy.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 
 /** Keys have one byte per character. */

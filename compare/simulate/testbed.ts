@@ -2,8 +2,9 @@
  * One contender at one point of an experiment: the real servers and clients on simulated machines. It also
  * runs in a browser.
  */
-import type { ReadPolicy } from '../../client/core/events.ts'
+
 import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
+import type { ReadPolicy } from '../../client/core/read-policy.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import { SimClient } from '../../sim/client/sim-client.ts'
 import { SimCluster } from '../../sim/cluster.ts'

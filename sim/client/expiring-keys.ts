@@ -1,7 +1,8 @@
 /**
  * A client that writes keys with a short time to live, and reads them in every read mode around their expiry.
  */
-import { type OperationResult, READ_POLICIES } from '../../client/core/events.ts'
+import type { OperationResult } from '../../client/core/events.ts'
+import { READ_POLICIES } from '../../client/core/read-policy.ts'
 import type { ReadCommand, VersionedValue, WriteCommand } from '../../protocol/commands.ts'
 import { asKey, asMillis, type Key } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'

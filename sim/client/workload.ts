@@ -1,4 +1,4 @@
-import { READ_POLICIES } from '../../client/core/events.ts'
+import { READ_POLICIES } from '../../client/core/read-policy.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Consistency } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'

@@ -1,11 +1,7 @@
-import type {
-  ClientOutbox,
-  ClientStateMachineEvent,
-  OperationResult,
-  ReadPolicy,
-} from '../../../client/core/events.ts'
+import type { ClientOutbox, ClientStateMachineEvent, OperationResult } from '../../../client/core/events.ts'
 import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import type { CacheLimits } from '../../../client/core/read-cache.ts'
+import type { ReadPolicy } from '../../../client/core/read-policy.ts'
 import { type ClientState, createClientState } from '../../../client/core/state.ts'
 import { step } from '../../../client/core/step.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { ReadPolicy } from '../../../client/core/events.ts'
+import type { ReadPolicy } from '../../../client/core/read-policy.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver } from './driver.ts'

@@ -1,6 +1,6 @@
 /** What a client notices of distances (CRAQ §3) and of a frozen member. All times are virtual. */
 import { expect, test } from 'vitest'
-import type { ReadPolicy } from '../../../client/core/events.ts'
+import type { ReadPolicy } from '../../../client/core/read-policy.ts'
 import { asKey, asMillis } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 import { Bench, FOR_EVER, POSITIONS } from './bench.ts'

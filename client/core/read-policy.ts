@@ -1,0 +1,14 @@
+export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as const
+
+/**
+ * Which replica a read goes to.
+ * - `spread`: round-robin. While many requests are in flight, each replica is used for 20 ms.
+ * - `nearest`: the replica that answers fastest, preferably in the client's zone.
+ * - `head`: the replica that accepts writes. With a quorum protocol, this saves a follower's request to the
+ *   leader.
+ * - `tail`: only the tail, as in plain chain replication.
+ * - `no-tail`: all but the tail, which then only answers version queries and commits writes (CRAQ §2.3).
+ *
+ * If the client knows its site, `spread` and `nearest` choose among the replicas in that site.
+ */
+export type ReadPolicy = (typeof READ_POLICIES)[number]

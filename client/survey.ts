@@ -1,0 +1,99 @@
+/**
+ * Finds out which cluster answers at each address that was given to `connect`. An address may have changed
+ * hands, and the first server that answers may then be a foreign one.
+ */
+
+import type { ClusterMap } from '../protocol/cluster.ts'
+import { decodeServerToClientBatch, encodeClientBatch } from '../protocol/codec/client-codec.ts'
+import { CodecError } from '../protocol/codec/fields.ts'
+import { StoreError } from '../protocol/errors.ts'
+import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
+import { awaitUnlessAborted } from './abort.ts'
+import { abortedStoreCallError } from './abortable-calls.ts'
+import { nodeTimers } from './node-timers.ts'
+
+/** Once one server has answered, the others get this long. It is what a silent address costs. */
+const OTHERS_MS = 1000
+
+/**
+ * Asks each address once for its cluster map.
+ *
+ * @param addresses - by their peer names, `@host:port`.
+ * @param options.clusterId - ends the wait as soon as a server of this cluster has sent its chains.
+ * @returns the maps by `host:port`, without the servers that are down or silent, or that refuse our login.
+ */
+export async function surveyAddresses(
+  addresses: ReadonlyMap<string, Address>,
+  open: (events: TransportEvents) => Promise<Transport> | Transport,
+  {
+    timeoutMs,
+    signal,
+    clusterId,
+  }: {
+    readonly timeoutMs: number
+    readonly signal?: AbortSignal | undefined
+    readonly clusterId?: string | undefined
+  },
+): Promise<ReadonlyMap<string, ClusterMap>> {
+  const maps = new Map<string, ClusterMap>()
+  const waiting = new Set(addresses.keys())
+  let end = () => {}
+  const ended = new Promise<void>((resolve) => {
+    end = resolve
+  })
+  const timers = [nodeTimers.after(timeoutMs, end)]
+  const settle = (peer: string) => {
+    waiting.delete(peer)
+    if (waiting.size === 0) end()
+  }
+  const onAnswer = (peer: string) => {
+    timers.push(nodeTimers.after(OTHERS_MS, end))
+    settle(peer)
+  }
+  const transport = await open({
+    onPayload(peer, payload) {
+      const map = mapIn(payload)
+      if (map !== null) maps.set(peer.slice(1), map)
+      if (map !== null && map.clusterId === clusterId && map.chains.length > 0) end()
+      onAnswer(peer)
+    },
+    onRefused: onAnswer,
+    onDown: settle,
+  })
+  try {
+    for (const [peer, address] of addresses) {
+      transport.setAddress(peer, address)
+      transport.send(peer, encodeClientBatch([{ type: 'map-request', call: 1 }]))
+    }
+    await awaitUnlessAborted(ended, signal, (by) => abortedStoreCallError('connect', by))
+    return maps
+  } finally {
+    for (const timer of timers) timer.cancel()
+    await transport.close()
+  }
+}
+
+function mapIn(payload: Uint8Array): ClusterMap | null {
+  try {
+    const [message] = decodeServerToClientBatch(payload)
+    return message?.type === 'map-reply' ? message.map : null
+  } catch (error) {
+    if (error instanceof CodecError) return null
+    throw error
+  }
+}
+
+/**
+ * Returns the maps of the cluster to use: those of `clusterId`, or else all.
+ *
+ * @throws {StoreError} `OTHER_CLUSTER`: several clusters have answered, and nothing says which one is meant.
+ */
+export function mapsOfOneCluster(maps: ReadonlyMap<string, ClusterMap>, clusterId?: string): ClusterMap[] {
+  const chosen = [...maps.values()].filter((map) => map.clusterId === (clusterId ?? map.clusterId))
+  if (new Set(chosen.map((map) => map.clusterId)).size <= 1) return chosen
+  const found = [...maps].map(([address, map]) => `${address} to "${map.clusterId}"`).sort()
+  throw new StoreError(
+    'OTHER_CLUSTER',
+    `connect: the addresses belong to several clusters (${found.join(', ')}), so none is used. Correct the list, or name the cluster by ?clusterId=`,
+  )
+}
