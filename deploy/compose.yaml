@@ -1,4 +1,5 @@
 # Three nodes on one machine, in the image that Containerfile makes:
+#   docker compose -f deploy/compose.yaml run --rm n1 init --host=n1    (once: it founds the cluster)
 #   docker compose -f deploy/compose.yaml up -d
 #   docker compose -f deploy/compose.yaml exec n1 catenary health
 #   docker compose -f deploy/compose.yaml exec n1 catenary user add ann write:users/

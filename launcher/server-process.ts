@@ -27,7 +27,7 @@ import {
 import type { ControlPlaneEnvironment } from '../runtime/control-environment.ts'
 import type { HttpListener, RouteHandler } from '../runtime/http/listener.ts'
 import { LatencyHistogram } from '../runtime/latency.ts'
-import { nodeControlPlaneEnvironment } from '../runtime/node-control-environment.ts'
+import { type CoordinatorSource, nodeControlPlaneEnvironment } from '../runtime/node-control-environment.ts'
 import { type AccessControl, createAccessControl } from '../runtime/security/access-control.ts'
 import {
   clusterMemberCredentials,
@@ -76,8 +76,8 @@ interface ServerProcessOptions {
    */
   readonly storeDelayMs?: number
   readonly coordinators: readonly string[]
-  /** Returns the present addresses of the coordinators, if they change. Default: always `coordinators`. */
-  readonly coordinatorsNow?: () => readonly string[]
+  /** Given if the coordinators change. Default: they are always at `coordinators`. */
+  readonly coordinatorSource?: CoordinatorSource
   readonly clusterName: string
   readonly transport: string
   /**
@@ -148,7 +148,7 @@ async function startParts(
   const guard = createAccessControl({ secret, tls, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
-  const ports = nodeControlPlaneEnvironment(logger, access, options.coordinatorsNow)
+  const ports = nodeControlPlaneEnvironment(logger, access, options.coordinatorSource)
   const { cluster, memory } = await findCluster(options, ports, data)
   const { durability, replication } = cluster
   const maySetAside = options.protocolNamed(replication).rebuildsDamagedMembers === true
@@ -178,7 +178,7 @@ async function startParts(
     ...(secret !== null && { proof: createLinkAuthentication(secret, guard.users) }),
     tls,
     certificates: guard.certificates,
-    coordinators: options.coordinatorsNow ?? (() => options.coordinators),
+    coordinators: options.coordinatorSource?.addresses ?? (() => options.coordinators),
     ticketOf: (principal) => guard.tickets?.issue(principal) ?? null,
     logger,
     syncTimes,

@@ -246,6 +246,9 @@ export const dataServerStatusSchema = v.object({
   leaseMarginMs: number,
   leaseExpiries: number,
 
+  /** The time of the server's wall clock, by which keys expire while it is their head. */
+  wallMs: optional(number),
+
   // The server's disk.
   /** `ok`, or the storage error that made the server leave all its chains. */
   storage: text,

@@ -171,8 +171,8 @@ export class DataServer implements DataServerComponents {
     this.options.onStorageFailed(error)
   }
 
-  // The methods below pass on what the server learns from the coordinators. The interface `DataServerForMembership`
-  // documents them.
+  // The methods below pass on what the server learns from the coordinators. The interface
+  // `DataServerForMembership` documents them.
 
   learnConfig(config: ChainConfig, reason: string | null = null): Promise<void> {
     if (this.#storageError !== null) return DONE
@@ -266,6 +266,7 @@ export class DataServer implements DataServerComponents {
       incarnation: this.replicas.incarnation,
       clusterId: this.options.clusterId,
       otherCluster: this.#otherCluster,
+      wallMs: this.ports.clock.wallMs,
       address: this.#address,
       httpPort: this.httpPort,
       ...(this.options.coordinators && { coordinators: this.options.coordinators() }),

@@ -8,8 +8,8 @@ import { defineCommand } from '../command.ts'
 import { flagOption, numberOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { splitCommaList } from '../options/shared-options.ts'
 import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from '../options/unused-options.ts'
-import { storeConnectionOptions, toConnectOptions } from '../target/connect-store.ts'
-import { resolveClusterTarget } from '../target/target.ts'
+import { storeConnectionOptions } from '../target/connect-store.ts'
+import { resolveClusterTarget, toConnectOptions } from '../target/target.ts'
 
 const DEFAULT_EXPERIMENT = 'chain-or-quorum'
 

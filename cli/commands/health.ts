@@ -26,7 +26,7 @@ export const healthCommand = defineCommand({
     "$0 health --json | jq -r '.problems[]'": 'for other programs',
   },
   epilogue: [
-    'One address is enough: it finds and asks every data server and every coordinator: versions, disks, leader, leases, lag, members, certificates, damage, scrubs. deploy/prometheus-rules.yaml has the',
+    'One address is enough: it finds and asks every data server and every coordinator: versions, disks, leader, leases, lag, members, certificates, clocks, damage, scrubs. deploy/prometheus-rules.yaml has the',
     'same conditions as alerts, and `catenary lab --connect` shows them on a page. `catenary status` shows more about the chains.',
   ].join(' '),
   handler: async (args) => {
@@ -58,30 +58,34 @@ export async function collectHealthForLiveView(target: ClusterTarget): Promise<L
   }
 }
 
-function rowsOf({ coordinators, servers, certificates, tree }: CollectedClusterState) {
+function rowsOf({ coordinators, servers, certificates, tree, nodes = [] }: CollectedClusterState) {
+  const nodeOf = (client: string) => nodes.find(({ coordinator }) => coordinator === client)?.name
+  const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
-    process: `coordinator ${client}`,
-    state,
+    process: `coordinator ${nodeOf(client) ?? client}`,
+    state: nodeOf(client) === undefined ? state : state.replace(/: .*/, ''),
     version,
     freeMiB,
     memoryMiB: null,
     sessionMs: null,
     certificateDays: certificates.get(`coordinator ${client}`) ?? null,
   }))
-  const ofServers = servers.map(({ server, status }) => ({
-    process: server,
-    state:
-      status === null ? 'does not answer' : status.hearsCoordinators ? 'connected' : 'without coordinators',
-    version: status?.version ?? null,
-    freeMiB: status?.disk ? Math.round(status.disk.freeBytes / MIB) : null,
-    memoryMiB: status === null ? null : Math.round(status.residentBytes / MIB),
-    sessionMs: tree?.servers.get(server)?.sessionTimeoutMs ?? null,
-    certificateDays: certificates.get(server) ?? null,
-  }))
+  const ofServers = servers
+    .filter(({ server }) => !removed.includes(server))
+    .map(({ server, status }) => ({
+      process: server,
+      state:
+        status === null ? 'does not answer' : status.hearsCoordinators ? 'connected' : 'without coordinators',
+      version: status?.version ?? null,
+      freeMiB: status?.disk ? Math.round(status.disk.freeBytes / MIB) : null,
+      memoryMiB: status === null ? null : Math.round(status.residentBytes / MIB),
+      sessionMs: tree?.servers.get(server)?.sessionTimeoutMs ?? null,
+      certificateDays: certificates.get(server) ?? null,
+    }))
   return [...ofCoordinators, ...ofServers]
 }
 
-const HEAD = ['process', 'state', 'version', 'MiB free', 'MiB memory', 'ms session', 'certificate']
+const HEAD = ['process', 'state', 'version', 'MiB free', 'MiB RAM', 'ms session', 'certificate']
 
 const cellsOf = (findings: CollectedClusterState) =>
   rowsOf(findings).map(({ process, state, version, freeMiB, memoryMiB, sessionMs, certificateDays }) => [

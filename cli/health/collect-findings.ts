@@ -1,7 +1,11 @@
 /** Collects the state of every process of a cluster, for `catenary health`. */
 
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
+import { surveyServers } from '../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import type { ServerStatus } from '../../client/index.ts'
+import type { EnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
@@ -9,12 +13,14 @@ import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { collectReportedChains, statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
 import { readClusterMetadata } from '../cluster/cluster-tree.ts'
+import { readClusterNodes } from '../cluster/nodes.ts'
 import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
 import { ensembleClientAddresses, readEnsembleConfig } from '../coordinators/ensemble-members.ts'
+import { discountForeignCoordinators } from '../coordinators/foreign-coordinators.ts'
 import { fetchCoordinatorEnvironment, probeCoordinators } from '../coordinators/member-states.ts'
 import { withCoordinatorSession } from '../target/connect-coordinators.ts'
 import { type DiscoveredClusterTarget, discoverCluster } from '../target/discover-cluster.ts'
-import { type ClusterTarget, RefusedError } from '../target/target.ts'
+import { type ClusterTarget, RefusedError, toConnectOptions } from '../target/target.ts'
 import type { CollectedClusterState, DetailedCoordinatorProbeResult } from './problems.ts'
 
 const DAY_MS = 86_400_000
@@ -24,11 +30,13 @@ const HANDSHAKE_MS = 2000
 export async function collectClusterState(given: ClusterTarget): Promise<CollectedClusterState> {
   const target = await discoverCluster(given)
   const { tls } = target
-  const [{ servers, silence }, addresses] = await Promise.all([
+  const [{ servers, silence }, { addresses, config }, foreignAddresses] = await Promise.all([
     lookAtServers(target),
-    fetchCoordinatorAddresses(target),
+    fetchEnsemble(target),
+    findForeignAddresses(target),
   ])
-  const coordinators = await Promise.all(addresses.map((address) => lookAtCoordinator(address, tls)))
+  const seen = await Promise.all(addresses.map((address) => lookAtCoordinator(address, tls)))
+  const coordinators = config === null ? seen : await discountForeignCoordinators(target, config, seen)
   const listeners = new Map([
     ...addresses.map((address) => [`coordinator ${formatAddress(address)}`, address] as const),
     ...statusesOfAnsweringServers(servers).flatMap(httpListenerOf),
@@ -39,17 +47,31 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
     if (days !== null) certificates.set(process, days)
   }
   const hasLeader = coordinators.some(({ serves }) => serves)
-  const tree = hasLeader
-    ? await withCoordinatorSession(target, {}, readClusterMetadata).catch(() => null)
-    : null
+  const read = async (client: CoordinatorClient) => ({
+    tree: await readClusterMetadata(client),
+    nodes: await readClusterNodes(client).catch(() => []), // Apache ZooKeeper may list no members
+  })
+  const fromTree = hasLeader ? await withCoordinatorSession(target, {}, read).catch(() => null) : null
   return {
     chains: collectReportedChains(servers),
     servers,
     coordinators,
     certificates,
     ...(silence !== null && { silence }),
-    ...(tree !== null && { tree }),
+    foreignAddresses,
+    ...fromTree,
   }
+}
+
+/** Returns the target's addresses at which a server of another cluster accepts our login. */
+async function findForeignAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
+  if (target.clusterId === undefined || target.transport !== 'tcp' || target.servers.length < 2) return []
+  // Without the id, the survey waits for all addresses.
+  const { clusterId: _, ...options } = toConnectOptions(target)
+  const maps = await surveyServers(options, target.timeoutMs)
+  return [...maps]
+    .flatMap(([address, { clusterId }]) => (clusterId === target.clusterId ? [] : address))
+    .sort()
 }
 
 /** Asks all data servers. If none answers, that is a finding, and the coordinators are still checked. */
@@ -69,14 +91,20 @@ async function lookAtServers(target: DiscoveredClusterTarget) {
  * Returns the addresses of all coordinators, as the coordinators themselves list them. If they do not answer,
  * returns the addresses that an option, a data server or the profile names.
  */
-export async function fetchCoordinatorAddresses(target: DiscoveredClusterTarget): Promise<Address[]> {
-  if (target.coordinators.length === 0) return []
+export const fetchCoordinatorAddresses = async (target: DiscoveredClusterTarget): Promise<Address[]> =>
+  (await fetchEnsemble(target)).addresses
+
+async function fetchEnsemble(
+  target: DiscoveredClusterTarget,
+): Promise<{ addresses: Address[]; config: EnsembleConfig | null }> {
+  if (target.coordinators.length === 0) return { addresses: [], config: null }
   const named = [...parseCoordinatorAddresses(target.coordinators).addresses]
-  if (!(await probeCoordinators(named, target.tls)).some(({ serves }) => serves)) return named
-  const config = await withCoordinatorSession({ ...target, ticket: null }, {}, readEnsembleConfig).catch(
-    () => null,
-  ) // Apache ZooKeeper may list none
-  return config === null ? named : ensembleClientAddresses(config)
+  const hasLeader = (await probeCoordinators(named, target.tls)).some(({ serves }) => serves)
+  // Apache ZooKeeper may list no members.
+  const config = hasLeader
+    ? await withCoordinatorSession(target, {}, readEnsembleConfig).catch(() => null)
+    : null
+  return { addresses: config === null ? named : ensembleClientAddresses(config), config }
 }
 
 async function lookAtCoordinator(
@@ -99,7 +127,7 @@ function httpListenerOf({ server, address, httpPort }: DataServerStatus): [strin
   return address && httpPort ? [[server, { host: address.host, port: httpPort }]] : []
 }
 
-/** Returns the days until a process's certificate expires, or null if it presents no certificate. */
+/** Returns the days until a process's certificate or one of its CAs expires, or null if it presents none. */
 function certificateDays(address: Address, tls: TlsSource | null): Promise<number | null> {
   return new Promise((resolve) => {
     const socket = dialSocket(address, tls)
@@ -111,11 +139,15 @@ function certificateDays(address: Address, tls: TlsSource | null): Promise<numbe
     const timer = setTimeout(() => end(null), HANDSHAKE_MS)
     socket.on('error', () => end(null))
     socket.on('secureConnect', () => {
-      const until = 'getPeerCertificate' in socket ? Date.parse(peerUntil(socket)) : Number.NaN
+      const until = endOfChain((socket as TLSSocket).getPeerCertificate(true))
       end(Number.isNaN(until) ? null : Math.floor((until - Date.now()) / DAY_MS))
     })
   })
 }
 
-const peerUntil = (socket: object): string =>
-  (socket as { getPeerCertificate(): { readonly valid_to?: string } }).getPeerCertificate().valid_to ?? ''
+function endOfChain(certificate: DetailedPeerCertificate): number {
+  const { valid_to: end, issuerCertificate: issuer } = certificate
+  // A root names itself as its issuer.
+  const isLast = issuer === undefined || issuer === certificate
+  return Math.min(Date.parse(end), isLast ? Number.POSITIVE_INFINITY : endOfChain(issuer))
+}

@@ -9,6 +9,8 @@ import {
   statusesOfAnsweringServers,
 } from '../cluster/cluster-status.ts'
 import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
+import type { ClusterNode } from '../cluster/nodes.ts'
+import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
 import type { CoordinatorProbeResult } from '../coordinators/member-states.ts'
 import { describeDamageProblems } from './damage-findings.ts'
 
@@ -28,6 +30,10 @@ export interface CollectedClusterState {
   readonly coordinators: readonly DetailedCoordinatorProbeResult[]
   /** Days until the certificate of each process expires. Those without TLS are missing. */
   readonly certificates: ReadonlyMap<string, number>
+  /** The machines that run `catenary node`. Absent if they could not be read from the coordinators. */
+  readonly nodes?: readonly ClusterNode[]
+  /** The given addresses at which another cluster answers. Absent if there are none. */
+  readonly foreignAddresses?: readonly string[]
   /** Settings and registrations. Absent if they could not be read from the coordinators. */
   readonly tree?: Pick<ClusterMetadata, 'options' | 'servers'>
 }
@@ -37,25 +43,88 @@ export interface CollectedClusterState {
  * snapshots.
  */
 const COORDINATOR_FREE_MIB_MIN = 64
+const DAY_MS = 86_400_000
 const VOTERS_MIN = 3
 const CERTIFICATE_DAYS_MIN = 14
 /** A replica that is more than this many entries behind counts as lagging. */
 const LAG_MAX = 10_000
 
+/** Clocks that differ by less are not reported, because the servers answer at different times. */
+const CLOCK_OFFSET_MS_MAX = 30_000
+
 /** Returns one sentence per problem, with its remedy. Empty if the cluster is healthy. */
 export function describeHealthProblems(findings: CollectedClusterState): string[] {
-  const { chains, servers } = findings
+  const { chains, servers, coordinators, foreignAddresses = [] } = findings
+  const down = nodesThatAreDown(findings)
+  const foreign = [
+    ...foreignAddresses,
+    ...coordinators.flatMap(({ client, state }) => (state === FOREIGN_STATE ? client : [])),
+  ]
+  // A node that is down is one problem. What follows from it is left out, unless only one copy remains.
+  const isExplained = (chain: ReportedChain) =>
+    down.length > 0 && servingCount(chain) > 1 && servingCount(chain) + down.length >= (chain.wanted ?? 0)
+  const explained = new Set<string>(chains.filter(isExplained).map(({ chain }) => chain))
   return [
-    ...coordinatorProblems(findings),
-    ...silentServers(findings),
-    ...newestChainStatusNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? [] : reason)),
+    ...down.map(
+      ({ name, host }) =>
+        `${name} at ${host} is down: start it. If it is lost for good: catenary node remove ${name}`,
+    ),
+    ...coordinatorProblems(findings, down),
+    ...silentServers(findings, down),
+    ...(foreign.length === 0
+      ? []
+      : [`another cluster answers at ${foreign.join(' and ')}: stop it, or correct the addresses`]),
+    ...newestChainStatusNotes(servers).flatMap(({ chain, reason, isProgress }) =>
+      isProgress || (explained.has(chain) && SHORT_CHAIN.test(reason)) ? [] : reason,
+    ),
+    ...clockProblems(findings),
     ...listClusterAlarms(chains, servers),
     ...describeDamageProblems(findings, Date.now()),
     ...versionProblems(findings),
-    ...chains.flatMap(chainProblems),
+    ...chains.flatMap((chain) => chainProblems(chain, explained.has(chain.chain))),
     ...cutOffServers(findings),
     ...certificateProblems(findings),
   ]
+}
+
+/** The manager's note that a chain lacks members. */
+const SHORT_CHAIN = /^\S+ is \d+ short of \d+ members; /
+
+/** Returns the nodes of which no process answers, unless the cluster no longer misses them. */
+function nodesThatAreDown({
+  nodes = [],
+  chains,
+  servers,
+  coordinators,
+}: CollectedClusterState): ClusterNode[] {
+  const isNeeded = ({ name, coordinator }: ClusterNode) =>
+    coordinator !== null ||
+    chains.some((chain) => lacksMembers(chain) || chain.members.some(({ server }) => server === name))
+  const answers = ({ name, coordinator }: ClusterNode) =>
+    servers.some(({ server, error }) => server === name && error === null) ||
+    coordinators.some((one) => one.client === coordinator && one.answers)
+  return nodes.filter((node) => !node.isRemoved && isNeeded(node) && !answers(node))
+}
+
+/** Reports the servers whose wall clock disagrees with most others. This machine's clock breaks a tie. */
+function clockProblems({ servers }: CollectedClusterState): string[] {
+  const clocks = statusesOfAnsweringServers(servers).flatMap(({ server, wallMs }) =>
+    wallMs === undefined ? [] : { server, wallMs },
+  )
+  const agreeing = (wallMs: number) =>
+    clocks.filter((other) => Math.abs(other.wallMs - wallMs) <= CLOCK_OFFSET_MS_MAX).length
+  const nowMs = Date.now()
+  const [rightMs = nowMs] = clocks
+    .map(({ wallMs }) => wallMs)
+    .sort((a, b) => agreeing(b) - agreeing(a) || Math.abs(a - nowMs) - Math.abs(b - nowMs))
+  return clocks.flatMap(({ server, wallMs }) => {
+    const offsetMs = Math.abs(wallMs - rightMs)
+    if (offsetMs <= CLOCK_OFFSET_MS_MAX) return []
+    const offset =
+      offsetMs < 2 * DAY_MS ? `${Math.round(offsetMs / 1000)} s` : `${Math.round(offsetMs / DAY_MS)} days`
+    const [side, effect] = wallMs > rightMs ? ['ahead', 'early'] : ['behind', 'late']
+    return `the clock of ${server} is ${offset} ${side}: set it. While ${server} is a head, keys expire too ${effect}`
+  })
 }
 
 /** Returns one sentence for each piece of work that goes well, such as a move of slots. */
@@ -66,14 +135,18 @@ export const describeOngoingClusterChanges = ({ servers }: CollectedClusterState
  * Reports servers that do not answer, if they are members of a chain, or if a chain lacks members. A server
  * that was replaced is not reported, even if other servers still remember it.
  */
-function silentServers({ chains, servers, silence }: CollectedClusterState): string[] {
+function silentServers(
+  { chains, servers, silence, nodes = [] }: CollectedClusterState,
+  down: readonly ClusterNode[],
+): string[] {
   if (servers.length === 0) return [`no data server was asked, because none was found: ${silence}`]
   if (servers.every(({ error }) => error !== null))
     return [`no data server answers: ${silence ?? 'are they running?'}`]
   const members = new Set(chains.flatMap((chain) => chain.members.map(({ server }) => server as string)))
   const areAllNeeded = chains.some(lacksMembers)
+  const ignored = [...down, ...nodes.filter(({ isRemoved }) => isRemoved)].map(({ name }) => name)
   return servers.flatMap(({ server, error }) =>
-    error !== null && (areAllNeeded || members.has(server))
+    error !== null && !ignored.includes(server) && (areAllNeeded || members.has(server))
       ? [`${server} does not answer: start it. If it is lost for good, start a new server`]
       : [],
   )
@@ -82,10 +155,15 @@ function silentServers({ chains, servers, silence }: CollectedClusterState): str
 const servingCount = ({ members }: ReportedChain) => members.filter(({ serving }) => serving).length
 const lacksMembers = (chain: ReportedChain) => chain.wanted !== null && servingCount(chain) < chain.wanted
 
-function coordinatorProblems({ coordinators }: CollectedClusterState): string[] {
+function coordinatorProblems(
+  { coordinators }: CollectedClusterState,
+  down: readonly ClusterNode[],
+): string[] {
   if (coordinators.length === 0)
     return ['the coordinators were not asked, because no data server has named them: --coordinator does']
-  const silent = coordinators.filter(({ answers }) => !answers)
+  const silent = coordinators.filter(
+    ({ answers, client }) => !answers && !down.some(({ coordinator }) => coordinator === client),
+  )
   const voters = coordinators.filter(({ state }) => state !== 'observer').length
   return [
     ...(coordinators.some(({ serves }) => serves)
@@ -101,7 +179,7 @@ function coordinatorProblems({ coordinators }: CollectedClusterState): string[] 
       : []),
     ...silent.map(
       ({ client, state }) =>
-        `coordinator ${client} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\`, or for a node \`catenary coordinator remove --help\``,
+        `coordinator ${client} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``,
     ),
     ...coordinators.flatMap(({ client, freeMiB }) =>
       freeMiB !== null && freeMiB < COORDINATOR_FREE_MIB_MIN
@@ -125,10 +203,10 @@ function versionProblems({ coordinators, servers }: CollectedClusterState): stri
   return [`several versions run: the data servers have ${version}, ${names}. Finish the upgrade`]
 }
 
-function chainProblems(picture: ReportedChain): string[] {
+function chainProblems(picture: ReportedChain, isShortageExplained: boolean): string[] {
   const { chain, members, wanted, rows } = picture
   const problems: string[] = []
-  if (lacksMembers(picture)) {
+  if (lacksMembers(picture) && !isShortageExplained) {
     const danger = servingCount(picture) === 1 ? ', and is not redundant' : ''
     problems.push(
       `${chain} has fewer than ${wanted} serving members${danger}: if this lasts, start another server`,
@@ -155,11 +233,11 @@ function cutOffServers({ servers, coordinators }: CollectedClusterState): string
   )
 }
 
-const certificateProblems = ({ certificates }: CollectedClusterState): string[] =>
-  [...certificates].flatMap(([process, days]) =>
-    days < CERTIFICATE_DAYS_MIN
-      ? [
-          `the certificate of ${process} expires in ${days} days: replace the file, and send SIGHUP to the process`,
-        ]
-      : [],
-  )
+/** Reports only the earliest end, because one CA may end for all processes. The table shows each one. */
+function certificateProblems({ certificates }: CollectedClusterState): string[] {
+  const ending = [...certificates].filter(([, days]) => days < CERTIFICATE_DAYS_MIN)
+  const [first] = ending.sort(([, a], [, b]) => a - b)
+  if (first === undefined) return []
+  const whose = ending.length === 1 ? first[0] : `${ending.length} processes`
+  return [`the certificate or the CA of ${whose} expires in ${first[1]} days: replace it, then send SIGHUP`]
+}

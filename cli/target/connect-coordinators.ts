@@ -1,10 +1,11 @@
 /** Connects commands to the coordinators. */
 
-import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
+import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
+import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { type CoordinatorErrorCode, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { ADMIN_TICKET_AUTH_SCHEME } from '../../protocol/access.ts'
 import type { AdminTicket } from '../../protocol/ticket.ts'
-import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
+import { openClusterSession } from '../../runtime/cluster-session.ts'
 import {
   CERTIFICATE_AUTH_AND_ACL,
   clusterOnlyAcl,
@@ -44,22 +45,32 @@ export const withDiscoveredCoordinatorSession = async <Result>(
   work: Work<Result>,
 ): Promise<Result> => withCoordinatorSession(await discoverCluster(resolveClusterTarget(args)), args, work)
 
-/** Does what `withDiscoveredCoordinatorSession` does, for a target whose coordinators were looked for already. */
+/**
+ * Does what `withDiscoveredCoordinatorSession` does, for a target whose coordinators were looked for already.
+ */
 export async function withCoordinatorSession<Result>(
   target: DiscoveredClusterTarget,
   { auth, endless = false }: CoordinatorSessionOptions,
   work: Work<Result>,
 ): Promise<Result> {
-  const { timeoutMs, tls, silence } = target
+  const { timeoutMs, tls, silence, ticket } = target
   const addresses = requireCoordinatorAddresses(target)
   const access = chooseCoordinatorLoginAndAcl(target)
-  const client = coordinator({
-    servers: addresses,
-    sessionTimeoutMs: SESSION_MS,
-    renewExpired: endless,
-    ...access,
-    ...(tls && { tls }),
-  })
+  const { refusalOf, allAreForeign } = checkOfCluster(target)
+  const client = openClusterSession(
+    {
+      servers: addresses,
+      sessionTimeoutMs: SESSION_MS,
+      renewExpired: endless,
+      ...access,
+      // The check needs the ticket, too. `showTicket` reports if it is refused.
+      ...(ticket?.treeId && {
+        auth: [{ scheme: ADMIN_TICKET_AUTH_SCHEME, auth: `${ticket.user}:${ticket.password}` }],
+      }),
+      ...(tls && { tls }),
+    },
+    refusalOf,
+  )
   let problem = ''
   // Send a request only to capture the first connection error, for the timeout's message.
   client.exists('/').catch((error: Error) => {
@@ -69,7 +80,7 @@ export async function withCoordinatorSession<Result>(
   try {
     await atMost(
       timeoutMs,
-      connected(client),
+      Promise.race([connected(client), allAreForeign]),
       () =>
         `none of the coordinators ${addresses} has answered in ${time}${problem}. Are they running, and most of them? --coordinator names others` +
         (silence === null
@@ -77,10 +88,9 @@ export async function withCoordinatorSession<Result>(
           : `
 Besides, ${silence}`),
     )
-    const working = showTicket(client, target.ticket)
+    const working = showTicket(client, ticket)
       .then(() => introduced(client, auth))
       .then(() => (access === CERTIFICATE_AUTH_AND_ACL ? checkTaken(client) : undefined))
-      .then(() => checkCluster(client, target))
       .then(() => work(client, target))
     if (endless) return await working
     return await atMost(
@@ -131,23 +141,25 @@ async function showTicket(client: CoordinatorClient, ticket: AdminTicket | null)
 }
 
 /**
- * @throws if the coordinators serve another cluster than the target's. A data server may have named an
- * address, such as 127.0.0.1, that means another process on this machine.
+ * Skips the coordinators of another cluster than the target's. A data server may have named an address, such
+ * as 127.0.0.1, that means another process on this machine. `allAreForeign` rejects when none is left.
  */
-async function checkCluster(
-  client: CoordinatorClient,
-  { clusterId, coordinators }: DiscoveredClusterTarget,
-): Promise<void> {
-  if (clusterId === undefined) return
-  const znode = await client.getData(CLUSTER_ZNODE_PATHS.cluster).catch((error: unknown) => {
-    if (isCoordinatorError(error, 'NO_NODE') || isCoordinatorError(error, 'NO_AUTH')) return null
-    throw error
+function checkOfCluster({ clusterId, coordinators }: DiscoveredClusterTarget) {
+  const count = parseCoordinatorAddresses(coordinators).addresses.length
+  const foreign = new Set<string>()
+  let giveUp = (_: Error) => {}
+  const allAreForeign = new Promise<never>((_, reject) => {
+    giveUp = reject
   })
-  const theirs = znode && clusterOptionsFromJson(new TextDecoder().decode(znode.data))?.clusterId
-  if (theirs && theirs !== clusterId)
-    throw new Error(
-      `the coordinators ${coordinators.join(',')} serve cluster "${theirs}", not "${clusterId}": nothing was done. --coordinator alone uses them all the same`,
-    )
+  const refusalOf = (theirs: string | null, address: string) => {
+    if (clusterId === undefined || theirs === null || theirs === clusterId) return null
+    const refusal = `cluster "${theirs}", not "${clusterId}"`
+    const advice = 'nothing was done. --coordinator alone uses them all the same'
+    if (foreign.add(address).size >= count)
+      giveUp(new Error(`the coordinators ${coordinators.join(',')} serve ${refusal}: ${advice}`))
+    return `it serves ${refusal}`
+  }
+  return { refusalOf, allAreForeign }
 }
 
 /**

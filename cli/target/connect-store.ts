@@ -4,16 +4,13 @@ import { type Client, connect, type StoreError } from '../../client/index.ts'
 import { flagOption } from '../options/option-kinds.ts'
 import { discoverCluster, noServerAnsweredMessage } from './discover-cluster.ts'
 import { type ClusterTargetArguments, clusterTargetOptions } from './options.ts'
-import { type ClusterTarget, nativePortCredentials, RefusedError, resolveClusterTarget } from './target.ts'
+import { type ClusterTarget, RefusedError, resolveClusterTarget, toConnectOptions } from './target.ts'
 
 export const storeConnectionOptions = clusterTargetOptions
 
 export const jsonOption = {
   json: flagOption('Print JSON, for other programs'),
 } as const
-
-/** The time for connecting, unless `--timeout` is shorter. A long `--timeout` gives half of itself. */
-const CONNECT_MS = 5_000
 
 /** Connects, calls `work`, and closes the connections in any case. */
 export const withStoreClient = async <Result>(
@@ -31,21 +28,6 @@ export async function withStoreClientForTarget<Result>(
     return await work(client)
   } finally {
     await client.close()
-  }
-}
-
-/** Returns the options for the client's `connect`. */
-export function toConnectOptions(target: ClusterTarget) {
-  const { servers, transport, cluster, clusterId, tls, timeoutMs } = target
-  return {
-    servers,
-    transport,
-    cluster,
-    ...(clusterId !== undefined && { clusterId }),
-    ...nativePortCredentials(target),
-    ...(tls && transport === 'tcp' && { tls }),
-    timeoutMs,
-    connectTimeoutMs: Math.max(Math.min(timeoutMs, CONNECT_MS), Math.floor(timeoutMs / 2)),
   }
 }
 

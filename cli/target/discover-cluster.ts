@@ -1,5 +1,7 @@
 /** Finds the other processes of a cluster by asking one of its data servers. */
+import { surveyServers } from '../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
+import { mapsOfOneCluster } from '../../client/survey.ts'
 import { classifyHost } from '../../launcher/node/dial-back.ts'
 import { parseHostPort } from '../../protocol/address.ts'
 import type { AdminTicket } from '../../protocol/ticket.ts'
@@ -8,7 +10,13 @@ import type { TlsOptions } from '../../transport/tls-options.ts'
 import { probeCoordinators } from '../coordinators/member-states.ts'
 import { probeServers, type ServerProbeResult, serverAddressesInClusterMap } from './probe-servers.ts'
 import { updateSavedLoginProfile } from './profile.ts'
-import { type ClusterTarget, describeTargetServers, NO_SERVER_ANSWERED_HINT, RefusedError } from './target.ts'
+import {
+  type ClusterTarget,
+  describeTargetServers,
+  NO_SERVER_ANSWERED_HINT,
+  RefusedError,
+  toConnectOptions,
+} from './target.ts'
 
 /** A target, with what is known about its other processes. */
 export interface DiscoveredClusterTarget extends ClusterTarget {
@@ -39,7 +47,7 @@ export async function discoverClusterViaServer(target: ClusterTarget): Promise<D
   const known = target.coordinators.length > 0 ? target.coordinators : target.likelyCoordinators
   const timeoutMs = known.length > 0 ? Math.min(target.timeoutMs, PATIENCE_MS) : target.timeoutMs
   const asked = await probeServers(
-    { ...target, timeoutMs },
+    { ...target, ...(await onlyClusterAt(target, timeoutMs)), timeoutMs },
     {
       wantsTicket: needsTicket(target),
       isEnough: (all) =>
@@ -79,6 +87,22 @@ export async function discoverClusterViaServer(target: ClusterTarget): Promise<D
     ...(target.coordinators.length === 0 && { clusterId: status.clusterId }),
     ticket,
     silence: null,
+  }
+}
+
+/**
+ * Returns the id of the cluster at the target's addresses, if it has several and does not name the id.
+ *
+ * @throws {RefusedError} several clusters answer there.
+ */
+async function onlyClusterAt(target: ClusterTarget, timeoutMs: number): Promise<{ clusterId?: string }> {
+  if (target.clusterId !== undefined || target.transport !== 'tcp' || target.servers.length < 2) return {}
+  const maps = await surveyServers(toConnectOptions(target), timeoutMs)
+  try {
+    const [map] = mapsOfOneCluster(maps)
+    return map === undefined ? {} : { clusterId: map.clusterId }
+  } catch (error) {
+    throw new RefusedError(target, (error as Error).message)
   }
 }
 

@@ -64,6 +64,24 @@ export class RefusedError extends Error {
 function adviceFor({ profile }: ClusterTarget, reason: string): string {
   if (profile !== null) return '`catenary login URL` replaces the profile, and `catenary logout` deletes it'
   if (/TLS|certificate/.test(reason)) return 'A URL with TLS has the form catenarys://host?ca=FILE'
-  if (/cluster "|version/.test(reason)) return ''
+  if (/cluster "|clusters|version/.test(reason)) return ''
   return 'Log in with `catenary login catenary://USER@HOST`, with --user NAME --password-file FILE, or with --secret-file FILE'
+}
+
+/** The time for connecting, unless `--timeout` is shorter. A long `--timeout` gives half of itself. */
+const CONNECT_MS = 5_000
+
+/** Returns the options for the client's `connect`. */
+export function toConnectOptions(target: ClusterTarget) {
+  const { servers, transport, cluster, clusterId, tls, timeoutMs } = target
+  return {
+    servers,
+    transport,
+    cluster,
+    ...(clusterId !== undefined && { clusterId }),
+    ...nativePortCredentials(target),
+    ...(tls && transport === 'tcp' && { tls }),
+    timeoutMs,
+    connectTimeoutMs: Math.max(Math.min(timeoutMs, CONNECT_MS), Math.floor(timeoutMs / 2)),
+  }
 }

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import type { Logger } from '../../runtime/logger.ts'
 import {
   type CoordinatorSecurityOptions,
+  type CoordinatorSource,
   nodeControlPlaneEnvironment,
 } from '../../runtime/node-control-environment.ts'
 import { type Manager, ManagerLoop, type ManagerOptions } from './manager-loop.ts'
@@ -17,8 +18,13 @@ import { type Manager, ManagerLoop, type ManagerOptions } from './manager-loop.t
 export function startManager({
   logger,
   access = {},
+  source,
   ...options
-}: ManagerOptions & { readonly logger: Logger; readonly access?: CoordinatorSecurityOptions }): Manager {
-  const ports = nodeControlPlaneEnvironment(logger, access)
+}: ManagerOptions & {
+  readonly logger: Logger
+  readonly access?: CoordinatorSecurityOptions
+  readonly source?: CoordinatorSource
+}): Manager {
+  const ports = nodeControlPlaneEnvironment(logger, access, source)
   return new ManagerLoop(options, { ...ports, newClusterId: randomUUID, treeAcl: access.acl ?? null })
 }

@@ -7,7 +7,10 @@ import type { Logger } from 'pino'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
+import { clusterIdInZnodeData } from '../../runtime/cluster-session.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
+import type { CoordinatorSource } from '../../runtime/node-control-environment.ts'
 import {
   type CoordinatorSecurityOptions,
   nodeControlPlaneEnvironment,
@@ -129,14 +132,15 @@ export async function startCoordinatorProcess(
     formatAddress({ host, port: clientPort || member.clientAddress.port }),
   )
   const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]
+  const source = ownEnsembleAt(addresses, member)
   const manage: CoordinatorProcess['manage'] = (settings) => {
-    manager = startManager({ coordinator: addresses, name: id, ...settings, access, logger })
+    manager = startManager({ coordinator: addresses, name: id, ...settings, access, source, logger })
     manager.onHostLeads(leadsInTerm)
     return manager
   }
   const limits = options.gatherMs === undefined ? {} : { gatherMs: options.gatherMs }
   if (options.manager !== null) manage({ options: options.manager, limits })
-  const session = openUserWatchSession(guard, addresses, nodeControlPlaneEnvironment(logger, access))
+  const session = openUserWatchSession(guard, addresses, nodeControlPlaneEnvironment(logger, access, source))
   const http = await openHttpListener({
     host: options.httpHost,
     port: options.httpPort,
@@ -165,6 +169,19 @@ export async function startCoordinatorProcess(
     },
   }
 }
+
+/**
+ * Keeps this process's manager and its users from a foreign ensemble at the address of a member. Another
+ * coordinator is used only if its tree names the same cluster as ours.
+ */
+const ownEnsembleAt = (addresses: readonly string[], member: Coordinator): CoordinatorSource => ({
+  addresses: () => addresses,
+  refusalOf(theirs, address) {
+    const own = clusterIdInZnodeData(member.localZnodeData(CLUSTER_ZNODE_PATHS.cluster))
+    const isOurs = theirs === own || address === formatAddress(member.clientAddress)
+    return isOurs ? null : 'its tree names another cluster than that of this coordinator'
+  },
+})
 
 /** Returns the functions that answer the http listener's status, health and metrics requests. */
 function httpAnswers(parts: {

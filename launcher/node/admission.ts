@@ -48,7 +48,8 @@ export function joinRequestRoute(options: {
     running.delete(join.id)
     if (problem !== null) logRefusal(remote, problem)
     else logger.info({ remote, host: join.application.host }, 'a token was exchanged for the secret')
-    const verdict = problem === null ? { secret, coordinators: directory.state.coordinators } : { problem }
+    const { clusterId, coordinators } = directory.state
+    const verdict = problem === null ? { secret, clusterId, coordinators } : { problem }
     response.end(join.reply(verdict))
   }
 }

@@ -3,6 +3,7 @@
  * and remembers nothing about earlier steps. Each `reconfig` names the version that it was planned for, so of
  * two nodes that want the last place, only one gets it.
  */
+
 import type { Logger } from 'pino'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
@@ -17,6 +18,7 @@ import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
 import { bracketedHost } from '../../protocol/address.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { asError } from '../../runtime/as-error.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 import type { CoordinatorChildProcess } from './coordinator-child.ts'
 import { chooseEnsembleReconcileAction, type EnsembleReconcileAction } from './ensemble-step.ts'
@@ -32,6 +34,8 @@ interface KeeperParts {
   readonly child: CoordinatorChildProcess
   readonly logger: Logger
   readonly say: (text: string) => void
+  /** Called once, when the roster says that an operator has removed this node. */
+  readonly onRemoved: () => void
 }
 
 const RETRY_MS = 500
@@ -56,6 +60,7 @@ export class EnsembleReconciler {
       this.#remember(config.rows)
       void this.#work()
     })
+    parts.client.watchData(CLUSTER_ZNODE_PATHS.nodes, () => void (this.#isStopped || this.#work()))
   }
 
   stop(): void {
@@ -89,6 +94,12 @@ export class EnsembleReconciler {
     await addToRoster(client, directory.state)
     const { config, roster } = await readEnsembleAndRoster(client)
     if (this.#isStopped) return true
+    if (roster.some(({ id, isRemoved }) => id === directory.state.id && isRemoved)) {
+      directory.update({ isRemoved: true, coordinator: 'removed' })
+      this.stop()
+      this.#parts.onRemoved()
+      return true
+    }
     this.seen = { rows: config.rows, roster }
     directory.update({ coordinators: config.rows.map(configLineToEnsembleMember) })
     const step = chooseEnsembleReconcileAction(config.rows, roster, { ...directory.state, number })
@@ -136,10 +147,11 @@ export class EnsembleReconciler {
 
   /** A coordinator answers `sync` only when it has applied everything that was committed before. */
   async #haveCaughtUp(learners: readonly EnsembleConfigLine[]): Promise<boolean> {
-    const { access } = this.#parts
+    const { access, directory } = this.#parts
+    const { clusterId } = directory.state
     const answers = learners.map((row) =>
       withTemporarySession(
-        { members: [configLineToEnsembleMember(row)], access, timeoutMs: CATCH_UP_MS },
+        { members: [configLineToEnsembleMember(row)], clusterId, access, timeoutMs: CATCH_UP_MS },
         (client) => client.sync(),
       ),
     )

@@ -25,7 +25,7 @@ const applicationSchema = v.object({
 
 export type JoinDecision = SchemaOutput<typeof verdictSchema>
 const verdictSchema = v.union([
-  v.object({ secret: v.string(), coordinators: coordinatorListSchema }),
+  v.object({ secret: v.string(), clusterId: v.nullable(v.string()), coordinators: coordinatorListSchema }),
   v.object({ problem: v.string() }),
 ])
 

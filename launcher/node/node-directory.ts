@@ -49,6 +49,8 @@ const stateSchema = v.object({
   format: v.literal(DIRECTORY_FORMAT_VERSION),
   /** The name of the cluster in its tokens. */
   cluster: v.string(),
+  /** The id in the cluster's tree, by which the node knows its coordinators. Null until the tree exists. */
+  clusterId: v.nullable(v.string()),
   /** A random name of this directory, by which it finds its record in the roster again after a crash. */
   id: v.string(),
   /** The server is `n<number>`, and the coordinator `coordinator-<number>`. Null until the roster has it. */
@@ -65,6 +67,8 @@ const stateSchema = v.object({
   coordinators: coordinatorListSchema,
   /** Whether the node has never been ready, and so has not yet printed what to do next. */
   isNew: v.boolean(),
+  /** Whether an operator has removed the node from its cluster. */
+  isRemoved: v.boolean(),
 })
 
 /** These files may be in a directory without `node.json`, because a first start was interrupted. */

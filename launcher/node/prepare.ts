@@ -21,19 +21,20 @@ import {
   type PersistedNodeState,
   readTrimmedFile,
 } from './node-directory.ts'
-import { coordinatorIdForNode, readEnsembleAndRoster } from './roster.ts'
+import { coordinatorIdForNode, readEnsembleAndRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses, withTemporarySession } from './sessions.ts'
 import { CLUSTER_ID_BYTES, type JoinToken, parseJoinToken } from './token.ts'
 
-export interface NodeSetupOptions {
+export interface NodeAddressOptions {
   readonly host: string
   /**
    * The ports that were given. 0 takes a free one. The others are those of the last start, or the defaults.
    */
   readonly ports: { readonly [Name in keyof NodePorts]?: number | undefined }
-  /**
-   * The token, or a file that has it or will have it. Null founds a cluster, unless the directory has one.
-   */
+}
+
+export interface NodeSetupOptions extends NodeAddressOptions {
+  /** The token, or a file that has it or will have it. A directory that has a node needs neither. */
   readonly join: { readonly token: string } | { readonly file: string } | null
   /** A file in which the node keeps a valid token, or null. */
   readonly tokenFile: string | null
@@ -46,20 +47,56 @@ type Listening = Pick<PersistedNodeState, 'host' | 'ports'> & { readonly tls: Pr
 const COORDINATORS_MS = 15_000
 const WAIT_MS = 500
 
-/** Locks the directory, which has a `node.json` afterwards. */
+/** Prepares the directory of a new cluster's first node, and locks it. */
+export async function foundCluster(
+  directory: NodeDirectory,
+  options: NodeAddressOptions,
+  tls: ProcessTlsCertificates | null,
+): Promise<void> {
+  if (directory.hasNode)
+    throw new Error(
+      `${directory.path} has a node already. \`catenary node\` starts it, and \`catenary node token\` prints a token`,
+    )
+  await found(directory, await checkNewNode(directory, options, tls))
+}
+
+async function checkNewNode(
+  directory: NodeDirectory,
+  options: NodeAddressOptions,
+  tls: ProcessTlsCertificates | null,
+): Promise<Listening> {
+  directory.checkEmpty()
+  await checkHost(options.host)
+  return { host: options.host, ports: await newPorts(options), tls }
+}
+
+/** A node whose disk was lost looks like a first one. So only `catenary node init` founds a cluster. */
+const emptyDirectoryError = ({ path }: NodeDirectory): Error =>
+  new Error(
+    [
+      `${path} has no node, and no token was given.`,
+      '  To join a cluster, add --join with a token that `catenary node token` prints on one of its nodes.',
+      '  If this node has lost its disk, first run `catenary node remove NAME` with its former name.',
+      '  To found a new cluster, run `catenary node init` once, with the same --data and --host.',
+    ].join('\n'),
+  )
+
+/**
+ * Joins a cluster, unless the directory has a node. Locks the directory, which has a `node.json` afterwards.
+ */
 export async function prepareNodeDirectory(
   directory: NodeDirectory,
   options: NodeSetupOptions,
   tls: ProcessTlsCertificates | null,
 ): Promise<void> {
   if (directory.hasNode) return reopen(directory, options, tls)
-  const { host, join, say } = options
-  if (join === null) checkTokenFile(options, null)
-  else tokenOf(join) // report a damaged token before any other problem
-  directory.checkEmpty()
-  await checkHost(host)
-  const listening = { host, ports: await newPorts(options), tls }
-  if (join === null) return found(directory, listening)
+  const { join, say } = options
+  if (join === null) {
+    directory.checkEmpty()
+    throw emptyDirectoryError(directory)
+  }
+  tokenOf(join) // report a damaged token before any other problem
+  const listening = await checkNewNode(directory, options, tls)
   for (let said = ''; ; await sleep(WAIT_MS)) {
     const token = tokenOf(join)
     let reason = `there is no file ${'file' in join ? join.file : ''} yet`
@@ -84,7 +121,7 @@ function tokenOf(join: NonNullable<NodeSetupOptions['join']>): JoinToken | null 
 }
 
 /** @throws if `--token-file` would overwrite anything but a token of this cluster. */
-function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string | null): void {
+function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string): void {
   const text = tokenFile === null ? null : readTrimmedFile(tokenFile)
   if (text === null || text === '') return
   if (parseJoinToken(text, `--token-file would overwrite ${tokenFile}`).cluster !== cluster)
@@ -93,12 +130,16 @@ function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string | null)
     )
 }
 
+export const removedNodeText = ({ state, path }: NodeDirectory): string =>
+  `Node ${serverIdForNode(state.number ?? 0)} was removed from its cluster. To use this machine again, delete ${path}, and join with a new token`
+
 function reopen(
   directory: NodeDirectory,
   options: NodeSetupOptions,
   tls: ProcessTlsCertificates | null,
 ): void {
   const { state, path } = directory
+  if (state.isRemoved) throw new Error(removedNodeText(directory))
   const token = options.join && tokenOf(options.join)
   if (token !== null && token.cluster !== state.cluster)
     throw new Error(
@@ -134,7 +175,7 @@ async function checkHost(host: string): Promise<void> {
   )
 }
 
-async function newPorts({ ports: given }: NodeSetupOptions): Promise<NodePorts> {
+async function newPorts({ ports: given }: NodeAddressOptions): Promise<NodePorts> {
   const ports = { ...DEFAULT_NODE_PORTS }
   const free = await findFreePorts(NODE_PORT_OPTION_NAMES.filter((name) => given[name] === 0).length)
   for (const name of NODE_PORT_OPTION_NAMES)
@@ -150,6 +191,7 @@ const newState = ({ host, ports, tls }: Listening) =>
     ports,
     usesTls: tls !== null,
     isNew: true,
+    isRemoved: false,
   }) as const
 
 async function found(directory: NodeDirectory, listening: Listening): Promise<void> {
@@ -168,7 +210,14 @@ async function found(directory: NodeDirectory, listening: Listening): Promise<vo
   }
   const cluster = randomBytes(CLUSTER_ID_BYTES).toString('hex')
   directory.create(
-    { ...newState(listening), cluster, number: 1, coordinator: 'founding', coordinators: [own] },
+    {
+      ...newState(listening),
+      cluster,
+      clusterId: null,
+      number: 1,
+      coordinator: 'founding',
+      coordinators: [own],
+    },
     {
       secret: kept ?? randomBytes(32).toString('base64url'),
       password: readTrimmedFile(directory.passwordFile) || randomBytes(16).toString('hex'),
@@ -178,7 +227,7 @@ async function found(directory: NodeDirectory, listening: Listening): Promise<vo
 
 async function joinCluster(directory: NodeDirectory, token: JoinToken, listening: Listening): Promise<void> {
   const { tls } = listening
-  const { secret, coordinators } = await withPortsListening(listening, (application) =>
+  const { secret, clusterId, coordinators } = await withPortsListening(listening, (application) =>
     askToJoinCluster(token, application, tls),
   )
   if ((readTrimmedFile(directory.secretFile) ?? secret) !== secret)
@@ -188,7 +237,7 @@ async function joinCluster(directory: NodeDirectory, token: JoinToken, listening
     ...(tls && { tls: tls.dial }),
   }
   const cluster = await withTemporarySession(
-    { members: coordinators, access, timeoutMs: COORDINATORS_MS },
+    { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_MS },
     readEnsembleAndRoster,
   )
   if (cluster === null)
@@ -197,14 +246,21 @@ async function joinCluster(directory: NodeDirectory, token: JoinToken, listening
     )
   const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listening, row))
   if (holder !== undefined) {
-    const id = coordinatorIdForNode(holder.number)
+    const id = serverIdForNode(holder.number)
     throw new Error(
       `${formatAddress({ host: listening.host, port: holder.clientPort })} is the address of ${id}, a member of the cluster. ` +
-        `Start that node with its own --data. If its directory is lost for good, run \`catenary coordinator remove ${id}\`, and then join again`,
+        `Start that node with its own --data. If its directory is lost for good, run \`catenary node remove ${id}\`, and then join again`,
     )
   }
   directory.create(
-    { ...newState(listening), cluster: token.cluster, number: null, coordinator: 'none', coordinators },
+    {
+      ...newState(listening),
+      cluster: token.cluster,
+      clusterId,
+      number: null,
+      coordinator: 'none',
+      coordinators,
+    },
     { secret },
   )
 }

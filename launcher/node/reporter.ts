@@ -125,7 +125,6 @@ function nextSteps({ directory, tls, isLoopback, showsToken }: ReporterParts): s
   })
   return [
     '',
-    'This node has founded a new cluster, because it was started without --join.',
     isLoopback
       ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
       : 'To add a node, run this on another machine:',

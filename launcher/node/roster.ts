@@ -12,7 +12,14 @@ import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { PersistedNodeState } from './node-directory.ts'
 
 export type NodeRoster = SchemaOutput<typeof rosterSchema>
-const rosterSchema = v.array(v.object({ number: positiveCountSchema, id: v.string(), host: v.string() }))
+const rosterSchema = v.array(
+  v.object({
+    number: positiveCountSchema,
+    id: v.string(),
+    host: v.string(),
+    isRemoved: v.optional(v.boolean()),
+  }),
+)
 
 export const serverIdForNode = (number: number): string => `n${number}`
 export const coordinatorIdForNode = (number: number): string => `coordinator-${number}`
@@ -64,6 +71,23 @@ export async function addToRoster(
       return number
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS')) throw error
+    }
+  }
+}
+
+/** Marks a node as removed. Its record stays, so that its number is not used again. */
+export async function markRemovedInRoster(client: CoordinatorClient, number: number): Promise<void> {
+  for (;;) {
+    const { roster, rosterVersion } = await readEnsembleAndRoster(client)
+    const marked = roster.map((node) => (node.number === number ? { ...node, isRemoved: true } : node))
+    try {
+      return void (await client.setData(
+        CLUSTER_ZNODE_PATHS.nodes,
+        JSON.stringify(marked),
+        rosterVersion ?? 0,
+      ))
+    } catch (error) {
+      if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
     }
   }
 }

@@ -1,16 +1,26 @@
 /** Helpers for the sessions that a node opens at the coordinators. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import { formatAddress } from '../../protocol/address.ts'
+import { openClusterSession } from '../../runtime/cluster-session.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 
 const RETRY_MS = 100
 
 export const coordinatorClientAddresses = (members: readonly EnsembleMember[]): string[] =>
   members.map(({ host, clientPort }) => formatAddress({ host, port: clientPort }))
+
+/**
+ * Returns why a node of the cluster `own` must skip a coordinator whose tree has the id `theirs`, or null.
+ */
+export function foreignCoordinatorRefusal(own: string | null, theirs: string | null): string | null {
+  if (own === null || own === theirs) return null
+  return theirs === null
+    ? 'it knows no cluster, or has another secret'
+    : `it serves another cluster, "${theirs}"`
+}
 
 /**
  * Repeats `work` until it ends in another way than by a lost connection or session, or by a missing znode.
@@ -28,11 +38,19 @@ export async function retryOnSessionLossOrMissingZnode<Result>(work: () => Promi
 
 /** Runs `work` in a session of its own. Returns null if it has not succeeded within `timeoutMs`. */
 export async function withTemporarySession<Result>(
-  options: { members: readonly EnsembleMember[]; access: CoordinatorSecurityOptions; timeoutMs: number },
+  options: {
+    members: readonly EnsembleMember[]
+    clusterId: string | null
+    access: CoordinatorSecurityOptions
+    timeoutMs: number
+  },
   work: (client: CoordinatorClient) => Promise<Result>,
 ): Promise<Result | null> {
-  const { members, access, timeoutMs } = options
-  const client = coordinator({ servers: coordinatorClientAddresses(members), renewExpired: true, ...access })
+  const { members, clusterId, access, timeoutMs } = options
+  const client = openClusterSession(
+    { servers: coordinatorClientAddresses(members), renewExpired: true, ...access },
+    (theirs) => foreignCoordinatorRefusal(clusterId, theirs),
+  )
   const timer = setTimeout(() => void client.close(), timeoutMs)
   try {
     return await retryOnSessionLossOrMissingZnode(() => work(client))

@@ -1,13 +1,16 @@
 /** Starts the parts of a node in order, and stops them in reverse (docs/architecture/nodes.md). */
+
+import { isIP } from 'node:net'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { unbracketedHost } from '../../protocol/address.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
 import { asError } from '../../runtime/as-error.ts'
+import { clusterIdInZnodeData, openClusterSession } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
+import type { CoordinatorSource } from '../../runtime/node-control-environment.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
@@ -22,20 +25,27 @@ import { classifyHost } from './dial-back.ts'
 import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_HTTP_PATH } from './join-messages.ts'
 import { NodeDirectory, readTrimmedFile } from './node-directory.ts'
-import { type NodeSetupOptions, prepareNodeDirectory } from './prepare.ts'
+import { type NodeSetupOptions, prepareNodeDirectory, removedNodeText } from './prepare.ts'
 import { INITIAL_ADMIN_USER_NAME, NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
 import { addToRoster, serverIdForNode } from './roster.ts'
-import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
+import {
+  coordinatorClientAddresses,
+  foreignCoordinatorRefusal,
+  retryOnSessionLossOrMissingZnode,
+} from './sessions.ts'
 import { JOIN_TOKEN_TTL_MS } from './token.ts'
 
 interface NodeOptions extends NodeSetupOptions, CoordinatorChildProcessOptions {
   readonly dataPath: string
   readonly zone: string
   readonly site: string | undefined
+  /** Asks the caller to stop the node, because an operator has removed it. */
+  readonly requestStop: () => void
 }
 
 /**
- * Founds a cluster, joins one, or starts a node again. Resolves once the data server listens.
+ * Starts a node, which first joins a cluster if its directory is empty. Resolves once the data server
+ * listens.
  * @throws if the node cannot start. The caller must then end the process, which also ends the coordinator.
  */
 export async function startNode(options: NodeOptions): Promise<{ stop(): Promise<void> }> {
@@ -47,14 +57,23 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const directory = new NodeDirectory(options.dataPath)
   await prepareNodeDirectory(directory, { ...options, host }, tls)
 
+  const isLoopback = (await classifyHost(host)) === 'loopback'
+  if (isLoopback && isIP(host) === 0 && host !== 'localhost')
+    say(
+      `The name ${host} is a loopback address here, so no other machine reaches this node. Correct /etc/hosts.`,
+    )
+
   const secret = readSecretFile(directory.secretFile)
   const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
-  const coordinatorsNow = () => coordinatorClientAddresses(directory.state.coordinators)
+  const source = coordinatorSourceOf(directory, options)
   const child = new CoordinatorChildProcess(directory, options)
   const role = directory.state.coordinator
   if (role === 'founding' || role === 'member') child.start()
-  const client = coordinator({ servers: coordinatorsNow, renewExpired: true, ...access })
-  const waits = `Not ready yet: waiting for the coordinators ${coordinatorsNow().join(', ')}.`
+  const client = openClusterSession(
+    { servers: source.addresses, renewExpired: true, ...access },
+    source.refusalOf,
+  )
+  const waits = `Not ready yet: waiting for the coordinators ${source.addresses().join(', ')}.`
   const patience = setTimeout(() => say(waits), NOT_READY_REPORT_DELAY_MS)
   if (role === 'founding') await finishFounding(client, directory)
   const number =
@@ -62,7 +81,11 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     (await retryOnSessionLossOrMissingZnode(() => addToRoster(client, directory.state)))
   clearTimeout(patience)
   directory.update({ number })
-  const keeper = new EnsembleReconciler({ number, client, access, directory, child, logger, say })
+  const onRemoved = () => {
+    say(`${removedNodeText(directory)}.`)
+    options.requestStop()
+  }
+  const keeper = new EnsembleReconciler({ number, client, access, directory, child, logger, say, onRemoved })
 
   const { ports } = directory.state
   const admission = joinRequestRoute({
@@ -83,8 +106,8 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     zone: options.zone,
     site,
     sessionTimeoutMs: null,
-    coordinators: coordinatorsNow(),
-    coordinatorsNow,
+    coordinators: source.addresses(),
+    coordinatorSource: source,
     clusterName: 'catenary',
     transport: 'tcp',
     secret,
@@ -94,7 +117,6 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
   })
   const stopTokens = keepTokenFile(directory, options)
-  const isLoopback = (await classifyHost(host)) === 'loopback'
   const { status } = server
   // systemd sets this variable if the output goes to its journal.
   const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
@@ -115,6 +137,20 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   }
 }
 
+function coordinatorSourceOf(directory: NodeDirectory, { logger }: NodeOptions): CoordinatorSource {
+  const complaints = new Set<string>()
+  return {
+    addresses: () => coordinatorClientAddresses(directory.state.coordinators),
+    refusalOf(theirs, address) {
+      const refusal = foreignCoordinatorRefusal(directory.state.clusterId, theirs)
+      const complaint = `the coordinator at ${address} is skipped: ${refusal}`
+      if (refusal !== null && !complaints.has(complaint)) logger.warn(complaint)
+      complaints.add(complaint)
+      return refusal
+    },
+  }
+}
+
 /** Creates the roster and the first user. A start that was interrupted here does it again. */
 async function finishFounding(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
   const password = readTrimmedFile(directory.passwordFile)
@@ -125,7 +161,8 @@ async function finishFounding(client: CoordinatorClient, directory: NodeDirector
     record: await newPasswordRecord(password),
   })
   await retryOnSessionLossOrMissingZnode(async () => {
-    await client.getData(CLUSTER_ZNODE_PATHS.cluster) // fails until the manager has created the cluster
+    const { data } = await client.getData(CLUSTER_ZNODE_PATHS.cluster) // fails until the manager has created it
+    directory.update({ clusterId: clusterIdInZnodeData(data) })
     await addToRoster(client, directory.state)
     await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
     await client.create(userZnodePath(INITIAL_ADMIN_USER_NAME), user).catch((error: unknown) => {

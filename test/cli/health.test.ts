@@ -137,3 +137,34 @@ test('a move of slots that goes well is shown, and is no problem', () => {
   expect(describeOngoingClusterChanges(findings)).toEqual(['c1 has copied 4096 bytes'])
   expect(describeHealthProblems(findings)).not.toContain('c1 has copied 4096 bytes')
 })
+
+test('a node that is down is one problem, in 100 columns', () => {
+  const two = { epoch: 5, members: servingMembers('n1', 'n2') }
+  const notes = [{ chain: 'c0', reason: 'c0 is 1 short of 3 members; there is no spare' }]
+  const findings = seen(
+    [answer('n1', { managerNotes: { zxid: 1, notes } }, two), answer('n2', {}, two), dead],
+    {
+      coordinators: [
+        coordinator(),
+        coordinator(),
+        coordinator({ client: 'c:1', answers: false, state: 'does not answer: refused' }),
+      ],
+      nodes: [{ name: 'n3', number: 3, host: '192.168.100.103', coordinator: 'c:1', isRemoved: false }],
+    },
+  )
+  const problems = describeHealthProblems(findings)
+  expect(problems).toEqual([expect.stringMatching(/^n3 at .* is down: .* catenary node remove n3$/)])
+  for (const line of formatHealthReport(findings, problems).split('\n'))
+    expect(line.length).toBeLessThanOrEqual(100)
+})
+
+test('a clock that disagrees with the others is named, whatever the time is on this machine', () => {
+  const clocks = (...times: number[]) =>
+    describeHealthProblems(seen(times.map((wallMs, i) => answer(`n${i + 1}`, { wallMs }))))
+  const yearMs = 365 * 86_400_000
+  expect(clocks(0, 5000, 1000)).toEqual([])
+  expect(clocks(yearMs, 0, 0)).toEqual([expect.stringMatching(/^the clock of n1 is 365 days ahead/)])
+  expect(clocks(Date.now() - 60_000, Date.now())).toEqual([
+    expect.stringMatching(/^the clock of n1 is 60 s behind/),
+  ])
+})

@@ -82,6 +82,11 @@ test('`catenary` alone and with --help names every command under a task, on one 
   expect(lines.filter((line) => line.length > 80)).toEqual([])
 })
 
+test('`catenary help COMMAND` shows the help of that command', async () => {
+  for (const words of [['put'], ['node', 'init']])
+    expect(await catenary(['help', ...words])).toEqual(await catenary([...words, '--help']))
+})
+
 test('help shows the options of the command first, and those for TLS and NATS on request', async () => {
   const { stdout: short } = await catenary(['set', '--help'])
   expect(short).toMatch(/^catenary put .*\nOptions:\n +--if-absent.*\nConnecting:\n.*--help-all .*TLS/s)
@@ -140,6 +145,8 @@ test('what cannot be understood ends with status 2 and says what would be', asyn
     [['get', 'k', '--read-policy', 'random'], /Choices: "spread"/],
     [['get', 'a', 'b', '--raw'], /name one key/],
     [['scan', '--prefix', 'a', '--prefix', 'b'], /--prefix is given 2 times/],
+    [['coordinator', 'remove', 'n1'], /^"n1" names no coordinator/],
+    [['incr', 'k', 'help'], /"help": use a whole number/],
     [['znode'], /Which of ls, tree, get/],
     [['compare', '--list', '--rounds=2'], /--rounds does nothing beside --list/],
     [['rebalance', '--plan', '--wait', '--timeout', '200ms'], /--wait does nothing beside --plan/],

@@ -1,108 +1,35 @@
 /** `catenary node` with real processes, on loopback and free ports. */
-import { type ChildProcess, spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, test } from 'vitest'
-import { type Client, connect } from '../../client/index.ts'
-import { NODE_PORT_OPTION_NAMES, NodeDirectory, readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { expect, test } from 'vitest'
+import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { readEnsembleAndRoster } from '../../launcher/node/roster.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
-import { readSecretFile } from '../../runtime/security/secret.ts'
-import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
+import {
+  clientOf,
+  command,
+  directory,
+  files,
+  found,
+  init,
+  node,
+  REDUNDANT,
+  refused,
+  rolesAt,
+  root,
+  sessionAt,
+  useNodes,
+} from '../support/nodes.ts'
 
-const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
-const REDUNDANT = 'Any one node may fail'
-
-let root = ''
-let runs: Run[] = []
-let clients: Client[] = []
-
-beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'catenary-nodes-'))
-})
-afterEach(async () => {
-  await Promise.all(clients.map((client) => client.close()))
-  await Promise.all(runs.map((run) => run.end('SIGKILL')))
-  // A coordinator removes its lock when it has followed its node.
-  const locks = readdirSync(root).map((name) => join(root, name, 'coordinator', 'lock'))
-  await expect.poll(() => locks.filter(existsSync)).toEqual([])
-  rmSync(root, { recursive: true })
-  runs = []
-  clients = []
-})
-
-/** One run of the program. */
-class Run {
-  output = ''
-  readonly status: Promise<number | null>
-  readonly #child: ChildProcess
-
-  constructor(args: readonly string[]) {
-    this.#child = spawn(process.execPath, [PROGRAM, ...args], {
-      env: { ...process.env, XDG_CONFIG_HOME: root },
-    })
-    for (const stream of [this.#child.stdout, this.#child.stderr])
-      stream?.on('data', (chunk) => {
-        this.output += chunk
-      })
-    this.status = new Promise((resolve) => this.#child.once('close', resolve))
-    runs.push(this)
-  }
-
-  says(text: string): Promise<void> {
-    return expect.poll(() => this.output, { timeout: 120_000 }).toContain(text)
-  }
-
-  end(signal: NodeJS.Signals): Promise<number | null> {
-    this.#child.kill(signal)
-    return this.status
-  }
-}
-
-const directory = (name: string) => new NodeDirectory(join(root, name))
-const files = (name: string) =>
-  readdirSync(join(root, name), { recursive: true }).map((file) => {
-    return [file, statSync(join(root, name, String(file))).mtimeMs]
-  })
-
-/** Starts a node. The options that `more` lacks are 127.0.0.1 and free ports. */
-function node(name: string, more: Readonly<Record<string, string | number>> = {}): Run {
-  const ports = Object.fromEntries(NODE_PORT_OPTION_NAMES.map((port) => [port, 0]))
-  const options = { data: join(root, name), host: '127.0.0.1', ...ports, ...more }
-  return new Run(['node', ...Object.entries(options).map(([option, value]) => `--${option}=${value}`)])
-}
-
-async function clientOf(names: readonly string[], tls?: { ca: string }): Promise<Client> {
-  const servers = names.map((name) => `127.0.0.1:${directory(name).state.ports.port}`)
-  const password = readTrimmedFile(directory('a').passwordFile) ?? ''
-  const client = await connect({ servers, user: 'admin', password, timeoutMs: 60_000, ...(tls && { tls }) })
-  clients.push(client)
-  return client
-}
-
-const sessionAt = (name: string) => ({
-  members: directory(name).state.coordinators,
-  access: deriveZnodeAuthAndAcl(readSecretFile(directory(name).secretFile)),
-  timeoutMs: 60_000,
-})
-const rolesAt = async (name: string) =>
-  (await withTemporarySession(sessionAt(name), readEnsembleAndRoster))?.config.rows.map(
-    ({ number, role }) => `${number} ${role}`,
-  )
-
-async function refused(run: Run, message: string): Promise<void> {
-  expect({ status: await run.status, output: run.output }).toEqual({
-    status: 1,
-    output: expect.stringContaining(message),
-  })
-}
+useNodes()
 
 test('a cluster grows to three copies, replaces its first node, and survives a kill of all nodes', async () => {
+  const founding = init('a')
+  expect(await founding.status).toBe(0)
+  const token = /cat1_\S+/.exec(founding.output)?.[0] ?? ''
   const a = node('a')
   await a.says('--join cat1_')
-  const token = /cat1_\S+/.exec(a.output)?.[0] ?? ''
   expect(a.output).not.toMatch(/warning: c0/)
   expect(a.output).not.toContain(readTrimmedFile(directory('a').passwordFile))
   await (await clientOf(['a'])).put('first', '1')
@@ -110,13 +37,8 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   const b = node('b', { join: token })
   await b.says('2 of 3 copies of the data, 1 of 3 voting coordinators. Not redundant')
   expect(await rolesAt('a')).toEqual(['1 participant', '2 observer'])
-  const url = `catenary://127.0.0.1:${directory('b').state.ports.port}`
   await expect
-    .poll(async () => {
-      const health = new Run(['health', '--url', url, '--secret-file', directory('b').secretFile])
-      await health.status
-      return health.output
-    })
+    .poll(async () => (await command('health', ['b'])).output)
     .toContain('not redundant: that takes 3 with a vote, not 1')
 
   // Two nodes want the last place at the same moment, through different nodes.
@@ -146,8 +68,7 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
 })
 
 test('a node that is refused changes nothing, on either side', async () => {
-  const [a, other] = [node('a'), node('other')]
-  await Promise.all([a.says('is ready'), other.says('is ready')])
+  const [, other] = await Promise.all([found('a'), found('other')])
   const [token, expired] = [directory('a').token(), directory('a').token(-2000)]
   const b = node('b', { join: token })
   await b.says('is ready')
@@ -164,13 +85,12 @@ test('a node that is refused changes nothing, on either side', async () => {
   await refused(node('new', { join: token, host: '0.0.0.0' }), 'cannot be dialled')
   await refused(node('new', { join: token, host: '192.0.2.1' }), 'is not an address of this machine')
   await refused(node('new', { join: token, port: directory('a').state.ports.port }), 'is in use')
-  await refused(
-    node('new', { join: token, ...directory('b').state.ports }),
-    'is the address of coordinator-2',
-  )
+  await refused(node('new', { join: token, ...directory('b').state.ports }), 'is the address of n2')
   await refused(node('other', { join: token }), 'another cluster')
   await refused(node('b', { host: 'localhost' }), 'cannot be changed')
   await refused(node('a'), 'is in use by process')
+  await refused(node('new'), 'no token was given')
+  await refused(init('b'), 'has a node already')
 
   expect(existsSync(join(root, 'new'))).toBe(false)
   const cluster = await withTemporarySession(sessionAt('a'), readEnsembleAndRoster)
@@ -181,8 +101,7 @@ test('a node that is refused changes nothing, on either side', async () => {
 })
 
 test('a learner gets no vote while another is dead, and a killed coordinator is started again', async () => {
-  const a = node('a')
-  await a.says('is ready')
+  const a = await found('a')
   const token = directory('a').token()
   const b = node('b', { join: token })
   await b.says('is ready')
@@ -208,10 +127,11 @@ test('nodes with TLS start at the same time and find their token in a file; a fo
   const [tls, file] = [tlsOf(authority), join(root, 'token')]
   const joiners = ['b', 'c'].map((name) => node(name, { ...tls, 'join-file': file }))
   await joiners[0]?.says('Waiting to join')
+  expect(await init('a', tls).status).toBe(0)
   await node('a', { ...tls, 'token-file': file }).says(REDUNDANT)
   await (await clientOf(['b'], { ca: authority.pem })).put('key', 'value')
 
-  await refused(node('new', { 'token-file': file }), 'give --join-file')
+  await refused(node('new', { 'token-file': file }), 'no token was given')
   await refused(node('new', { 'join-file': file }), 'the cluster uses TLS')
   await refused(node('new', { ...tlsOf(foreign), 'join-file': file }), 'cannot reach this one')
   expect(existsSync(join(root, 'new'))).toBe(false)

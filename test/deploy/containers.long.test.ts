@@ -61,6 +61,7 @@ afterAll(async () => {
 test.skipIf(missing.length > 0)(
   'the compose file starts three nodes that are not root, and that survive the loss of one and a restart of all',
   async () => {
+    await compose('run', '--rm', '-T', 'n1', 'init', '--host=n1')
     await compose('up', '--detach')
     const untilHealthy = () => vi.waitFor(() => catenary('health'), PATIENCE)
     await untilHealthy()
@@ -74,6 +75,13 @@ test.skipIf(missing.length > 0)(
     await compose('up', '--detach')
     await untilHealthy()
     expect(await catenary('get', 'greeting')).toBe('good day\n')
+
+    // The first node loses its disk. It must not found a second cluster.
+    await podman('exec', 'catenary-test_n1_1', 'find', '/data', '-mindepth', '1', '-delete').catch(() => {})
+    await podman('restart', '--time=0', 'catenary-test_n1_1')
+    const logs = async () => (await run('podman', ['logs', 'catenary-test_n1_1'], options)).stderr
+    await vi.waitFor(async () => expect(await logs()).toContain('no token was given'), PATIENCE)
+    expect(await podman('exec', 'catenary-test_n2_1', 'catenary', 'get', 'greeting')).toBe('good day\n')
   },
   STORY_MS,
 )

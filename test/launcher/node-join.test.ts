@@ -13,7 +13,7 @@ const text = createJoinToken(secret, { cluster, usesTls: true, address })
 const token = parseJoinToken(text, '--join')
 const application = { host: 'fd00::2', ports: [7001], challenge: 'c', answer: 'a' }
 const coordinators = [{ id: 'coordinator-1', host: 'fd00::1', peerPort: 2881, clientPort: 2181 }]
-const verdict = { secret: 'the secret of this cluster', coordinators }
+const verdict = { clusterId: 'id', secret: 'the secret of this cluster', coordinators }
 
 function accepted(request: string) {
   const join = authenticateJoinRequest(request, { secret, cluster })

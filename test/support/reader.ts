@@ -100,7 +100,6 @@ export class Reader {
         return text.test(job.output)
       })
     await untilPrinted(isNode || command.includes('catenary dev') ? /is ready/ : /\S/)
-    if (isNode && !command.includes('--join')) await untilPrinted(/cat1_[\w-]+\s/)
     if (isNode && this.running('catenary node').length === 3) await untilPrinted(/Any one node may fail/)
     return job
   }

@@ -9,6 +9,7 @@ import {
   formatEnsembleConfig,
   readEnsembleConfig,
 } from '../../coordinators/ensemble-members.ts'
+import { findForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
 import { type CoordinatorProbeResult, probeCoordinators } from '../../coordinators/member-states.ts'
 import { formatTable, printErrorAndSetExitCode, printJson, printToStdout } from '../../output/print.ts'
 import { requireCoordinatorAddresses, withCoordinatorSession } from '../../target/connect-coordinators.ts'
@@ -41,9 +42,6 @@ export const listCoordinatorsCommand = defineCommand({
   },
 })
 
-const ANSWER_MS = 3000
-const rowsOf = (config: EnsembleConfig) => JSON.stringify(ensembleConfigToJson(config).members)
-
 /**
  * Warns if the coordinators that we know belong to more than one ensemble (Raft group). That can
  * happen if some were started with empty directories. Data servers would refuse the second ensemble, but
@@ -54,20 +52,7 @@ async function warnOfOthers(
   config: EnsembleConfig,
   seen: readonly CoordinatorProbeResult[],
 ): Promise<void> {
-  const serving = seen.filter(({ serves }) => serves)
-  // Ask each one whatever its cluster is, because a foreign one is what we look for.
-  const { clusterId: _, ...anyCluster } = target
-  const ask = ({ client }: CoordinatorProbeResult) =>
-    withCoordinatorSession(
-      { ...anyCluster, ticket: null, coordinators: [client], timeoutMs: ANSWER_MS },
-      {},
-      readEnsembleConfig,
-    ).catch(() => null)
-  const configs = await Promise.all(serving.map(ask))
-  const foreign = serving.filter((_, i) => {
-    const other = configs[i]
-    return other != null && rowsOf(other) !== rowsOf(config)
-  })
+  const foreign = await findForeignCoordinators(target, config, seen)
   if (foreign.length === 0) return
   printErrorAndSetExitCode(
     `there are several ensembles: ${foreign.map(({ client }) => client).join(', ')} ${foreign.length > 1 ? 'belong' : 'belongs'} to another one than is shown here. \`catenary chain list --coordinator ...\` tells which serves the cluster. Stop the members of the other one, empty their directories, and add them with --join`,

@@ -1,41 +1,21 @@
 import { accessSync, constants } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import {
-  DEFAULT_NODE_PORTS,
-  NODE_PORT_OPTION_NAMES,
-  type NodePorts,
-} from '../../../launcher/node/node-directory.ts'
+import { serverOutput } from '../../../runtime/server-output.ts'
 import { defineCommand } from '../../command.ts'
-import { requireIntegerInRange } from '../../options/number-ranges.ts'
-import {
-  numberOption,
-  requiredStringOption,
-  stringOption,
-  stringOptionWithDefault,
-} from '../../options/option-kinds.ts'
+import { stringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { logLevelOption } from '../../options/shared-options.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
-import { printToStdout } from '../../output/print.ts'
 import { createPrettyLogStream } from '../../output/readable-log.ts'
 import { runServerUntilSignal } from '../../run-until-signal.ts'
-
-const port = (name: keyof NodePorts, describe: string) =>
-  ({
-    ...numberOption(describe),
-    requiresArg: true,
-    defaultDescription: String(DEFAULT_NODE_PORTS[name]),
-  }) as const
+import { checkNodeAddressOptions, nodeAddressOptions } from './address-options.ts'
 
 export const runNodeCommand = defineCommand({
   command: 'run',
   aliases: ['$0'],
-  describe: 'Found a cluster, join one, or start a node again',
+  describe: 'Start a node; with an empty directory, join a cluster first',
   options: {
-    data: requiredStringOption('Data directory: empty for a new node'),
-    host: requiredStringOption(
-      'Address or name under which other machines reach this one; it cannot change later',
-    ),
+    ...nodeAddressOptions,
     join: stringOption('Token of the cluster to join. A restart does not need it'),
     'join-file': stringOption(
       'File with that token. The node waits until the file exists and the cluster answers',
@@ -43,12 +23,6 @@ export const runNodeCommand = defineCommand({
     'token-file': stringOption('File in which this node keeps a valid token, for the --join-file of others'),
     zone: stringOptionWithDefault('', 'Failure domain: a chain is spread over zones'),
     site: stringOption('Data centre or region: a chain keeps the members of one site next to each other'),
-    port: port('port', 'Port for clients and for the other servers'),
-    'http-port': port('http-port', 'Port of /readyz, /metrics and /status, and for nodes that join'),
-    'redis-port': port('redis-port', 'Port for clients of Redis'),
-    'coordinator-port': port('coordinator-port', 'Port for clients of the coordinator'),
-    'peer-port': port('peer-port', 'Port for the other coordinators'),
-    'coordinator-http-port': port('coordinator-http-port', 'Port of the coordinator’s /metrics and /status'),
     'former-secret-file': stringOption(
       'After cluster.secret in --data was replaced: file with the previous secret',
     ),
@@ -67,11 +41,11 @@ export const runNodeCommand = defineCommand({
     const { join: token, 'join-file': file, 'token-file': tokenFile = null, 'log-level': level } = args
     if (token !== undefined && file !== undefined)
       throw new UsageError('give --join or --join-file, not both')
-    if (args.data === '') throw new UsageError('--data: name a directory')
-    for (const name of NODE_PORT_OPTION_NAMES) requireIntegerInRange(args[name] ?? 0, `--${name}`, 0, 65_535)
+    checkNodeAddressOptions(args)
     if (tokenFile !== null) checkWritable(tokenFile, args.data)
     const tls = parseServerTlsOptions(args)
-    const log = level === undefined ? createPrettyLogStream() : process.stderr
+    const { stdout, stderr } = serverOutput()
+    const log = level === undefined ? createPrettyLogStream() : stderr
     const fromFile = file === undefined ? null : { file }
     const start: Parameters<typeof runServerUntilSignal>[1] = async (logger) => {
       const { startNode } = await import('../../../launcher/node/start-node.ts')
@@ -86,9 +60,10 @@ export const runNodeCommand = defineCommand({
         tls,
         formerSecretFile: args['former-secret-file'] ?? null,
         program: process.argv[1] ?? '',
+        requestStop: () => void process.kill(process.pid, 'SIGTERM'),
         logger,
         log,
-        say: printToStdout,
+        say: (text) => stdout.write(`${text}\n`),
       })
     }
     return runServerUntilSignal(level ?? 'warn', start, log)

@@ -1,0 +1,26 @@
+/** Says which server and which coordinator belong to each machine that runs `catenary node`. */
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorInRoster } from '../../launcher/node/ensemble-step.ts'
+import { readEnsembleAndRoster, serverIdForNode } from '../../launcher/node/roster.ts'
+import { formatAddress, unbracketedHost } from '../../protocol/address.ts'
+
+export interface ClusterNode {
+  /** The node's name, which is also the id of its data server. */
+  readonly name: string
+  readonly number: number
+  readonly host: string
+  /** The client address of its coordinator, or null if it runs none. */
+  readonly coordinator: string | null
+  readonly isRemoved: boolean
+}
+
+/** Reads all nodes that have ever joined. A cluster of separately started processes has none. */
+export async function readClusterNodes(client: CoordinatorClient): Promise<ClusterNode[]> {
+  const { config, roster } = await readEnsembleAndRoster(client)
+  return roster.map((node) => {
+    const { number, host, isRemoved = false } = node
+    const row = config.rows.find((one) => isCoordinatorInRoster(one, [node]))
+    const coordinator = row && formatAddress({ host: unbracketedHost(row.clientHost), port: row.clientPort })
+    return { name: serverIdForNode(number), number, host, coordinator: coordinator ?? null, isRemoved }
+  })
+}

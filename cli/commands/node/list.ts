@@ -1,0 +1,54 @@
+import { type ClusterMetadata, chainsWithServer, readClusterMetadata } from '../../cluster/cluster-tree.ts'
+import { readClusterNodes } from '../../cluster/nodes.ts'
+import { defineCommand } from '../../command.ts'
+import { ensembleClientAddresses, readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
+import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
+import { type CoordinatorProbeResult, probeCoordinators } from '../../coordinators/member-states.ts'
+import { formatTable, printJson, printToStdout } from '../../output/print.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
+import { jsonOption } from '../../target/connect-store.ts'
+
+export const listNodesCommand = defineCommand({
+  command: 'list',
+  describe: 'Show the machines of the cluster, and what each of them does',
+  options: { ...jsonOption, ...coordinatorConnectionOptions },
+  examples: { '$0 node list': '' },
+  handler: (args) =>
+    withDiscoveredCoordinatorSession(args, async (client, target) => {
+      const [nodes, tree] = await Promise.all([readClusterNodes(client), readClusterMetadata(client)])
+      if (nodes.length === 0)
+        throw new Error('no process of this cluster was started by `catenary node`: see `catenary health`')
+      const config = await readEnsembleConfig(client)
+      const probed = await probeCoordinators(ensembleClientAddresses(config), target.tls)
+      const seen = await discountForeignCoordinators(target, config, probed)
+      const rows = nodes
+        .filter(({ isRemoved }) => !isRemoved)
+        .map(({ name, host, coordinator }) => ({
+          node: name,
+          host,
+          data: describeServer(tree, name),
+          coordinator: describeCoordinator(seen.find((one) => one.client === coordinator)),
+        }))
+      if (args.json) printJson(rows)
+      else printToStdout(formatTable(['node', 'host', 'data', 'coordinator'], rows.map(Object.values)))
+    }),
+})
+
+function describeServer(tree: ClusterMetadata, server: string): string {
+  if (!tree.servers.has(server)) return 'down'
+  const chains = chainsWithServer(tree, server)
+  if (chains.length === 0) return tree.drains.includes(server) ? 'drained' : 'spare'
+  const serves = chains.filter(({ members }) => members.some((one) => one.server === server && one.serving))
+  const count = serves.length === 1 ? serves[0]?.chain : `${serves.length} chains`
+  if (serves.length === chains.length) return `serves ${count}`
+  return serves.length === 0 ? 'joining' : `serves ${count}, joins more`
+}
+
+function describeCoordinator(seen: CoordinatorProbeResult | undefined): string {
+  if (seen === undefined) return 'none'
+  if (!seen.answers) return 'down'
+  return seen.state === 'observer' ? 'learner, no vote' : seen.state
+}

@@ -1,0 +1,114 @@
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { markRemovedInRoster } from '../../../launcher/node/roster.ts'
+import { retryOnSessionLossOrMissingZnode } from '../../../launcher/node/sessions.ts'
+import { lastMembersOf, servingMembers } from '../../../protocol/chain-config.ts'
+import { desiredChainLength } from '../../../protocol/cluster.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  drainOrderPath,
+  drainOrderToZnodeData,
+} from '../../../runtime/cluster-znodes.ts'
+import { type ClusterMetadata, chainsWithServer, readClusterMetadata } from '../../cluster/cluster-tree.ts'
+import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
+import { type ClusterNode, readClusterNodes } from '../../cluster/nodes.ts'
+import { waitForClusterState } from '../../cluster/wait-for.ts'
+import { defineCommand } from '../../command.ts'
+import { ensembleClientAddresses, readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
+import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
+import { probeCoordinators } from '../../coordinators/member-states.ts'
+import { requiredStringOption } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
+import type { DiscoveredClusterTarget } from '../../target/discover-cluster.ts'
+import { describeChainsLeftToDrain } from '../chain/drain.ts'
+
+export const removeNodeCommand = defineCommand({
+  command: 'remove <node>',
+  describe: 'Retire a machine for good, dead or alive: its copy of the data, and its coordinator',
+  positionals: { node: requiredStringOption('Name of the node, such as n1') },
+  options: coordinatorConnectionOptions,
+  examples: { '$0 node remove n1': 'a running n1 then stops by itself' },
+  epilogue: [
+    'It refuses to remove the last copy of any data, or to leave the coordinators without a majority.',
+    'If there is a spare, a running node stays until the spare has its data. If the command is interrupted, repeat it.',
+  ].join(' '),
+  handler: (args) =>
+    withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client, target) => {
+      // The session may be at the coordinator that leaves. Every step can be repeated.
+      const remaining = await retryOnSessionLossOrMissingZnode(() => remove(client, args.node, target))
+      printToStdout(`${args.node} is removed. The cluster has the nodes ${remaining.join(', ')}.`)
+    }),
+})
+
+/** Returns the names of the nodes that remain. */
+async function remove(
+  client: CoordinatorClient,
+  name: string,
+  target: DiscoveredClusterTarget,
+): Promise<string[]> {
+  const nodes = await readClusterNodes(client)
+  const remaining = nodes.flatMap((one) => (one.isRemoved || one.name === name ? [] : one.name))
+  const node = nodes.find((one) => one.name === name)
+  if (node === undefined) throw new Error(`there is no node ${name}: \`catenary node list\` shows the nodes`)
+  const tree = await readClusterMetadata(client)
+  checkOtherCopies(tree, name)
+  await checkRemainingMajority(client, node, target)
+
+  // The order stays for ever. So the server joins no chain if it returns, before it has learnt of its
+  // removal.
+  await client.ensurePath(CLUSTER_ZNODE_PATHS.drain)
+  const mode = hasReplacement(tree, name) ? 'once-replaced' : 'at-once'
+  await submitChainManagerOrder(client, drainOrderPath(name), drainOrderToZnodeData(mode))
+  const ifInterrupted = `${name} is not removed yet: repeat the command, or undo it by \`catenary chain add ${name}\``
+  await waitForClusterState(client, (now) => describeChainsLeftToDrain(now, name), ifInterrupted)
+
+  // The drain may have taken long, so look again.
+  const drained = (await readClusterNodes(client)).find((one) => one.name === name) ?? node
+  await checkRemainingMajority(client, drained, target)
+  if (drained.coordinator !== null) await client.reconfig({ leaving: String(node.number) })
+  await markRemovedInRoster(client, node.number)
+  return remaining
+}
+
+/** @throws if the server may have data that no other running server has. */
+function checkOtherCopies({ chains, servers }: ClusterMetadata, name: string): void {
+  for (const { chain, config } of chains) {
+    if (config === null || !lastMembersOf(config).some((server) => server === name)) continue
+    if (servingMembers(config).some(({ server }) => server !== name && servers.has(server))) continue
+    throw new Error(
+      `${name} may have the last copy of ${chain}, so it stays. First start another node, and wait until that one serves`,
+    )
+  }
+}
+
+/** @throws if too few of the other voters answer. */
+async function checkRemainingMajority(
+  client: CoordinatorClient,
+  { name, number, coordinator }: ClusterNode,
+  target: DiscoveredClusterTarget,
+): Promise<void> {
+  if (coordinator === null) return
+  const config = await readEnsembleConfig(client)
+  const rows = config.rows.filter((row) => row.role === 'participant' && row.number !== number)
+  const seen = await probeCoordinators(ensembleClientAddresses({ ...config, rows }), target.tls)
+  const running = (await discountForeignCoordinators(target, config, seen)).filter(
+    ({ answers }) => answers,
+  ).length
+  if (running > rows.length / 2) return
+  const advice =
+    rows.length === 0 ? 'add nodes until there are three' : 'start or remove the nodes that are down'
+  throw new Error(
+    `without ${name}, ${running} of ${rows.length} voting coordinators would run, which is no majority. First ${advice}`,
+  )
+}
+
+/** Whether enough other servers run to give each of this server's chains all its members. */
+function hasReplacement(tree: ClusterMetadata, name: string): boolean {
+  const others = [...tree.servers.keys()].filter((id) => id !== name && !tree.drains.includes(id))
+  return chainsWithServer(tree, name).every(
+    ({ chain }) => others.length >= desiredChainLength(tree.options, chain),
+  )
+}

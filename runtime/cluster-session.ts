@@ -1,0 +1,31 @@
+/**
+ * Opens sessions that only the coordinators of one cluster can serve, because an address is not an identity.
+ */
+import type { CoordinatorClient, CoordinatorOptions } from '../client/coordinator/api.ts'
+import { createNodejsSessionEnvironment } from '../client/coordinator/node-platform.ts'
+import { openCoordinatorClient } from '../client/coordinator/session-client.ts'
+import { formatAddress } from '../protocol/address.ts'
+import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from './cluster-znodes.ts'
+
+/** Returns the id that the data of the cluster's znode names, or null. */
+export const clusterIdInZnodeData = (data: Uint8Array | null): string | null =>
+  (data && clusterOptionsFromJson(new TextDecoder().decode(data))?.clusterId) ?? null
+
+/**
+ * Opens a session like `coordinator`, but first reads the cluster's id from the tree.
+ *
+ * @param refusalOf - gets that id, or null if the tree has none or is closed to us. It returns why the
+ * coordinator at `address` must be skipped, or null.
+ */
+export function openClusterSession(
+  options: CoordinatorOptions,
+  refusalOf: (clusterId: string | null, address: string) => string | null,
+): CoordinatorClient {
+  return openCoordinatorClient(options, {
+    ...createNodejsSessionEnvironment(options.tls ?? null),
+    ensembleCheck: {
+      path: CLUSTER_ZNODE_PATHS.cluster,
+      refusalOf: (data, address) => refusalOf(clusterIdInZnodeData(data), formatAddress(address)),
+    },
+  })
+}

@@ -1,0 +1,130 @@
+/** Machines are replaced and lose their disks, and their addresses change hands. */
+import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { connect } from '../../client/index.ts'
+import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import {
+  addressOf,
+  clientOf,
+  command,
+  directory,
+  found,
+  node,
+  REDUNDANT,
+  type Run,
+  refused,
+  root,
+  useNodes,
+} from '../support/nodes.ts'
+
+useNodes()
+
+async function joined(name: string, through: string, host = '127.0.0.1'): Promise<Run> {
+  const run = node(name, { join: directory(through).token(), host })
+  await run.says('is ready')
+  return run
+}
+
+const untilHealthy = (through: string) =>
+  expect.poll(async () => (await command('health', [through])).output).toContain('all is well')
+
+test('each of three machines is replaced in turn beside a writer, dead or alive, and nothing is lost', async () => {
+  const a = await found('a')
+  expect((await command('node remove n1', ['a'])).output).toContain('n1 may have the last copy of c0')
+  const b = await joined('b', 'a', '127.0.0.2')
+  expect((await command('node remove n1', ['a'])).output).toContain('which is no majority')
+  const c = await joined('c', 'a', '127.0.0.3')
+  await c.says(REDUNDANT)
+  const writer = await clientOf(['a'])
+  const keys: string[] = []
+  let isWriting = true
+  const writing = (async () => {
+    for (; isWriting; await sleep(20)) {
+      await writer.put(`k${keys.length}`, 'v')
+      keys.push(`k${keys.length}`)
+    }
+  })()
+
+  await joined('d', 'a', '127.0.0.4')
+  expect((await command('node list', ['a'])).output).toMatch(/n4 .* 127.0.0.4 .* spare .* none/)
+  expect(await command('node remove n1', ['a'])).toMatchObject({ status: 0 })
+  expect([await a.status, a.output]).toEqual([0, expect.stringContaining('n1 was removed')])
+  await refused(node('a'), 'n1 was removed')
+  await untilHealthy('d')
+
+  await b.end('SIGKILL')
+  const problems = async () => (await command('health', ['c'])).output.match(/^! .*/gm)
+  await expect
+    .poll(problems)
+    .toEqual(['! n2 at 127.0.0.2 is down: start it. If it is lost for good: catenary node remove n2'])
+  expect((await command('node remove n3', ['c'])).output).toContain('which is no majority')
+  expect(await command('node remove n2', ['c'])).toMatchObject({ status: 0 })
+  await joined('e', 'd', '127.0.0.5')
+  await untilHealthy('e')
+  const returned = node('b', { host: '127.0.0.2' })
+  expect([await returned.status, returned.output]).toEqual([0, expect.stringContaining('n2 was removed')])
+
+  expect(await command('node remove n3', ['c'])).toMatchObject({ status: 0 })
+  await joined('f', 'e', '127.0.0.6')
+  await untilHealthy('f')
+  expect(await command('node remove n3', ['f'])).toMatchObject({ status: 0 })
+  expect((await command('node remove n9', ['f'])).output).toContain('there is no node n9')
+  const listed: { node: string; data: string }[] = JSON.parse(
+    (await command('node list --json', ['f'])).output,
+  )
+  expect(listed.map((one) => `${one.node} ${one.data}`)).toEqual([
+    'n4 serves c0',
+    'n5 serves c0',
+    'n6 serves c0',
+  ])
+
+  isWriting = false
+  await writing
+  expect(keys.length).toBeGreaterThan(10)
+  expect(await (await clientOf(['f'])).getMany(keys)).not.toContain(null)
+})
+
+test('a second cluster at the first address, with the same secret, takes no node and no client', async () => {
+  const a = await found('a')
+  const others = [await joined('b', 'a'), await joined('c', 'a')]
+  await a.says(REDUNDANT)
+  await (await clientOf(['a'])).put('key', 'real')
+  const [{ ports, clusterId, coordinators }, password] = [
+    directory('a').state,
+    readTrimmedFile(directory('a').passwordFile) ?? '',
+  ]
+  await a.end('SIGKILL')
+  await expect.poll(async () => (await command('node list', ['b'])).output).toMatch(/n1 .* down .* down/)
+
+  // The disk is lost, and the secret and the password are provisioned again.
+  rmSync(join(root, 'a'), { recursive: true })
+  mkdirSync(join(root, 'a'))
+  copyFileSync(directory('b').secretFile, directory('a').secretFile)
+  writeFileSync(directory('a').passwordFile, password, { mode: 0o600 })
+  await refused(node('a', ports), 'no token was given')
+  await found('a', ports)
+
+  const servers = ['a', 'b', 'c'].map(addressOf)
+  await expect(connect({ servers, user: 'admin', password })).rejects.toMatchObject({ code: 'OTHER_CLUSTER' })
+  expect((await command('node list', ['a', 'b', 'c'])).output).toContain('several clusters')
+  for (let i = 0; i < 10; i++) {
+    await using client = await connect({ servers, user: 'admin', password, clusterId: clusterId ?? '' })
+    expect((await client.get('key'))?.text()).toBe('real')
+  }
+  // A session begins at a random coordinator, so repeat.
+  for (let i = 0; i < 6; i++) expect((await command('node list', ['b'])).output).toMatch(/n3 .* serves c0/)
+  const { output } = await command('health', ['b'])
+  expect(output).toContain(
+    `another cluster answers at ${addressOf('a')} and 127.0.0.1:${ports['coordinator-port']}`,
+  )
+  expect(output).toContain('n1 at 127.0.0.1 is down')
+
+  // While the other node is down, a node finds only the foreign coordinator.
+  await Promise.all(others.map((run) => run.end('SIGKILL')))
+  await node('b').says('is skipped: it serves another cluster')
+  await node('c').says('is ready')
+  expect((await (await clientOf(['b', 'c'])).get('key'))?.text()).toBe('real')
+  for (const name of ['b', 'c']) expect(directory(name).state.coordinators).toEqual(coordinators)
+})

@@ -1,0 +1,75 @@
+/** The reader of a node's output goes away, or clients want all its descriptors. The node goes on. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { connect, type Socket } from 'node:net'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { clientOf, command, directory, init, node, root, useNodes } from '../support/nodes.ts'
+
+useNodes()
+
+const isLinux = process.platform === 'linux'
+
+async function droppedLines(): Promise<number> {
+  const login = Buffer.from(`admin:${readTrimmedFile(directory('a').passwordFile)}`).toString('base64')
+  const url = `http://127.0.0.1:${directory('a').state.ports['http-port']}/metrics`
+  const page = await (await fetch(url, { headers: { authorization: `Basic ${login}` } })).text()
+  return Number(/^catenary_log_lines_dropped_total (\d+)/m.exec(page)?.[1])
+}
+
+test.runIf(isLinux).each([
+  ['its reader is gone', ':'],
+  ['its disk is full', 'exec > /dev/full 2>&1'],
+])('a node serves, counts its log lines and stops cleanly if %s', async (_, setup) => {
+  await init('a').status
+  const a = node('a', { 'log-level': 'info' }, setup)
+  for (const stream of [a.child.stdout, a.child.stderr]) stream?.destroy()
+  await expect.poll(droppedLines).toBeGreaterThan(0)
+  await (await clientOf(['a'])).put('key', 'value')
+  expect(await a.end('SIGTERM')).toBe(0)
+})
+
+test('output for a reader that is stuck is dropped, and does not keep the process alive', () => {
+  const pipe = join(root, 'pipe')
+  execFileSync('mkfifo', [pipe])
+  const script = `
+    const output = await import('${join(import.meta.dirname, '../../dist/runtime/server-output.js')}')
+    for (let i = 0; i < 5000; i++) output.serverOutput().stdout.write('x'.repeat(999) + '\\n')
+    console.error(output.droppedLineCount())
+    output.exitDespiteWaitingOutput()`
+  const words = ['-c', `exec "$@" 1<> ${pipe}`, 'sh', process.execPath, '--input-type=module', '-e', script]
+  const { status, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: 60_000 })
+  expect(status).toBe(0)
+  expect(Number(stderr)).toBeGreaterThan(3000)
+})
+
+test.runIf(isLinux)(
+  'idle connections at every port leave descriptors for files and for a new node',
+  async () => {
+    await init('a').status
+    const a = node('a', {}, 'ulimit -n 256')
+    await a.says('is ready')
+    const client = await clientOf(['a'])
+    await client.put('key', 'value')
+    const login = `AUTH admin ${readTrimmedFile(directory('a').passwordFile)}\r\n`
+    const sockets: Socket[] = []
+    let replies = ''
+    for (const [name, port] of Object.entries(directory('a').state.ports))
+      for (let i = 0; i < 300; i++) {
+        const socket = connect(port, '127.0.0.1').on('error', () => {})
+        sockets.push(socket.on('data', (chunk) => (replies += chunk)))
+        await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve))
+        if (name === 'redis-port') socket.write(login)
+      }
+    try {
+      await expect.poll(() => replies).toContain('max number of clients reached')
+      // These writes fill a segment of the log, so the server has to open another one.
+      for (let i = 0; i < 80; i++) await client.put('large', Buffer.alloc(2 ** 20))
+      await node('b', { join: directory('a').token() }).says('2 of 3 copies')
+      expect((await command('get key', ['a'])).output).toBe('value\n')
+      expect(a.output).not.toContain('EMFILE')
+    } finally {
+      for (const socket of sockets) socket.destroy()
+    }
+  },
+)

@@ -1,0 +1,131 @@
+/** Runs `catenary node` as real processes, on loopback and free ports. */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect } from 'vitest'
+import { type Client, connect } from '../../client/index.ts'
+import { NODE_PORT_OPTION_NAMES, NodeDirectory, readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { readEnsembleAndRoster } from '../../launcher/node/roster.ts'
+import { withTemporarySession } from '../../launcher/node/sessions.ts'
+import { readSecretFile } from '../../runtime/security/secret.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+
+const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
+export const REDUNDANT = 'Any one node may fail'
+
+export let root = ''
+let runs: Run[] = []
+let clients: Client[] = []
+
+/** Gives each test of the calling file an empty folder, and ends its processes and clients afterwards. */
+export function useNodes(): void {
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), 'catenary-nodes-'))
+  })
+  afterEach(async () => {
+    await Promise.all(clients.map((client) => client.close()))
+    await Promise.all(runs.map((run) => run.end('SIGKILL')))
+    // A coordinator removes its lock when it has followed its node.
+    const locks = readdirSync(root).map((name) => join(root, name, 'coordinator', 'lock'))
+    await expect.poll(() => locks.filter(existsSync)).toEqual([])
+    rmSync(root, { recursive: true })
+    runs = []
+    clients = []
+  })
+}
+
+/** One run of the program. */
+export class Run {
+  output = ''
+  readonly status: Promise<number | null>
+  readonly child: ChildProcess
+
+  /** @param setup - commands of a shell, which then becomes the program. */
+  constructor(args: readonly string[], setup = ':') {
+    this.child = spawn('sh', ['-c', `${setup}; exec "$@"`, 'sh', process.execPath, PROGRAM, ...args], {
+      env: { ...process.env, XDG_CONFIG_HOME: root },
+    })
+    for (const stream of [this.child.stdout, this.child.stderr])
+      stream?.on('data', (chunk) => {
+        this.output += chunk
+      })
+    this.status = new Promise((resolve) => this.child.once('close', resolve))
+    runs.push(this)
+  }
+
+  says(text: string): Promise<void> {
+    return expect.poll(() => this.output, { timeout: 120_000 }).toContain(text)
+  }
+
+  end(signal: NodeJS.Signals): Promise<number | null> {
+    this.child.kill(signal)
+    return this.status
+  }
+}
+
+export const directory = (name: string) => new NodeDirectory(join(root, name))
+export const files = (name: string) =>
+  readdirSync(join(root, name), { recursive: true }).map((file) => {
+    return [file, statSync(join(root, name, String(file))).mtimeMs]
+  })
+
+type Options = Readonly<Record<string, string | number>>
+
+/** The options that `more` lacks are 127.0.0.1 and free ports. */
+function flagsOf(name: string, more: Options): string[] {
+  const ports = Object.fromEntries(NODE_PORT_OPTION_NAMES.map((port) => [port, 0]))
+  const options = { data: join(root, name), host: '127.0.0.1', ...ports, ...more }
+  return Object.entries(options).map(([option, value]) => `--${option}=${value}`)
+}
+
+export const node = (name: string, more: Options = {}, setup?: string): Run =>
+  new Run(['node', ...flagsOf(name, more)], setup)
+
+export const init = (name: string, more: Options = {}): Run =>
+  new Run(['node', 'init', ...flagsOf(name, more)])
+
+/** Founds a cluster, and starts its first node. Resolves when that is ready. */
+export async function found(name: string, more: Options = {}): Promise<Run> {
+  expect(await init(name, more).status).toBe(0)
+  const run = node(name, more)
+  await run.says('is ready')
+  return run
+}
+
+export const addressOf = (name: string): string =>
+  `${directory(name).state.host}:${directory(name).state.ports.port}`
+
+/** Runs a command with the cluster's secret, through these nodes. */
+export async function command(words: string, through: readonly string[]) {
+  const url = `catenary://${through.map(addressOf).join(',')}`
+  const secret = directory(through[0] ?? '').secretFile
+  const run = new Run([...words.split(' '), '--url', url, '--secret-file', secret])
+  return { status: await run.status, output: run.output }
+}
+
+export async function clientOf(names: readonly string[], tls?: { ca: string }): Promise<Client> {
+  const servers = names.map(addressOf)
+  const password = readTrimmedFile(directory('a').passwordFile) ?? ''
+  const client = await connect({ servers, user: 'admin', password, timeoutMs: 60_000, ...(tls && { tls }) })
+  clients.push(client)
+  return client
+}
+
+export const sessionAt = (name: string) => ({
+  members: directory(name).state.coordinators,
+  clusterId: directory(name).state.clusterId,
+  access: deriveZnodeAuthAndAcl(readSecretFile(directory(name).secretFile)),
+  timeoutMs: 60_000,
+})
+export const rolesAt = async (name: string) =>
+  (await withTemporarySession(sessionAt(name), readEnsembleAndRoster))?.config.rows.map(
+    ({ number, role }) => `${number} ${role}`,
+  )
+
+export async function refused(run: Run, message: string): Promise<void> {
+  expect({ status: await run.status, output: run.output }).toEqual({
+    status: 1,
+    output: expect.stringContaining(message),
+  })
+}
