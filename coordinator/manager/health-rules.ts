@@ -78,7 +78,7 @@ const couldCarry = (chain: ChainPlanningContext, member: Member): boolean =>
   chain.view.servers.get(member.server)?.holds[chain.config.chain]?.unreadable === undefined
 
 /**
- * Lets a restarted member restore the chain if the disks of all live ones hang. That is as safe as if their
+ * Lets a restarted member restore the chain if all live ones are hung or damaged. That is as safe as if their
  * sessions had ended, and has the same rules (see last-member.ts). With a weaker durability than `sync` the
  * chain waits: a power cut may have cost the restarted member writes that the others still have.
  */
@@ -86,10 +86,12 @@ const couldCarry = (chain: ChainPlanningContext, member: Member): boolean =>
 export function replaceHungMembers(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, liveServing, view } = chain
   const mayHaveMore = view.options.durability !== 'sync' && !awaitsSecondMember(config)
-  if (mayHaveMore || !liveServing.every((member) => hasHungDisk(view, member))) return null
+  const hung = liveServing.filter((member) => hasHungDisk(view, member))
+  const canAnyCarry = liveServing.some((member) => !hung.includes(member) && !isDamaged(chain, member))
+  if (mayHaveMore || hung.length === 0 || canAnyCarry) return null
   const heir = chooseRestorerForHungMembers(chain)
   if (heir === null) return null
-  const charges = liveServing.map((member) => findReplaceableHungMember(chain, heir.registration, member))
+  const charges = hung.map((member) => findReplaceableHungMember(chain, heir.registration, member))
   if (!areHeard(chain, charges)) return null
   const change = restoreChainFromMember(chain, heir)
   return { ...change, reason: `${convictAll(chain, charges)}: ${change.reason}` }

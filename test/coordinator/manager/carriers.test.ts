@@ -70,6 +70,19 @@ describe('a restarted member beside a hung one', () => {
     expect(first({ ...sketch, fenced: { n1: 0, n2: 1_000 } })).toBe('1000 ms, return: n1@2')
   })
 
+  test('takes over if the third member is damaged, which counts as the second one that is back', () => {
+    const withThird = {
+      ...sketch,
+      servers: [...sketch.servers, server('n3')],
+      chain: config(6, 'n1- n2 n3-'),
+      reports: [{ ...report('n3', 6, 'left'), damage: 'a bad row' }],
+      fenced: { n1: 0, n2: 0, n3: 0 },
+      aloneAfterMs: 300_000,
+    }
+    expect(first(withThird)).toBe('500 ms, return: n1@2')
+    expect(first({ ...withThird, fenced: { n1: 0, n2: 0, n3: 1_000 } })).toBe('1000 ms, return: n1@2')
+  })
+
   test('must first outlast its session, if the hung one cannot reach it', () => {
     const doubted = { ...sketch, health: [hung('n2', { n1: { state: 'silent', incarnation: 2 } })] }
     const state = newPlannerState()
