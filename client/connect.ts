@@ -184,7 +184,7 @@ export function surveyServers(options: ConnectOptions, timeoutMs: number) {
   })
 }
 
-/** What `connect` has done before it starts the engine. */
+/** The result of asking the servers for their maps, which `connect` does before it starts the engine. */
 interface Survey {
   /** Maps of one cluster, which servers have sent. */
   readonly maps: readonly ClusterMap[]

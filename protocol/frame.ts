@@ -10,7 +10,7 @@ export const FRAME_HEADER_BYTES = 4
  * `LIVE` stands in the place of a length, and no payload follows. It only shows that the connection works.
  */
 export const SIGN_OF_LIFE = Uint8Array.of(0x4c, 0x49, 0x56, 0x45)
-const SIGN_OF_LIFE_LENGTH = 0x4c495645
+const SIGN_OF_LIFE_LENGTH = readU32(SIGN_OF_LIFE, 0)
 /**
  * If a frame announces a payload of at most this size, the whole buffer is allocated immediately. For a
  * longer payload, the buffer grows as the bytes arrive.

@@ -5,11 +5,7 @@ import type { CoordinatorClient, CoordinatorOptions } from '../client/coordinato
 import { createNodejsSessionEnvironment } from '../client/coordinator/node-platform.ts'
 import { openCoordinatorClient } from '../client/coordinator/session-client.ts'
 import { formatAddress } from '../protocol/address.ts'
-import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from './cluster-znodes.ts'
-
-/** Returns the id that the data of the cluster's znode names, or null. */
-export const clusterIdInZnodeData = (data: Uint8Array | null): string | null =>
-  (data && clusterOptionsFromJson(new TextDecoder().decode(data))?.clusterId) ?? null
+import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from './cluster-znodes.ts'
 
 /**
  * Opens a session like `coordinator`, but first reads the cluster's id from the tree.

@@ -205,6 +205,10 @@ export const leaseFenceFromJson = (json: string): LeaseFence =>
 export const clusterOptionsFromJson = (json: string): ClusterOptions | null =>
   parseJsonWithSchema(clusterOptionsSchema, json)
 
+/** Returns the id of the cluster that the data of `/catenary/cluster` names, or null if it names none. */
+export const clusterIdInZnodeData = (data: Uint8Array | null): string | null =>
+  (data && clusterOptionsFromJson(new TextDecoder().decode(data))?.clusterId) ?? null
+
 const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   server: anyServer,
   incarnation: incarnationSchema,

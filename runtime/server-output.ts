@@ -50,7 +50,7 @@ export class LossyOutput {
 
 let outputs: { readonly stdout: LossyOutput; readonly stderr: LossyOutput } | null = null
 
-/** From the first call on, no error of either stream ends this process. */
+/** Returns the server's two outputs. From the first call on, no error of either stream ends this process. */
 export function serverOutput(): { readonly stdout: LossyOutput; readonly stderr: LossyOutput } {
   outputs ??= { stdout: new LossyOutput(process.stdout), stderr: new LossyOutput(process.stderr) }
   return outputs

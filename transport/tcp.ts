@@ -273,8 +273,8 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
  * (`EADDRINUSE`, `EACCES`).
  *
  * @example
- * const transport = await openTcpServerTransport({ self: 'n1', cluster: 'main', host: '127.0.0.1', port: 0,
- * events })
+ * const options = { self: 'n1', cluster: 'main', host: '127.0.0.1', port: 0, events }
+ * const transport = await openTcpServerTransport(options)
  */
 export async function openTcpServerTransport(
   options: TcpServerTransportOptions,

@@ -1,5 +1,7 @@
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ServerDrainMode } from '../../protocol/orders.ts'
+import { CLUSTER_ZNODE_PATHS, drainOrderPath, drainOrderToZnodeData } from '../../runtime/cluster-znodes.ts'
 
 /**
  * Writes an *order*: a znode that asks the chain manager to do something, such as to move a head. It replaces
@@ -16,4 +18,14 @@ export async function submitChainManagerOrder(
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     await client.setData(path, data)
   }
+}
+
+/** Orders a server to leave all its chains. The order stays until `catenary chain add` deletes it. */
+export async function submitDrainOrder(
+  client: CoordinatorClient,
+  server: string,
+  mode: ServerDrainMode,
+): Promise<void> {
+  await client.ensurePath(CLUSTER_ZNODE_PATHS.drain)
+  await submitChainManagerOrder(client, drainOrderPath(server), drainOrderToZnodeData(mode))
 }

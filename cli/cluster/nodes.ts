@@ -2,7 +2,8 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorInRoster } from '../../launcher/node/ensemble-step.ts'
 import { readEnsembleAndRoster, serverIdForNode } from '../../launcher/node/roster.ts'
-import { formatAddress, unbracketedHost } from '../../protocol/address.ts'
+import { formatAddress } from '../../protocol/address.ts'
+import { ensembleClientAddresses } from '../coordinators/ensemble-members.ts'
 
 export interface ClusterNode {
   /** The node's name, which is also the id of its data server. */
@@ -19,8 +20,8 @@ export async function readClusterNodes(client: CoordinatorClient): Promise<Clust
   const { config, roster } = await readEnsembleAndRoster(client)
   return roster.map((node) => {
     const { number, host, isRemoved = false } = node
-    const row = config.rows.find((one) => isCoordinatorInRoster(one, [node]))
-    const coordinator = row && formatAddress({ host: unbracketedHost(row.clientHost), port: row.clientPort })
-    return { name: serverIdForNode(number), number, host, coordinator: coordinator ?? null, isRemoved }
+    const rows = config.rows.filter((one) => isCoordinatorInRoster(one, [node]))
+    const [coordinator = null] = ensembleClientAddresses({ ...config, rows }).map(formatAddress)
+    return { name: serverIdForNode(number), number, host, coordinator, isRemoved }
   })
 }

@@ -64,9 +64,7 @@ export async function withCoordinatorSession<Result>(
       renewExpired: endless,
       ...access,
       // The check needs the ticket, too. `showTicket` reports if it is refused.
-      ...(ticket?.treeId && {
-        auth: [{ scheme: ADMIN_TICKET_AUTH_SCHEME, auth: `${ticket.user}:${ticket.password}` }],
-      }),
+      ...(ticket?.treeId && { auth: [{ scheme: ADMIN_TICKET_AUTH_SCHEME, auth: credentialsOf(ticket) }] }),
       ...(tls && { tls }),
     },
     refusalOf,
@@ -126,18 +124,18 @@ export function chooseCoordinatorLoginAndAcl({
   return ticket?.treeId ? { acl: clusterOnlyAcl(ticket.treeId) } : deriveZnodeAuthAndAcl(secret)
 }
 
+const credentialsOf = ({ user, password }: AdminTicket): string => `${user}:${password}`
+
 /** Logs in with the ticket of an admin. The ticket of another user opens nothing here, and is not sent. */
 async function showTicket(client: CoordinatorClient, ticket: AdminTicket | null): Promise<void> {
   if (!ticket?.treeId) return
-  await client
-    .addAuth(ADMIN_TICKET_AUTH_SCHEME, `${ticket.user}:${ticket.password}`)
-    .catch((error: unknown) => {
-      if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
-      throw new Error(
-        `the coordinators do not accept the user ${ticket.user}. If the password or the grants have changed, log in again. Apache ZooKeeper knows no users, and needs --secret-file`,
-        { cause: error },
-      )
-    })
+  await client.addAuth(ADMIN_TICKET_AUTH_SCHEME, credentialsOf(ticket)).catch((error: unknown) => {
+    if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
+    throw new Error(
+      `the coordinators do not accept the user ${ticket.user}. If the password or the grants have changed, log in again. Apache ZooKeeper knows no users, and needs --secret-file`,
+      { cause: error },
+    )
+  })
 }
 
 /**

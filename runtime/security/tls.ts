@@ -164,12 +164,11 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   }
 
   #warnOfExpiry(): void {
-    const days = Math.floor((Date.parse(this.#validTo) - Date.now()) / DAY_MS)
+    const { subject, validTo } = firstToExpire(chainOf(this.#pem))
+    const days = Math.floor((Date.parse(validTo) - Date.now()) / DAY_MS)
     if (days >= WARN_DAYS) return
-    const { cert } = this.#files
-    const { subject } = firstToExpire(chainOf(this.#pem))
     this.#logger.warn(
-      { cert, subject, until: this.#validTo, days },
+      { cert: this.#files.cert, subject, until: validTo, days },
       'the certificate expires soon: replace it, then SIGHUP',
     )
   }

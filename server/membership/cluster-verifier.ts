@@ -6,7 +6,11 @@
 import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  clusterIdInZnodeData,
+  clusterOptionsFromJson,
+} from '../../runtime/cluster-znodes.ts'
 import type { MembershipOptions } from './membership-ports.ts'
 
 export const COORDINATOR_ACCESS_DENIED_MESSAGE =
@@ -29,10 +33,6 @@ export interface ClusterVerifiedSession {
 }
 
 const optionsOf = ({ data }: Pick<Znode, 'data'>) => clusterOptionsFromJson(new TextDecoder().decode(data))
-
-/** Returns the cluster that `/catenary/cluster` names; null if it names none. */
-export const clusterIdInZnode = (znode: Pick<Znode, 'data'>): string | null =>
-  optionsOf(znode)?.clusterId ?? null
 
 export class ClusterIdentityVerifier {
   readonly #options: MembershipOptions
@@ -79,7 +79,7 @@ export class ClusterIdentityVerifier {
     for (;;) {
       try {
         const znode = await client.getData(CLUSTER_ZNODE_PATHS.cluster)
-        if (clusterIdInZnode(znode) === null)
+        if (clusterIdInZnodeData(znode.data) === null)
           this.#complain(
             `${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options: waiting until somebody corrects it`,
           )

@@ -1,17 +1,12 @@
 import { hasFixedMembers } from '../../../protocol/replication.ts'
 import {
-  CLUSTER_ZNODE_PATHS,
-  drainOrderPath,
-  drainOrderToZnodeData,
-} from '../../../runtime/cluster-znodes.ts'
-import {
   type ClusterMetadata,
   chainsWithServer,
   describeChainProgress,
   describeRegisteredServers,
   readClusterMetadata,
 } from '../../cluster/cluster-tree.ts'
-import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
+import { submitDrainOrder } from '../../cluster/manager-orders.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, flagOptionDefaultOn, requiredStringOption } from '../../options/option-kinds.ts'
@@ -49,12 +44,7 @@ export const drainCommand = defineCommand({
       }
       if (hasFixedMembers(tree.options.replication) && chainsWithServer(tree, server).length > 0)
         throw new Error(`the members of a quorum never change, so ${server} cannot be drained`)
-      await client.ensurePath(CLUSTER_ZNODE_PATHS.drain)
-      await submitChainManagerOrder(
-        client,
-        drainOrderPath(server),
-        drainOrderToZnodeData(force ? 'at-once' : 'once-replaced'),
-      )
+      await submitDrainOrder(client, server, force ? 'at-once' : 'once-replaced')
       if (!wait) return printToStdout(`${server} is marked to be drained`)
       await waitForClusterState(
         client,

@@ -3,13 +3,8 @@ import { markRemovedInRoster } from '../../../launcher/node/roster.ts'
 import { retryOnSessionLossOrMissingZnode } from '../../../launcher/node/sessions.ts'
 import { lastMembersOf, servingMembers } from '../../../protocol/chain-config.ts'
 import { desiredChainLength } from '../../../protocol/cluster.ts'
-import {
-  CLUSTER_ZNODE_PATHS,
-  drainOrderPath,
-  drainOrderToZnodeData,
-} from '../../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, chainsWithServer, readClusterMetadata } from '../../cluster/cluster-tree.ts'
-import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
+import { submitDrainOrder } from '../../cluster/manager-orders.ts'
 import { type ClusterNode, readClusterNodes } from '../../cluster/nodes.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
@@ -59,9 +54,7 @@ async function remove(
 
   // The order stays for ever. So the server joins no chain if it returns, before it has learnt of its
   // removal.
-  await client.ensurePath(CLUSTER_ZNODE_PATHS.drain)
-  const mode = hasReplacement(tree, name) ? 'once-replaced' : 'at-once'
-  await submitChainManagerOrder(client, drainOrderPath(name), drainOrderToZnodeData(mode))
+  await submitDrainOrder(client, name, hasReplacement(tree, name) ? 'once-replaced' : 'at-once')
   const ifInterrupted = `${name} is not removed yet: repeat the command, or undo it by \`catenary chain add ${name}\``
   await waitForClusterState(client, (now) => describeChainsLeftToDrain(now, name), ifInterrupted)
 
