@@ -1,3 +1,4 @@
+import { formatAddress } from '../../protocol/address.ts'
 import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddressAndLocation } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
@@ -113,6 +114,12 @@ export class RequestRouter {
   /** All servers that can be reached, in the order of their names. */
   get servers(): ServerId[] {
     return [...this.#addresses.keys()].sort()
+  }
+
+  /** Names a server in an error. Its address comes from the cluster, and may be one that we cannot reach. */
+  describe(server: string | null): string {
+    const address = this.#addresses.get(asServerId(server ?? ''))
+    return address?.port ? `${server} (advertised at ${formatAddress(address)})` : `${server}`
   }
 
   chainOfSlot(slot: number): ChainId | null {

@@ -461,7 +461,10 @@ function onDown(state: ClientState, peer: string, reason: string, out: ClientOut
     onTryLost(
       state,
       request,
-      { code: 'CONNECTION_LOST', message: `the connection to ${peer} was lost (${reason})` },
+      {
+        code: 'CONNECTION_LOST',
+        message: `the connection to ${state.routing.describe(peer)} was lost (${reason})`,
+      },
       out,
     )
   }
@@ -494,7 +497,12 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
   const { server, session, operation } = request
   if (server !== null) state.health.suspect(server)
   if (operation.type === 'read') session?.forgetUncommitted()
-  onTryLost(state, request, { code: 'TIMEOUT', message: `no reply from ${server}` }, out)
+  onTryLost(
+    state,
+    request,
+    { code: 'TIMEOUT', message: `no reply from ${state.routing.describe(server)}` },
+    out,
+  )
 }
 
 /**
@@ -514,7 +522,8 @@ function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutb
       out,
     )
   if (phase === 'in-flight' || lastFailure === null) {
-    const asked = server === null ? 'no server to ask was found' : `no reply from ${server}`
+    const asked =
+      server === null ? 'no server to ask was found' : `no reply from ${state.routing.describe(server)}`
     return failRequest(state, request, { code: 'TIMEOUT', message: `${asked}${limit}` }, out)
   }
   failRequest(

@@ -166,7 +166,9 @@ describe('retries', () => {
     const [sent] = driver.takeRequests()
     driver.after(500)
     expect(driver.ending(id)).toBe('TIMEOUT indefinite')
-    expect(driver.errors.get(id)?.message).toBe(`get "user:42": no reply from ${sent?.to} in 500 ms`)
+    expect(driver.errors.get(id)?.message).toBe(
+      `get "user:42": no reply from ${sent?.to} (advertised at 127.0.0.1:7001) in 500 ms`,
+    )
   })
 
   test('an answer of the wrong kind is none', () => {
