@@ -18,6 +18,7 @@ import { createProgramRunner } from '../redis/programs/program.ts'
 import { SharedProgramServices } from '../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../redis/routing/proxy-store.ts'
+import { advertisedPort, BIND_AS_ADVERTISED, type Binding, boundAddress } from '../runtime/binding.ts'
 import { createClosedConnectionLogger } from '../runtime/closed-connection-logger.ts'
 import {
   CLUSTER_ZNODE_PATHS,
@@ -61,6 +62,8 @@ interface ServerProcessOptions {
   readonly host: string
   readonly port: number
   readonly httpPort: number
+  /** Where the server listens. Default: at `host`, and at the ports of these options. */
+  readonly binding?: Binding
   /** Handlers of POST requests at the http port, by path. They get every caller, also without a login. */
   readonly posts?: Readonly<Record<string, RouteHandler>>
   readonly zone: string
@@ -106,7 +109,7 @@ interface ServerProcessOptions {
 }
 
 export interface RunningDataServer {
-  /** The ports at which it listens. A port is null if there is no such listener. */
+  /** Its ports. A port is null if there is no such listener. */
   readonly ports: { readonly native: number | null; readonly http: number; readonly redis: number | null }
   status(): DataServerStatus
   stop(): Promise<void>
@@ -140,7 +143,7 @@ async function startParts(
   options: ServerProcessOptions,
   onFailure: (error: Error) => void,
 ): Promise<RunningDataServer> {
-  const { id, logger } = options
+  const { id, logger, binding = BIND_AS_ADVERTISED } = options
   checkOptions(options)
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
@@ -175,6 +178,7 @@ async function startParts(
     programRunner: createProgramRunner(programs),
     transport: options.transport,
     listen: { host: options.host, port: options.port },
+    binding,
     ...(secret !== null && { proof: createLinkAuthentication(secret, guard.users) }),
     tls,
     certificates: guard.certificates,
@@ -195,6 +199,7 @@ async function startParts(
     server,
     cluster,
     listen: { host: options.host, port: options.httpPort },
+    binding,
     posts: options.posts,
     guard,
     tls,
@@ -209,7 +214,7 @@ async function startParts(
     memory,
     coordinators: options.coordinators,
     sessionTimeoutMs: options.sessionTimeoutMs,
-    registration: registrationOf(options, { server, http, redis, dataId: data.dataId }),
+    registration: registrationOf(options, { server, redis, dataId: data.dataId }),
     nextIncarnation: () => data.nextIncarnationAside(),
     onSession: watchersOf(guard, server, compactor),
     ports,
@@ -237,10 +242,10 @@ function checkOptions(options: ServerProcessOptions): void {
 }
 
 function registrationOf(
-  { id, host, zone, site }: ServerProcessOptions,
-  parts: Pick<Parts, 'server' | 'http' | 'redis'> & { readonly dataId: string },
+  { id, host, zone, site, binding = BIND_AS_ADVERTISED }: ServerProcessOptions,
+  parts: Pick<Parts, 'server' | 'redis'> & { readonly dataId: string },
 ): MembershipOptions['registration'] {
-  const { server, http, redis, dataId } = parts
+  const { server, redis, dataId } = parts
   return {
     server: asServerId(id),
     host,
@@ -248,9 +253,9 @@ function registrationOf(
     ...(site !== undefined && { site }),
     dataId,
     port: server.address?.port ?? 0,
-    httpPort: http.port,
-    redisPort: redis?.port ?? 0,
-    redisReplicaPort: redis?.replicaPort ?? 0,
+    httpPort: server.httpPort,
+    redisPort: advertisedPort(binding, redis?.port ?? 0),
+    redisReplicaPort: advertisedPort(binding, redis?.replicaPort ?? 0),
     get bytes() {
       const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
       return Object.fromEntries(replicas.map(({ chain, store }) => [chain, store.storedBytes]))
@@ -311,7 +316,7 @@ async function stopAll(parts: Parts): Promise<void> {
  */
 const REPLICA_PORT_OFFSET = 10_000
 
-const replicaPortFor = (port: number): number => {
+export const replicaPortFor = (port: number): number => {
   if (port === 0) return 0
   return port + REPLICA_PORT_OFFSET <= 0xffff ? port + REPLICA_PORT_OFFSET : port - REPLICA_PORT_OFFSET
 }
@@ -331,11 +336,11 @@ async function openRedis(
   },
 ): Promise<TcpRedisListener | null> {
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
-  const { transport, clusterName: cluster, site } = options
+  const { transport, clusterName: cluster, site, binding = BIND_AS_ADVERTISED } = options
   if (redisPort === null) return null
   const local = new LocalReplicaRedisStore(server)
-  // Use the host name, which is in the server's certificate and which all other processes dial.
-  const address = server.address === null ? null : { host, port: server.address.port }
+  const { address } = server
+  const replica = boundAddress(binding, { host, port: options.redisReplicaPort ?? replicaPortFor(redisPort) })
   const security = {
     ...(secret !== null && { credentials: clusterMemberCredentials(secret) }),
     ...(tls !== null && { tls: tls.dial }),
@@ -345,9 +350,8 @@ async function openRedis(
   return openRedisListener({
     programs,
     store: redisProxy ? new ProxyingRedisStore({ local, address, site, ports: programs.ports, dial }) : local,
-    host,
-    port: redisPort,
-    replicaPort: chainCount > 1 ? (options.redisReplicaPort ?? replicaPortFor(redisPort)) : null,
+    ...boundAddress(binding, { host, port: redisPort }),
+    replicaPort: chainCount > 1 ? replica.port : null,
     proxies: redisProxy,
     access: createRedisAuthenticator(guard),
     tls,

@@ -1,6 +1,8 @@
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { checkBoundPorts } from '../../runtime/binding.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { defineCommand } from '../command.ts'
+import { bindOptions, parseBindOptions } from '../options/bind-options.ts'
 import { allowInsecureBindOption, refuseInsecureBind } from '../options/open-binds.ts'
 import {
   flagOption,
@@ -28,7 +30,7 @@ export const serverCommand = defineCommand({
   options: {
     id: requiredStringOption('Name of this server, stable across restarts, for example n1'),
     data: requiredStringOption('Data directory, which no other process uses'),
-    host: stringOptionWithDefault('127.0.0.1', 'Address to listen on, under which others reach this server'),
+    host: stringOptionWithDefault('127.0.0.1', 'Advertised address, under which others reach this server'),
     port: numberOptionWithDefault(7001, 'Port for clients and for the other servers; 0 takes a free one'),
     'http-port': numberOptionWithDefault(
       8001,
@@ -43,6 +45,7 @@ export const serverCommand = defineCommand({
     'redis-proxy': flagOption(
       'Let the Redis port also answer for other servers, instead of MOVED, for clients without cluster support',
     ),
+    ...bindOptions,
     zone: stringOptionWithDefault('', 'Failure domain: a chain is spread over zones'),
     site: stringOption('Data centre or region: a chain keeps the members of one site next to each other'),
     'session-timeout': numberOption(
@@ -80,15 +83,23 @@ export const serverCommand = defineCommand({
   handler: async (args) => {
     if (args['redis-port'] === undefined)
       refuseOptionsIfGiven(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
+    const binding = parseBindOptions(args)
     await refuseInsecureBind(args, args.host, '--host')
     return runServerUntilSignal(args['log-level'], async (logger) => {
-      const { startDataServerInThisProcess } = await import('../../launcher/server-process.ts')
+      const { replicaPortFor, startDataServerInThisProcess } = await import(
+        '../../launcher/server-process.ts'
+      )
       const { replicationProtocolByName } = await import('../../replication/hosts.ts')
+      const redis = args['redis-port']
+      const redisPorts =
+        redis === undefined ? [] : [redis, args['redis-replica-port'] ?? replicaPortFor(redis)]
+      checkBoundPorts(binding, [args.port, args['http-port'], ...redisPorts])
       return startDataServerInThisProcess({
         id: args.id,
         dataPath: args.data,
         host: args.host,
         port: args.port,
+        binding,
         httpPort: args['http-port'],
         zone: args.zone,
         site: args.site,

@@ -2,6 +2,7 @@
 
 import { lookup } from 'node:dns/promises'
 import { BlockList } from 'node:net'
+import { unbracketedHost } from '../../protocol/address.ts'
 import { flagOption } from './option-kinds.ts'
 import { UsageError } from './parse-values.ts'
 
@@ -13,6 +14,7 @@ export const allowInsecureBindOption = {
 
 interface BindArguments {
   readonly insecure: boolean
+  readonly bind?: string | undefined
   readonly 'secret-file'?: string | undefined
   readonly 'tls-mutual'?: boolean | undefined
 }
@@ -31,9 +33,11 @@ LOOPBACK.addAddress('::1', 'ipv6')
  */
 export async function refuseInsecureBind(args: BindArguments, host: string, option: string): Promise<void> {
   if (args.insecure || args['secret-file'] !== undefined || args['tls-mutual'] === true) return
-  if (await isLoopback(host)) return
+  // Both addresses count, because a tunnel leads from a public host to a loopback address.
+  const isBindOpen = args.bind !== undefined && !(await isLoopback(unbracketedHost(args.bind)))
+  if (!isBindOpen && (await isLoopback(host))) return
   throw new UsageError(
-    `${option} ${host}: whoever reaches that address could read, change and delete everything. Give --secret-file FILE (\`catenary secret\` makes one), ` +
+    `${isBindOpen ? `--bind ${args.bind}` : `${option} ${host}`}: whoever reaches that address could read, change and delete everything. Give --secret-file FILE (\`catenary secret\` makes one), ` +
       'or listen on 127.0.0.1; --insecure listens there all the same',
   )
 }

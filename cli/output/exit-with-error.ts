@@ -20,6 +20,8 @@ function explain(
   if (error.code === 'EADDRINUSE') {
     return `port ${error.port} of ${error.address} is in use: choose another port, or end what listens there`
   }
+  if (error.code === 'EADDRNOTAVAIL' && 'syscall' in error && error.syscall === 'listen')
+    return `${error.address} is not an address of this machine. If it is forwarded to this one, name the local address by --bind`
   if (error.code === 'EACCES') return `permission denied: ${error.path ?? error.address ?? error.message}`
   const isOurs =
     error instanceof TypeError || error instanceof ReferenceError || error.name === 'InvariantViolation'

@@ -7,6 +7,7 @@ import type { Logger } from 'pino'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
+import { advertisedPort, BIND_AS_ADVERTISED, type Binding, boundAddress } from '../../runtime/binding.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from '../../runtime/cluster-znodes.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
 import type { CoordinatorSource } from '../../runtime/node-control-environment.ts'
@@ -44,6 +45,8 @@ interface CoordinatorProcessOptions {
   readonly dataPath: string
   readonly httpHost: string
   readonly httpPort: number
+  /** Where the process listens. Default: at the addresses of these options. */
+  readonly binding?: Binding
   readonly clusterName: string
   readonly transport: string
   readonly limits?: ZookeeperListenerSettings
@@ -71,7 +74,7 @@ interface CoordinatorProcessOptions {
 }
 
 export interface CoordinatorProcess {
-  /** The ports at which it listens. `peer` is null if the transport needs none. */
+  /** The advertised ports. `peer` is null if the transport needs none. */
   readonly ports: { readonly client: number; readonly peer: number | null; readonly http: number }
   /** The settings with which a process of this cluster opens a session. */
   readonly access: CoordinatorSecurityOptions
@@ -84,7 +87,7 @@ export interface CoordinatorProcess {
 export async function startCoordinatorProcess(
   options: CoordinatorProcessOptions,
 ): Promise<CoordinatorProcess> {
-  const { id, logger, join = null, secret = null } = options
+  const { id, logger, join = null, secret = null, binding = BIND_AS_ADVERTISED } = options
   checkClusterNodeOrSiteName('node', id)
   checkClusterNodeOrSiteName('cluster', options.clusterName)
   checkTransportName(options.transport)
@@ -102,6 +105,7 @@ export async function startCoordinatorProcess(
   const member = await startCoordinator({
     id,
     members,
+    binding,
     clusterName: options.clusterName,
     data,
     transport: options.transport,
@@ -141,20 +145,19 @@ export async function startCoordinatorProcess(
   if (options.manager !== null) manage({ options: options.manager, limits })
   const session = openUserWatchSession(guard, addresses, nodeControlPlaneEnvironment(logger, access, source))
   const http = await openHttpListener({
-    host: options.httpHost,
-    port: options.httpPort,
+    ...boundAddress(binding, { host: options.httpHost, port: options.httpPort }),
     logins: guard.logins,
     certificates: guard.certificates,
     tls,
     ...httpAnswers({ member, manager: () => manager, tls, dataPath: data.path }),
   })
-  httpPort = http.port
+  httpPort = advertisedPort(binding, http.port)
   logger.info(
     { id, client: member.clientAddress, peer: member.peerAddress, http: http.port },
     'coordinator is up',
   )
   return {
-    ports: { client: member.clientAddress.port, peer: member.peerAddress?.port ?? null, http: http.port },
+    ports: { client: member.clientAddress.port, peer: member.peerAddress?.port ?? null, http: httpPort },
     access,
     manage,
     stop: async () => {

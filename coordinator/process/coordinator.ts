@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Address, Transport } from '../../protocol/transport.ts'
+import { advertisedPort, BIND_AS_ADVERTISED, boundAddress } from '../../runtime/binding.ts'
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
@@ -116,7 +117,7 @@ class MemberHost implements Coordinator {
 
   get memberAddresses(): readonly Address[] {
     const members = this.#member === null ? [] : newestMembership(this.#member.raft.memberships).members
-    // For this coordinator itself, use the address that it really listens on. The address in the log may
+    // For this coordinator itself, use the address that it was started with. The address in the log may
     // differ, and the manager in this process must be able to connect.
     return members.flatMap((member) =>
       member.id === this.#options.id ? this.clientAddress : (parseMemberAddresses(member)?.client ?? []),
@@ -134,7 +135,7 @@ class MemberHost implements Coordinator {
 
   /** Recovers from disk, connects to the peers, and then accepts clients. */
   async start(): Promise<void> {
-    const { clientListen, tls = null, logger } = this.#options
+    const { binding = BIND_AS_ADVERTISED, tls = null, logger } = this.#options
     const own = findOwnMember(this.#options)
     const member = this.#options.data.read(() => this.#recover())
     this.#member = member
@@ -142,7 +143,8 @@ class MemberHost implements Coordinator {
     await this.#openPeers(member)
     const listener = new ZookeeperSocketServer(member.listener, logger, tls)
     this.#listener = listener
-    this.#clientAddress = await listener.listen(clientListen ?? { host: own.host, port: own.clientPort })
+    const bound = await listener.listen(boundAddress(binding, { host: own.host, port: own.clientPort }))
+    this.#clientAddress = { host: own.host, port: advertisedPort(binding, bound.port) }
     member.start()
     const { lastIndex } = member.applied
     logger.info({ client: this.#clientAddress, peer: this.#peerAddress, snapshot: lastIndex }, 'started')
@@ -186,7 +188,7 @@ class MemberHost implements Coordinator {
       id,
       clusterName,
       members,
-      peerListen,
+      binding = BIND_AS_ADVERTISED,
       transport: kind = 'tcp',
       proof,
       tls: secure = null,
@@ -198,7 +200,7 @@ class MemberHost implements Coordinator {
       transport: kind,
       self: id,
       cluster: clusterName,
-      listen: peerListen ?? { host: own.host, port: own.peerPort },
+      listen: boundAddress(binding, { host: own.host, port: own.peerPort }),
       ...proof,
       secure,
       // Only processes of the cluster may connect to the peer port, not users of the store.
@@ -216,7 +218,7 @@ class MemberHost implements Coordinator {
       },
     })
     this.#transport = transport
-    this.#peerAddress = address
+    this.#peerAddress = address && { host: own.host, port: advertisedPort(binding, address.port) }
     this.#links = new CoordinatorPeerLinks(transport, () => data.clusterId ?? '')
     for (const peer of members) {
       if (peer.id !== id) transport.setAddress(peer.id, { host: peer.host, port: peer.peerPort })

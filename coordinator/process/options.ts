@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { TicketVerdict } from '../../protocol/ticket.ts'
-import type { Address } from '../../protocol/transport.ts'
 import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
+import type { Binding } from '../../runtime/binding.ts'
 import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
@@ -127,12 +127,8 @@ export interface CoordinatorOptions extends CoordinatorMemberSettings {
   readonly clusterName: string
   /** The coordinator's data directory. The caller opens it, and closes it after `stop`. */
   readonly data: DataDirectory
-  /**
-   * The address to listen on for clients. Default: this member's host and port in `members`. Port 0 picks a
-   * free port.
-   */
-  readonly clientListen?: Address
-  readonly peerListen?: Address
+  /** Where this member listens. Default: at its host and ports in `members`. Port 0 picks a free port. */
+  readonly binding?: Binding
   /** Returns the port of this process's http listener, which `envi` reports. Default: none is reported. */
   readonly httpPort?: () => number
   /** `tcp`, or `nats://host:port`. Default: `tcp`. */

@@ -2,10 +2,12 @@
  * Runs a node's coordinator as a child process, so that the clients of the data server cannot delay it. The
  * child is started again whenever it ends, and it ends when the node does, even if the node is killed.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { DestinationStream, Logger } from 'pino'
 import { bracketedHost } from '../../protocol/address.ts'
+import type { Binding } from '../../runtime/binding.ts'
 import type { TlsFilePaths } from '../../runtime/security/tls.ts'
 import { NODEJS_MEMORY_FLAGS } from '../node-args.ts'
 import type { NodeDirectory } from './node-directory.ts'
@@ -15,6 +17,7 @@ import { coordinatorClientAddresses } from './sessions.ts'
 export interface CoordinatorChildProcessOptions {
   /** The script of the program `catenary`. */
   readonly program: string
+  readonly binding: Binding
   readonly tls: TlsFilePaths | null
   readonly formerSecretFile: string | null
   readonly logger: Logger
@@ -94,7 +97,13 @@ export class CoordinatorChildProcess {
 
   #arguments(): string[] {
     const { state, coordinatorPath, secretFile } = this.#directory
-    const { tls, formerSecretFile, logger } = this.#options
+    const { tls, formerSecretFile, binding, logger } = this.#options
+    const own = [
+      state.ports['coordinator-port'],
+      state.ports['peer-port'],
+      state.ports['coordinator-http-port'],
+    ]
+    const pairs = [...binding.ports].filter(([port]) => own.includes(port)).map((pair) => pair.join(':'))
     const options = {
       id: coordinatorIdForNode(state.number ?? 0),
       data: coordinatorPath,
@@ -105,6 +114,8 @@ export class CoordinatorChildProcess {
       join:
         state.coordinator === 'founding' ? null : coordinatorClientAddresses(state.coordinators).join(','),
       'http-port': state.ports['coordinator-http-port'],
+      bind: binding.host,
+      'bind-ports': pairs.join(',') || null,
       // The first node serves at once, and does not wait for more servers.
       'gather-time': 0,
       'secret-file': secretFile,

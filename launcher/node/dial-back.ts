@@ -3,12 +3,14 @@
  * ports for a moment. A node of the cluster connects and sends a challenge, which only the new node can
  * answer. So another program that listens at that address does not pass.
  */
+
 import { randomBytes } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
 import { BlockList, createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { formatAddress } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
+import { type Binding, boundAddress } from '../../runtime/binding.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import { listen } from '../../transport/listen.ts'
@@ -21,16 +23,34 @@ const CONNECTIONS_MAX = 64
 /** The ports that other processes of the cluster connect to. A firewall may close the rest. */
 const DIALLED = ['port', 'http-port', 'coordinator-port', 'peer-port'] as const
 
+/** Where a node is reached, and where it listens. */
+export interface NodeListeners {
+  readonly host: string
+  readonly ports: NodePorts
+  readonly binding: Binding
+  readonly tls: ProcessTlsCertificates | null
+}
+
+/**
+ * Checks that the node reaches itself at its advertised address. It dials its own coordinator there.
+ * @throws if it does not, or cannot listen.
+ */
+export async function checkNodeReachesItself(listeners: NodeListeners): Promise<void> {
+  const problem = await withPortsListening(listeners, (own) => whyJoiningNodeUnreachable(own, listeners.tls))
+  if (problem === null) return
+  const { host, ports } = listeners.binding
+  const advice = '. That port must be forwarded to this node, also for connections from this machine'
+  throw new Error(
+    `this node cannot reach itself at ${problem}${host === null && ports.size === 0 ? '' : advice}`,
+  )
+}
+
 /**
  * Listens on the node's ports while `work` runs.
- * @throws if a port is in use, or `host` is not an address of this machine.
+ * @throws if a port is in use, or the address to listen on is not one of this machine.
  */
 export async function withPortsListening<Result>(
-  {
-    host,
-    ports,
-    tls,
-  }: { readonly host: string; readonly ports: NodePorts; readonly tls: ProcessTlsCertificates | null },
+  { host, ports, binding, tls }: NodeListeners,
   work: (application: JoinRequestPayload) => Promise<Result>,
 ): Promise<Result> {
   const [challenge, answer] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')]
@@ -48,9 +68,9 @@ export async function withPortsListening<Result>(
       server.on('connection', (socket: Socket) => {
         sockets.add(socket.once('close', () => sockets.delete(socket)))
       })
-      const address = { host, port: ports[name] }
+      const address = boundAddress(binding, { host, port: ports[name] })
       await listen(server, address, () => {}).catch((error: NodeJS.ErrnoException) => {
-        throw new Error(listenProblem(error, address, name), { cause: error })
+        throw new Error(listenProblem(error, address, name, binding), { cause: error })
       })
       servers.push(server)
     }
@@ -62,12 +82,19 @@ export async function withPortsListening<Result>(
   }
 }
 
-function listenProblem({ code, message }: NodeJS.ErrnoException, address: Address, option: string): string {
+function listenProblem(
+  { code, message }: NodeJS.ErrnoException,
+  address: Address,
+  option: string,
+  binding: Binding,
+): string {
   if (code === 'EADDRINUSE')
     return `${formatAddress(address)} is in use. If another node runs there, give this one another --host; otherwise choose another --${option}`
+  if (code === 'EADDRNOTAVAIL' && binding.host !== null)
+    return `--bind ${address.host} is not an address of this machine. 0.0.0.0 stands for all of them`
   if (code === 'EADDRNOTAVAIL')
-    return `--host ${address.host} is not an address of this machine. Give the address under which the other nodes reach it`
-  return `cannot listen on ${formatAddress(address)} (--host, --${option}): ${message}`
+    return `--host ${address.host} is not an address of this machine. Give the address under which the other nodes reach it. If that one is forwarded to this machine, add --bind 0.0.0.0`
+  return `cannot listen on ${formatAddress(address)} (${binding.host === null ? '--host' : '--bind'}, --${option}): ${message}`
 }
 
 /**

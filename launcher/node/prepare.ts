@@ -2,23 +2,24 @@
  * Prepares a node's directory: for the first node, for one that joins, or for a restart. Every check comes
  * before the first write, so an error leaves both the directory and the cluster as they were.
  */
+
 import { randomBytes, randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
+import { type Binding, checkBoundPorts } from '../../runtime/binding.ts'
 import { ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
 import { findFreePorts } from '../free-ports.ts'
 import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
-import { classifyHost, whyJoiningNodeUnreachable, withPortsListening } from './dial-back.ts'
+import { checkNodeReachesItself, classifyHost, type NodeListeners, withPortsListening } from './dial-back.ts'
 import { hasPortConflictWithNode } from './ensemble-step.ts'
 import {
   DEFAULT_NODE_PORTS,
   NODE_PORT_OPTION_NAMES,
   type NodeDirectory,
   type NodePorts,
-  type PersistedNodeState,
   readTrimmedFile,
 } from './node-directory.ts'
 import { coordinatorIdForNode, readEnsembleAndRoster, serverIdForNode } from './roster.ts'
@@ -31,6 +32,7 @@ export interface NodeAddressOptions {
    * The ports that were given. 0 takes a free one. The others are those of the last start, or the defaults.
    */
   readonly ports: { readonly [Name in keyof NodePorts]?: number | undefined }
+  readonly binding: Binding
 }
 
 export interface NodeSetupOptions extends NodeAddressOptions {
@@ -41,8 +43,6 @@ export interface NodeSetupOptions extends NodeAddressOptions {
   /** Prints text for people. */
   readonly say: (text: string) => void
 }
-
-type Listening = Pick<PersistedNodeState, 'host' | 'ports'> & { readonly tls: ProcessTlsCertificates | null }
 
 const COORDINATORS_MS = 15_000
 const WAIT_MS = 500
@@ -64,10 +64,12 @@ async function checkNewNode(
   directory: NodeDirectory,
   options: NodeAddressOptions,
   tls: ProcessTlsCertificates | null,
-): Promise<Listening> {
+): Promise<NodeListeners> {
   directory.checkEmpty()
   await checkHost(options.host)
-  return { host: options.host, ports: await newPorts(options), tls }
+  const ports = await newPorts(options)
+  checkBoundPorts(options.binding, Object.values(ports))
+  return { host: options.host, ports, binding: options.binding, tls }
 }
 
 /** A node whose disk was lost looks like a first one. So only `catenary node init` founds a cluster. */
@@ -148,6 +150,7 @@ function reopen(
   checkTokenFile(options, state.cluster)
   const ports = { ...state.ports }
   for (const name of NODE_PORT_OPTION_NAMES) ports[name] = options.ports[name] || ports[name]
+  checkBoundPorts(options.binding, Object.values(ports))
   // The ensemble's log has these three, and the other coordinators dial them.
   const fixed = [
     ['host', state.host, options.host],
@@ -183,7 +186,7 @@ async function newPorts({ ports: given }: NodeAddressOptions): Promise<NodePorts
   return ports
 }
 
-const newState = ({ host, ports, tls }: Listening) =>
+const newState = ({ host, ports, tls }: NodeListeners) =>
   ({
     format: DIRECTORY_FORMAT_VERSION,
     id: randomUUID(),
@@ -194,12 +197,9 @@ const newState = ({ host, ports, tls }: Listening) =>
     isRemoved: false,
   }) as const
 
-async function found(directory: NodeDirectory, listening: Listening): Promise<void> {
-  const { host, ports, tls } = listening
-  const problem = await withPortsListening(listening, (application) =>
-    whyJoiningNodeUnreachable(application, tls),
-  )
-  if (problem !== null) throw new Error(`this node cannot reach itself at ${problem}`)
+async function found(directory: NodeDirectory, listening: NodeListeners): Promise<void> {
+  const { host, ports } = listening
+  await checkNodeReachesItself(listening)
   const kept = readTrimmedFile(directory.secretFile)
   if (kept !== null) readSecretFile(directory.secretFile)
   const own = {
@@ -225,11 +225,16 @@ async function found(directory: NodeDirectory, listening: Listening): Promise<vo
   )
 }
 
-async function joinCluster(directory: NodeDirectory, token: JoinToken, listening: Listening): Promise<void> {
+async function joinCluster(
+  directory: NodeDirectory,
+  token: JoinToken,
+  listening: NodeListeners,
+): Promise<void> {
   const { tls } = listening
   const { secret, clusterId, coordinators } = await withPortsListening(listening, (application) =>
     askToJoinCluster(token, application, tls),
   )
+  await checkNodeReachesItself(listening)
   if ((readTrimmedFile(directory.secretFile) ?? secret) !== secret)
     throw new Error(`${directory.secretFile} is the secret of another cluster. Name another directory`)
   const access = {

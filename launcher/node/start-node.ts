@@ -3,7 +3,6 @@
 import { isIP } from 'node:net'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { unbracketedHost } from '../../protocol/address.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
@@ -49,13 +48,12 @@ interface NodeOptions extends NodeSetupOptions, CoordinatorChildProcessOptions {
  * @throws if the node cannot start. The caller must then end the process, which also ends the coordinator.
  */
 export async function startNode(options: NodeOptions): Promise<{ stop(): Promise<void> }> {
-  const { logger, say, site } = options
-  const host = unbracketedHost(options.host)
+  const { logger, say, site, host, binding } = options
   if (site !== undefined) checkClusterNodeOrSiteName('site', site)
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
   const tls = ProcessTlsCertificates.of(options.tls, logger)
   const directory = new NodeDirectory(options.dataPath)
-  await prepareNodeDirectory(directory, { ...options, host }, tls)
+  await prepareNodeDirectory(directory, options, tls)
 
   const isLoopback = (await classifyHost(host)) === 'loopback'
   if (isLoopback && isIP(host) === 0 && host !== 'localhost')
@@ -98,6 +96,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     id: serverIdForNode(number),
     dataPath: directory.serverPath,
     host,
+    binding,
     port: ports.port,
     httpPort: ports['http-port'],
     posts: { [JOIN_HTTP_PATH]: admission },

@@ -8,6 +8,7 @@ import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId, asServerId, type ChainId } from '../../protocol/ids.ts'
 import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { Address } from '../../protocol/transport.ts'
+import { advertisedPort, BIND_AS_ADVERTISED, type Binding, boundAddress } from '../../runtime/binding.ts'
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { residentBytes } from '../../runtime/resident-bytes.ts'
@@ -41,7 +42,9 @@ interface OpenDataServerOptions extends DataServerOptions {
   readonly store?: { readonly batchDelayMs: number }
   readonly clusterName: string
   readonly transport: string
+  /** The address that others dial. The server listens there, unless `binding` says otherwise. */
   readonly listen: Address
+  readonly binding?: Binding
   /** The authentication for both sides of a native connection. Default: none. */
   readonly proof?: LinkAuthentication
   /** TLS of native connections over tcp. Default: null, none. */
@@ -65,6 +68,7 @@ const LINK_LINES_PER_SECOND = 1
 /** Recovers the server's data from the disk, then listens. */
 export async function openDataServer(options: OpenDataServerOptions): Promise<DataServer> {
   const { id, transport, clusterName, listen, proof, tls: secure = null, certificates, logger } = options
+  const { binding = BIND_AS_ADVERTISED } = options
   const sent = { messages: 0, payloads: 0, bytes: 0 }
   const { logLagBytes = sharesOfReserve(options).segmentBytes } = options
   const server = options.data.read(
@@ -85,7 +89,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
     transport,
     self: id,
     cluster: clusterName,
-    listen,
+    listen: boundAddress(binding, listen),
     ...proof,
     secure,
     ...(certificates !== undefined && { certificates }),
@@ -101,7 +105,8 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
       ),
     },
   })
-  server.listen(createMessageSender(opened.transport, sent, notSent, options.clusterId), opened.address)
+  const address = opened.address && { host: listen.host, port: advertisedPort(binding, opened.address.port) }
+  server.listen(createMessageSender(opened.transport, sent, notSent, options.clusterId), address)
   return server
 }
 

@@ -1,7 +1,9 @@
 /** Opens a data server's http listener, for health, readiness, metrics and backups. */
+
 import type { Logger } from 'pino'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { Address } from '../../protocol/transport.ts'
+import { advertisedPort, type Binding, boundAddress } from '../../runtime/binding.ts'
 import { type HttpListener, openHttpListener, type RouteHandler } from '../../runtime/http/listener.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
 import type { AccessControl } from '../../runtime/security/access-control.ts'
@@ -16,15 +18,16 @@ export async function openServerHttpListener(options: {
   readonly server: DataServer
   readonly cluster: ClusterOptions
   readonly listen: Address
+  readonly binding: Binding
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
   readonly guard: Pick<AccessControl, 'logins' | 'certificates'>
   readonly tls: ProcessTlsCertificates | null
   readonly syncTimes: LatencyHistogram
   readonly logger: Logger
 }): Promise<HttpListener> {
-  const { server, cluster, listen, guard, tls, syncTimes, logger } = options
+  const { server, cluster, listen, binding, guard, tls, syncTimes, logger } = options
   const http = await openHttpListener({
-    ...listen,
+    ...boundAddress(binding, listen),
     logins: guard.logins,
     certificates: guard.certificates,
     tls,
@@ -45,6 +48,6 @@ export async function openServerHttpListener(options: {
       ...slotUsageRoutes(server),
     },
   })
-  server.httpPort = http.port
+  server.httpPort = advertisedPort(binding, http.port)
   return http
 }

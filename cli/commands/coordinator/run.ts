@@ -8,8 +8,10 @@ import {
   FOUR_LETTER_WORDS,
 } from '../../../coordinator/zookeeper/four-letter-words.ts'
 import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/frames.ts'
+import { checkBoundPorts } from '../../../runtime/binding.ts'
 import { defineCommand } from '../../command.ts'
 import { parseEnsembleMembers } from '../../coordinators/ensemble-members.ts'
+import { bindOptions, parseBindOptions } from '../../options/bind-options.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
 import { allowInsecureBindOption, refuseInsecureBind } from '../../options/open-binds.ts'
 import {
@@ -51,6 +53,7 @@ const options = {
     9001,
     'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one',
   ),
+  ...bindOptions,
   'tick-time': numberOptionWithDefault(
     500,
     'ZooKeeper’s tickTime in milliseconds. A session timeout has at least 2 ticks',
@@ -119,7 +122,10 @@ export const runCoordinatorCommand = defineCommand({
       )
     const manager = args.manager ? parseNewClusterOptions(args) : null
     const members = parseEnsembleMembers(args.members, '--members')
-    const host = members.find((member) => member.id === args.id)?.host ?? '127.0.0.1'
+    const own = members.find((member) => member.id === args.id)
+    const host = own?.host ?? '127.0.0.1'
+    const binding = parseBindOptions(args)
+    if (own !== undefined) checkBoundPorts(binding, [own.peerPort, own.clientPort, args['http-port']])
     await refuseInsecureBind(args, host, '--members: the host of this one,')
     return runServerUntilSignal(args['log-level'], async (logger) => {
       const { startCoordinatorProcess } = await import('../../../coordinator/process/coordinator-process.ts')
@@ -128,6 +134,7 @@ export const runCoordinatorCommand = defineCommand({
         id: args.id,
         members,
         dataPath: args.data,
+        binding,
         httpHost: host,
         httpPort: args['http-port'],
         clusterName: args.cluster,

@@ -1,10 +1,13 @@
 /** The options that say where a node keeps its data and listens. */
+import type { InferredOptionTypes } from 'yargs'
 import {
   DEFAULT_NODE_PORTS,
   NODE_PORT_OPTION_NAMES,
   type NodePorts,
 } from '../../../launcher/node/node-directory.ts'
 import type { NodeAddressOptions } from '../../../launcher/node/prepare.ts'
+import { unbracketedHost } from '../../../protocol/address.ts'
+import { bindOptions, parseBindOptions } from '../../options/bind-options.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
 import { numberOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
@@ -19,7 +22,7 @@ const port = (name: keyof NodePorts, describe: string) =>
 export const nodeAddressOptions = {
   data: requiredStringOption('Data directory: empty for a new node'),
   host: requiredStringOption(
-    'Address or name under which other machines reach this one; it cannot change later',
+    'Advertised address or name, under which other machines and clients reach this one',
   ),
   port: port('port', 'Port for clients and for the other servers'),
   'http-port': port('http-port', 'Port of /readyz, /metrics and /status, and for nodes that join'),
@@ -27,10 +30,14 @@ export const nodeAddressOptions = {
   'coordinator-port': port('coordinator-port', 'Port for clients of the coordinator'),
   'peer-port': port('peer-port', 'Port for the other coordinators'),
   'coordinator-http-port': port('coordinator-http-port', 'Port of the coordinator’s /metrics and /status'),
+  ...bindOptions,
 } as const
 
 /** @throws {UsageError} */
-export function checkNodeAddressOptions(args: NodeAddressOptions['ports'] & { readonly data: string }): void {
+export function parseNodeAddressOptions(
+  args: InferredOptionTypes<typeof nodeAddressOptions>,
+): NodeAddressOptions {
   if (args.data === '') throw new UsageError('--data: name a directory')
   for (const name of NODE_PORT_OPTION_NAMES) requireIntegerInRange(args[name] ?? 0, `--${name}`, 0, 65_535)
+  return { host: unbracketedHost(args.host), ports: args, binding: parseBindOptions(args) }
 }

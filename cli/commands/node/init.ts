@@ -1,12 +1,11 @@
 import { pino } from 'pino'
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
 import { foundCluster } from '../../../launcher/node/prepare.ts'
-import { unbracketedHost } from '../../../protocol/address.ts'
 import { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
 import { defineCommand } from '../../command.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { printToStderr, printToStdout } from '../../output/print.ts'
-import { checkNodeAddressOptions, nodeAddressOptions } from './address-options.ts'
+import { nodeAddressOptions, parseNodeAddressOptions } from './address-options.ts'
 
 export const initNodeCommand = defineCommand({
   command: 'init',
@@ -18,10 +17,10 @@ export const initNodeCommand = defineCommand({
   epilogue:
     'Never put this into a service or a start script: after a lost disk, it would found a second cluster.',
   handler: async (args) => {
-    checkNodeAddressOptions(args)
+    const address = parseNodeAddressOptions(args)
     const tls = ProcessTlsCertificates.of(parseServerTlsOptions(args), pino({ level: 'silent' }))
     const directory = new NodeDirectory(args.data)
-    await foundCluster(directory, { host: unbracketedHost(args.host), ports: args }, tls)
+    await foundCluster(directory, address, tls)
     directory.close()
     printToStderr(
       `A new cluster is founded in ${directory.path}. Start its first node with the same options,`,

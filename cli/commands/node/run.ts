@@ -8,7 +8,7 @@ import { logLevelOption } from '../../options/shared-options.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { createPrettyLogStream } from '../../output/readable-log.ts'
 import { runServerUntilSignal } from '../../run-until-signal.ts'
-import { checkNodeAddressOptions, nodeAddressOptions } from './address-options.ts'
+import { nodeAddressOptions, parseNodeAddressOptions } from './address-options.ts'
 
 export const runNodeCommand = defineCommand({
   command: 'run',
@@ -36,12 +36,12 @@ export const runNodeCommand = defineCommand({
   examples: {
     '$0 node run --data ./data --host 10.0.0.1': 'the same as without the word run',
   },
-  epilogue: 'Port 0 takes a free port. A node remembers its ports.',
+  epilogue: 'Port 0 takes a free port. A node remembers its ports, but not --bind and --bind-ports.',
   handler: async (args) => {
     const { join: token, 'join-file': file, 'token-file': tokenFile = null, 'log-level': level } = args
     if (token !== undefined && file !== undefined)
       throw new UsageError('give --join or --join-file, not both')
-    checkNodeAddressOptions(args)
+    const address = parseNodeAddressOptions(args)
     if (tokenFile !== null) checkWritable(tokenFile, args.data)
     const tls = parseServerTlsOptions(args)
     const { stdout, stderr } = serverOutput()
@@ -51,8 +51,7 @@ export const runNodeCommand = defineCommand({
       const { startNode } = await import('../../../launcher/node/start-node.ts')
       return startNode({
         dataPath: args.data,
-        host: args.host,
-        ports: args,
+        ...address,
         join: token === undefined ? fromFile : { token },
         tokenFile,
         zone: args.zone,

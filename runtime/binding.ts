@@ -1,0 +1,35 @@
+/**
+ * A process advertises the host and the ports that others dial. Behind NAT, `docker -p` or a tunnel, it
+ * listens somewhere else. Only the code that opens a listener knows where.
+ */
+import type { Address } from '../protocol/transport.ts'
+
+export interface Binding {
+  /** The address to listen on. Null means the advertised host. */
+  readonly host: string | null
+  /** The ports to listen on, by the advertised ports. No port is named twice. The others are not changed. */
+  readonly ports: ReadonlyMap<number, number>
+}
+
+export const BIND_AS_ADVERTISED: Binding = { host: null, ports: new Map() }
+
+export const boundAddress = (binding: Binding, { host, port }: Address): Address => ({
+  host: binding.host ?? host,
+  port: binding.ports.get(port) ?? port,
+})
+
+/** Returns the port that others dial to reach a listener, which may have taken a free port. */
+export const advertisedPort = ({ ports }: Binding, boundPort: number): number =>
+  [...ports].find(([, bound]) => bound === boundPort)?.[0] ?? boundPort
+
+/** @throws if the binding names a port that the process does not advertise, or two listeners share a port. */
+export function checkBoundPorts({ ports }: Binding, advertised: readonly number[]): void {
+  for (const [port, bound] of ports) {
+    if (!advertised.includes(port))
+      throw new Error(
+        `--bind-ports ${port}:${bound}: ${port} is none of the advertised ports, ${advertised.join(', ')}. Those are set by options such as --port, and come first in each pair`,
+      )
+    if (advertised.includes(bound) && !ports.has(bound))
+      throw new Error(`--bind-ports ${port}:${bound}: another listener of this process has port ${bound}`)
+  }
+}

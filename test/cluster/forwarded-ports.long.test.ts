@@ -1,0 +1,113 @@
+/** Processes that others reach only through forwarded ports, as behind NAT, `docker -p` or a tunnel. */
+import { once } from 'node:events'
+import { createServer, connect as dial, type Socket } from 'node:net'
+import { join } from 'node:path'
+import { Redis } from 'ioredis'
+import { expect, onTestFinished, test } from 'vitest'
+import { findFreePorts } from '../../launcher/free-ports.ts'
+import { NODE_PORT_OPTION_NAMES, readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import {
+  addressOf,
+  clientOf,
+  command,
+  directory,
+  found,
+  init,
+  node,
+  REDUNDANT,
+  Run,
+  refused,
+  root,
+  useNodes,
+} from '../support/nodes.ts'
+
+useNodes()
+
+const INSIDE = '127.0.2.1'
+
+/** Forwards free ports of `host` to other ports of `INSIDE`. A port in `silent` accepts, and passes nothing on. */
+async function forwardPorts(host: string, count: number) {
+  const free = await findFreePorts(2 * count)
+  const [advertised, bound] = [free.slice(0, count), free.slice(count)]
+  const silent = new Set<number>()
+  for (const [i, port] of advertised.entries()) {
+    const server = createServer((outer: Socket) => {
+      outer.on('error', () => {})
+      if (silent.has(port)) return
+      const inner = dial(bound[i] ?? 0, INSIDE).on('error', () => {})
+      outer.on('close', () => inner.destroy()).pipe(inner)
+      inner.on('close', () => outer.destroySoon()).pipe(outer)
+    })
+    await once(server.listen(port, host), 'listening')
+    onTestFinished(() => void server.close())
+  }
+  return { advertised, bound, silent, pairs: advertised.map((port, i) => `${port}:${bound[i]}`) }
+}
+
+async function forwardedNode(host: string) {
+  const ports = await forwardPorts(host, NODE_PORT_OPTION_NAMES.length)
+  const named = Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name, i) => [name, ports.advertised[i] ?? 0]))
+  return { ...ports, options: { host, ...named, bind: INSIDE, 'bind-ports': ports.pairs.join(',') } }
+}
+
+test('nodes behind forwarded ports form a cluster, and an error names the advertised address', async () => {
+  const [a, b] = [await forwardedNode('127.0.1.1'), await forwardedNode('127.0.1.2')]
+  await refused(init('a', { host: '192.0.2.1' }), 'add --bind 0.0.0.0')
+  await refused(init('a', { host: '127.0.1.9', bind: INSIDE }), 'cannot reach itself at 127.0.1.9:')
+  await refused(init('a', { ...a.options, 'bind-ports': '1:2' }), '1 is none of the advertised ports')
+  const first = await found('a', a.options)
+  const token = directory('a').token()
+  await node('b', { ...b.options, join: token }).says('is ready')
+  await node('c', { join: token }).says(REDUNDANT)
+
+  await (await clientOf(['b'])).put('key', 'value')
+  const password = readTrimmedFile(directory('a').passwordFile) ?? ''
+  const redis = new Redis(directory('b').state.ports['redis-port'], '127.0.1.2', {
+    username: 'admin',
+    password,
+  })
+  expect(await redis.set('other', 'value')).toBe('OK')
+  redis.disconnect()
+  await expect.poll(async () => (await command('health', ['a'])).output).toContain('all is well')
+  expect(await command(`backup ${join(root, 'backup')}`, ['a'])).toMatchObject({ status: 0 })
+  for (const words of ['health --json', 'status --json', 'coordinator list'])
+    expect((await command(words, ['a'])).output).not.toContain(INSIDE)
+
+  // The client comes in through another node, and cannot reach the head.
+  a.silent.add(a.advertised[0] ?? 0)
+  expect((await command('put key value --timeout 5s', ['c'])).output).toContain(
+    `n1 (advertised at ${addressOf('a')})`,
+  )
+  await first.end('SIGKILL')
+  expect((await (await clientOf(['b'])).get('key'))?.text()).toBe('value')
+})
+
+test('a separate coordinator and server advertise forwarded ports, also to clients of Redis Cluster', async () => {
+  const host = '127.0.1.1'
+  const { advertised, pairs } = await forwardPorts(host, 4)
+  const [peer, client, port, redisPort = 0] = advertised
+  const common = (name: string) => [`--id=${name}`, `--data=${join(root, name)}`, '--http-port=0']
+  await new Run(['server', ...common('n1'), '--bind=0.0.0.0']).says('--bind 0.0.0.0: whoever reaches')
+  new Run([
+    'coordinator',
+    ...common('coordinator-1'),
+    `--members=coordinator-1=${host}:${peer}:${client}`,
+    '--replicas=1',
+    `--bind=${INSIDE}`,
+    `--bind-ports=${pairs.slice(0, 2)}`,
+  ])
+  await new Run([
+    'server',
+    ...common('n1'),
+    `--coordinator=${host}:${client}`,
+    `--host=${host}`,
+    `--port=${port}`,
+    `--redis-port=${redisPort}`,
+    `--bind=${INSIDE}`,
+    `--bind-ports=${pairs.slice(2)}`,
+  ]).says('registered')
+  expect(await new Run(['put', 'key', 'value', `--url=catenary://${host}:${port}`]).status).toBe(0)
+  const redis = new Redis(redisPort, host)
+  onTestFinished(() => redis.disconnect())
+  expect((await redis.cluster('SLOTS'))[0]?.[2]?.slice(0, 2)).toEqual([host, redisPort])
+})
