@@ -42,3 +42,10 @@ export async function runServerUntilSignal(
   await running.stop()
   exitDespiteWaitingOutput()
 }
+
+/** Stops the running server cleanly, as a signal does, but with an error message and exit status 1. */
+export function stopServerWithError(message: string): void {
+  serverOutput().stderr.write(`catenary: ${message}\n`)
+  process.exitCode = 1
+  process.kill(process.pid, 'SIGTERM')
+}

@@ -19,6 +19,7 @@ import { SharedProgramServices } from '../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../redis/routing/proxy-store.ts'
 import { advertisedPort, BIND_AS_ADVERTISED, type Binding, boundAddress } from '../runtime/binding.ts'
+import { answerCloneChallenges, findRunningOriginal } from '../runtime/clone-znodes.ts'
 import { createClosedConnectionLogger } from '../runtime/closed-connection-logger.ts'
 import {
   CLUSTER_ZNODE_PATHS,
@@ -28,7 +29,11 @@ import {
 import type { ControlPlaneEnvironment } from '../runtime/control-environment.ts'
 import type { HttpListener, RouteHandler } from '../runtime/http/listener.ts'
 import { LatencyHistogram } from '../runtime/latency.ts'
-import { type CoordinatorSource, nodeControlPlaneEnvironment } from '../runtime/node-control-environment.ts'
+import {
+  type CoordinatorSource,
+  nodeControlPlaneEnvironment,
+  ownClusterSource,
+} from '../runtime/node-control-environment.ts'
 import { type AccessControl, createAccessControl } from '../runtime/security/access-control.ts'
 import {
   clusterMemberCredentials,
@@ -38,6 +43,7 @@ import {
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import { ProcessTlsCertificates, type TlsFilePaths } from '../runtime/security/tls.ts'
 import { type DataDirectory, openDataDirectory } from '../runtime/storage/data-directory.ts'
+import { checkIsNoClone, directoryCopyId, markAsClone } from '../runtime/storage/directory-copies.ts'
 import { RestartWithRoom } from '../runtime/storage/restart-with-room.ts'
 import { Compactor } from '../server/compaction/compactor.ts'
 import type { DataServer } from '../server/data-server.ts'
@@ -104,6 +110,8 @@ interface ServerProcessOptions {
   /** Version of this program, which the listeners report. */
   readonly version?: string
   readonly logger: Logger
+  /** Asks the caller to stop the server, because it is a clone. It has not registered, and never will. */
+  readonly onClone?: (message: string) => void
   /** Returns the code of the replication protocol that the cluster's options name. */
   readonly protocolNamed: (name: ReplicationProtocolName) => ReplicationProtocol
 }
@@ -145,13 +153,16 @@ async function startParts(
 ): Promise<RunningDataServer> {
   const { id, logger, binding = BIND_AS_ADVERTISED } = options
   checkOptions(options)
+  checkIsNoClone(options.dataPath)
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
   const tls = ProcessTlsCertificates.of(options.tls ?? null, logger)
   const guard = createAccessControl({ secret, tls, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
-  const ports = nodeControlPlaneEnvironment(logger, access, options.coordinatorSource)
+  const source =
+    options.coordinatorSource ?? ownClusterSource(options.coordinators, () => data.clusterId, logger)
+  const ports = nodeControlPlaneEnvironment(logger, access, source)
   const { cluster, memory } = await findCluster(options, ports, data)
   const { durability, replication } = cluster
   const maySetAside = options.protocolNamed(replication).rebuildsDamagedMembers === true
@@ -208,15 +219,27 @@ async function startParts(
   })
   const redis = await openRedis(options, server, cluster.chainCount, { guard, tls, programs })
   const compactor = new Compactor(server)
+  const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
+  const watch = watchersOf(guard, server, compactor)
   membership = new ClusterMembershipAgent({
     server,
     clusterId: cluster.clusterId,
     memory,
     coordinators: options.coordinators,
     sessionTimeoutMs: options.sessionTimeoutMs,
-    registration: registrationOf(options, { server, redis, dataId: data.dataId }),
+    registration: registrationOf(options, { server, redis, dataId: data.dataId, copyId: copy.copyId }),
     nextIncarnation: () => data.nextIncarnationAside(),
-    onSession: watchersOf(guard, server, compactor),
+    onSession: (session) => {
+      watch(session)
+      answerCloneChallenges(session, copy, (host) => logger.warn(`a clone of ${id} at ${host} was refused`))
+    },
+    onOtherCopy: async (session) => {
+      const original = await findRunningOriginal(session, copy)
+      if (original === null) return
+      const message = markAsClone(data.path, original)
+      await membership?.abandon()
+      options.onClone?.(message)
+    },
     ports,
   })
   memory.onOptions = (changed) => server.durability.follow(changed)
@@ -243,15 +266,16 @@ function checkOptions(options: ServerProcessOptions): void {
 
 function registrationOf(
   { id, host, zone, site, binding = BIND_AS_ADVERTISED }: ServerProcessOptions,
-  parts: Pick<Parts, 'server' | 'redis'> & { readonly dataId: string },
+  parts: Pick<Parts, 'server' | 'redis'> & { readonly dataId: string; readonly copyId: string },
 ): MembershipOptions['registration'] {
-  const { server, redis, dataId } = parts
+  const { server, redis, dataId, copyId } = parts
   return {
     server: asServerId(id),
     host,
     zone,
     ...(site !== undefined && { site }),
     dataId,
+    copyId,
     port: server.address?.port ?? 0,
     httpPort: server.httpPort,
     redisPort: advertisedPort(binding, redis?.port ?? 0),

@@ -192,6 +192,8 @@ export interface ServerRegistration {
   readonly site?: string
   /** Identity of the data directory. */
   readonly dataId: string
+  /** Differs between copies of that directory, and after the machine has booted. */
+  readonly copyId?: string
   /**
    * How far the data on this server's disk goes, for each chain of which it has data. If a chain loses all its
    * members, the manager chooses by this field which of them restores it.

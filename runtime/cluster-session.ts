@@ -25,3 +25,13 @@ export function openClusterSession(
     },
   })
 }
+
+/**
+ * Returns why a process of the cluster `own` must skip a coordinator whose tree has the id `theirs`, or null.
+ */
+export function foreignCoordinatorRefusal(own: string | null, theirs: string | null): string | null {
+  if (own === null || own === theirs) return null
+  return theirs === null
+    ? 'it knows no cluster, or has another secret'
+    : `it serves another cluster, "${theirs}"`
+}

@@ -6,6 +6,7 @@
  * - The orders and locks of compactions are in compaction-znodes.ts.
  * - A chain's configuration is in protocol/chain-config.ts. Replicas and clients get the same JSON in
  *   messages, and protocol/ may not import this file.
+ * - The challenges to clones are in clone-znodes.ts.
  * - The roster of nodes is in launcher/node/roster.ts.
  * - A user is in security/user-znode.ts. The simulator and the page run this file, and they have no `Buffer`.
  */
@@ -65,6 +66,7 @@ export const CLUSTER_ZNODE_PATHS = {
   probations: '/catenary/probations',
   users: '/catenary/users',
   nodes: '/catenary/nodes',
+  clones: '/catenary/clones',
   slotOrders: '/catenary/slots',
   compactionOrders: '/catenary/compact',
   compactionLocks: '/catenary/compacting',
@@ -173,6 +175,7 @@ const registrationSchema: Schema<ServerRegistration> = lenientObjectSchema({
   zone: v.fallback(v.string(), ''),
   site: optionalIfValid(v.pipe(v.string(), v.check(isValidNodeId))),
   dataId: v.fallback(v.string(), ''),
+  copyId: optionalIfValid(v.string()),
   holds: v.fallback(holdsSchema, () => ({})),
   seen: v.fallback(lenientRecordSchema(epochSchema), () => ({})),
   bytes: optionalIfValid(lenientRecordSchema(countSchema)),

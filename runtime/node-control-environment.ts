@@ -1,19 +1,47 @@
+import { parseCoordinatorAddresses } from '../client/coordinator/addresses.ts'
 import type { CoordinatorOptions } from '../client/coordinator/api.ts'
 import { coordinator } from '../client/coordinator/client.ts'
 import { crashOnBug } from '../client/crash-on-bug.ts'
 import { nodeTimers } from '../client/node-timers.ts'
-import { openClusterSession } from './cluster-session.ts'
+import { formatAddress } from '../protocol/address.ts'
+import { foreignCoordinatorRefusal, openClusterSession } from './cluster-session.ts'
 import type { ControlPlaneEnvironment } from './control-environment.ts'
 import type { Logger } from './logger.ts'
 
 /** The credentials, ACL and TLS settings with which a process connects to the coordinators. */
 export type CoordinatorSecurityOptions = Pick<CoordinatorOptions, 'auth' | 'acl' | 'tls'>
 
-/** Where a node finds its coordinators. They may change while it runs, and an address may change hands. */
+/** Where a process finds its coordinators. They may change while it runs, and an address may change hands. */
 export interface CoordinatorSource {
   addresses(): readonly string[]
   /** Returns why the coordinator at `address` must be skipped, given the id in its tree; or null. */
   refusalOf(clusterId: string | null, address: string): string | null
+}
+
+/**
+ * Returns the source for a process whose coordinators an option names. Once the process knows its cluster, it
+ * skips a foreign coordinator like a dead one. If all are foreign, the session opens, so that the process
+ * itself can report that, and can follow an operator's recovery.
+ */
+export function ownClusterSource(
+  addresses: readonly string[],
+  ownClusterId: () => string | null,
+  logger: Logger,
+): CoordinatorSource {
+  const count = new Set(parseCoordinatorAddresses(addresses).addresses.map(formatAddress)).size
+  const foreign = new Set<string>()
+  const reported = new Set<string>()
+  return {
+    addresses: () => addresses,
+    refusalOf(theirs, address) {
+      const refusal = foreignCoordinatorRefusal(ownClusterId(), theirs)
+      if (refusal === null) foreign.clear()
+      if (refusal === null || foreign.add(address).size >= count) return null
+      if (!reported.has(address)) logger.warn(`the coordinator at ${address} is skipped: ${refusal}`)
+      reported.add(address)
+      return refusal
+    },
+  }
 }
 
 /**

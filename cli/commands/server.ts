@@ -22,7 +22,7 @@ import {
 } from '../options/shared-options.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../options/tls-options.ts'
 import { refuseOptionsIfGiven } from '../options/unused-options.ts'
-import { runServerUntilSignal } from '../run-until-signal.ts'
+import { runServerUntilSignal, stopServerWithError } from '../run-until-signal.ts'
 
 export const serverCommand = defineCommand({
   command: 'server',
@@ -117,6 +117,7 @@ export const serverCommand = defineCommand({
         secret: readSecretOption(args),
         tls: parseServerTlsOptions(args),
         version: packageVersion(),
+        onClone: stopServerWithError,
         logger,
         protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
       })

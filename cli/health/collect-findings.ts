@@ -9,6 +9,7 @@ import type { EnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
+import { readRefusedClones } from '../../runtime/clone-znodes.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { collectReportedChains, statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
@@ -49,6 +50,7 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
   const hasLeader = coordinators.some(({ serves }) => serves)
   const read = async (client: CoordinatorClient) => ({
     tree: await readClusterMetadata(client),
+    clones: await readRefusedClones(client),
     nodes: await readClusterNodes(client).catch(() => []), // Apache ZooKeeper may list no members
   })
   const fromTree = hasLeader ? await withCoordinatorSession(target, {}, read).catch(() => null) : null

@@ -1,6 +1,7 @@
 /** Finds what is wrong in a cluster, and says what to do about it. */
 
 import type { ServerStatus } from '../../client/index.ts'
+import type { RefusedClone } from '../../runtime/clone-znodes.ts'
 import {
   listClusterAlarms,
   newestChainStatusNotes,
@@ -32,6 +33,8 @@ export interface CollectedClusterState {
   readonly certificates: ReadonlyMap<string, number>
   /** The machines that run `catenary node`. Absent if they could not be read from the coordinators. */
   readonly nodes?: readonly ClusterNode[]
+  /** Absent if they could not be read from the coordinators. */
+  readonly clones?: readonly RefusedClone[]
   /** The given addresses at which another cluster answers. Absent if there are none. */
   readonly foreignAddresses?: readonly string[]
   /** Settings and registrations. Absent if they could not be read from the coordinators. */
@@ -77,6 +80,7 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...newestChainStatusNotes(servers).flatMap(({ chain, reason, isProgress }) =>
       isProgress || (explained.has(chain) && SHORT_CHAIN.test(reason)) ? [] : reason,
     ),
+    ...cloneProblems(findings),
     ...clockProblems(findings),
     ...listClusterAlarms(chains, servers),
     ...describeDamageProblems(findings, Date.now()),
@@ -90,21 +94,28 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
 /** The manager's note that a chain lacks members. */
 const SHORT_CHAIN = /^\S+ is \d+ short of \d+ members; /
 
-/** Returns the nodes of which no process answers, unless the cluster no longer misses them. */
-function nodesThatAreDown({
-  nodes = [],
-  chains,
-  servers,
-  coordinators,
-}: CollectedClusterState): ClusterNode[] {
-  const isNeeded = ({ name, coordinator }: ClusterNode) =>
-    coordinator !== null ||
-    chains.some((chain) => lacksMembers(chain) || chain.members.some(({ server }) => server === name))
+/** Returns the nodes of which no process answers. A spare counts, too, until it is removed. */
+function nodesThatAreDown({ nodes = [], servers, coordinators, tree }: CollectedClusterState): ClusterNode[] {
+  const serverRuns = (name: string) => {
+    const asked = servers.find(({ server }) => server === name)
+    // A spare that has just registered may not have been asked.
+    return asked === undefined ? tree?.servers.has(name) === true : asked.error === null
+  }
   const answers = ({ name, coordinator }: ClusterNode) =>
-    servers.some(({ server, error }) => server === name && error === null) ||
-    coordinators.some((one) => one.client === coordinator && one.answers)
-  return nodes.filter((node) => !node.isRemoved && isNeeded(node) && !answers(node))
+    serverRuns(name) || coordinators.some((one) => one.client === coordinator && one.answers)
+  return nodes.filter((node) => !node.isRemoved && !answers(node))
 }
+
+/** A refused clone has stopped, so nothing shows when it is gone. It is reported for this long. */
+const CLONE_REPORT_MS = 10 * 60_000
+
+const cloneProblems = ({ clones = [] }: CollectedClusterState): string[] =>
+  clones
+    .filter(({ atWallMs }) => Date.now() - atWallMs < CLONE_REPORT_MS)
+    .map(
+      ({ server, host }) =>
+        `a clone of ${server} at ${host} was refused in the last 10 minutes: empty its directory`,
+    )
 
 /** Reports the servers whose wall clock disagrees with most others. This machine's clock breaks a tie. */
 function clockProblems({ servers }: CollectedClusterState): string[] {

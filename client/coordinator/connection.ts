@@ -12,8 +12,8 @@ export interface CoordinatorConnectionEvents {
    */
   onOpen(response: ConnectResponse): void
   onPacket(packet: Uint8Array): void
-  /** Called exactly once, as the last event, whichever side has closed. */
-  onClose(reason: string): void
+  /** Called exactly once, as the last event, whichever side has closed. `isLate`: it did not open in time. */
+  onClose(reason: string, isLate: boolean): void
 }
 
 /** Longest reply. It may exceed the limit for requests, because a list of children can be long. */
@@ -57,7 +57,9 @@ export class CoordinatorConnection {
       onData: (chunk) => this.#onData(chunk),
       onClose: (reason) => this.close(reason),
     })
-    this.#deadline = this.#timers.after(openTimeoutMs, () => this.close(`no answer in ${openTimeoutMs} ms`))
+    this.#deadline = this.#timers.after(openTimeoutMs, () =>
+      this.close(`no answer in ${openTimeoutMs} ms`, true),
+    )
   }
 
   send(frame: Uint8Array): void {
@@ -66,12 +68,12 @@ export class CoordinatorConnection {
     this.#link.write(frame)
   }
 
-  close(reason: string): void {
+  close(reason: string, isLate = false): void {
     if (this.#closed) return
     this.#closed = true
     this.#deadline.cancel()
     this.#link.destroy()
-    this.#events.onClose(reason)
+    this.#events.onClose(reason, isLate)
   }
 
   #onData(chunk: Uint8Array): void {

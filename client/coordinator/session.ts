@@ -56,6 +56,8 @@ const NO_PASSWORD = new Uint8Array(16)
 /** Largest `setWatches` request. Other ZooKeeper clients use the same limit. */
 const SET_WATCHES_BYTES_MAX = 128 * 1024
 const CLOSE_WAIT_MS = 1_000
+/** The time that each of several addresses gets at first. It is what a dead one costs. */
+const FIRST_TRY_MS = 1_000
 const EXCHANGES_MAX = 100_000
 
 export class CoordinatorSession {
@@ -71,6 +73,8 @@ export class CoordinatorSession {
   #isOpen = false
   #nextAddress: number
   #failures = 0
+  /** How many more addresses get only `FIRST_TRY_MS`. */
+  #firstTries: number
   #redial: TimerHandle | null = null
   #heartbeat: TimerHandle | null = null
   #xid = 0
@@ -105,8 +109,10 @@ export class CoordinatorSession {
     this.#askedTimeoutMs = options.sessionTimeoutMs
     this.#timeoutMs = options.sessionTimeoutMs
     this.#renewExpired = options.renewExpired
+    const count = options.addresses().length
+    this.#firstTries = count > 1 ? count : 0
     // Start with a random address, so that the clients are spread over all coordinators.
-    this.#nextAddress = Math.floor(this.#platform.random() * options.addresses().length)
+    this.#nextAddress = Math.floor(this.#platform.random() * count)
     this.#dial()
   }
 
@@ -245,10 +251,11 @@ export class CoordinatorSession {
     if (!address || this.#state === 'closed') return
     const resumes = this.#checking === null
     const dialledAtMs = this.#platform.timers.nowMs()
+    const isHurried = this.#firstTries-- > 0 && this.#openTimeoutMs > FIRST_TRY_MS
     const connection = new CoordinatorConnection({
       platform: this.#platform,
       address,
-      openTimeoutMs: this.#openTimeoutMs,
+      openTimeoutMs: isHurried ? FIRST_TRY_MS : this.#openTimeoutMs,
       request: {
         protocolVersion: 0,
         lastZxidSeen: resumes ? this.#lastZxid : 0,
@@ -266,7 +273,11 @@ export class CoordinatorSession {
           this.#onOpen(response, address)
         },
         onPacket: (packet) => this.#onPacket(packet),
-        onClose: (reason) => this.#onClose(connection, `${formatAddress(address)}: ${reason}`),
+        onClose: (reason, isLate) => {
+          // The coordinator may only be slow, so this does not count as a failure.
+          if (isHurried && isLate) this.#dial()
+          else this.#onClose(connection, `${formatAddress(address)}: ${reason}`)
+        },
       },
     })
     this.#connection = connection
@@ -332,6 +343,7 @@ export class CoordinatorSession {
   #useSession(response: ConnectResponse): void {
     this.#checking = null
     this.#isOpen = true
+    this.#firstTries = 0
     this.#sessionId = response.sessionId
     this.#password = response.password?.slice() ?? NO_PASSWORD
     // Logins that were added during the check of the ensemble.

@@ -73,6 +73,8 @@ interface ManagerPorts extends ControlPlaneEnvironment {
 }
 
 export interface Manager {
+  /** The cluster that it manages, or null until it has found one. */
+  readonly clusterId: string | null
   /** Stops this manager. It gives up the leadership immediately, so that a standby manager takes over. */
   stop(): Promise<void>
   /**
@@ -171,6 +173,10 @@ export class ManagerLoop implements Manager {
       if (client === this.#client) this.#onState(state)
     })
     return client
+  }
+
+  get clusterId(): string | null {
+    return this.#clusterId
   }
 
   status(): ManagerStatus {

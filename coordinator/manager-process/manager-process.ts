@@ -3,11 +3,11 @@
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
-import { nodeControlPlaneEnvironment } from '../../runtime/node-control-environment.ts'
+import { nodeControlPlaneEnvironment, ownClusterSource } from '../../runtime/node-control-environment.ts'
 import { createAccessControl, openUserWatchSession } from '../../runtime/security/access-control.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
-import type { ManagerOptions } from './manager-loop.ts'
+import type { Manager, ManagerOptions } from './manager-loop.ts'
 import { startManager } from './start-manager.ts'
 import { whyManagerNotReady } from './status.ts'
 
@@ -31,9 +31,11 @@ export async function startManagerProcess(
   const tls = ProcessTlsCertificates.of(files, options.logger)
   const guard = createAccessControl({ secret, former: formerSecret, tls, logger: options.logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
-  const manager = startManager({ ...managerOptions, access })
-  const ports = nodeControlPlaneEnvironment(options.logger, access)
-  const session = openUserWatchSession(guard, [options.coordinator].flat(), ports)
+  const addresses = [options.coordinator].flat()
+  const source = ownClusterSource(addresses, () => manager.clusterId, options.logger)
+  const manager: Manager = startManager({ ...managerOptions, access, source })
+  const ports = nodeControlPlaneEnvironment(options.logger, access, source)
+  const session = openUserWatchSession(guard, addresses, ports)
   const stop = async () => {
     await manager.stop()
     await session?.close()

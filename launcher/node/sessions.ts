@@ -4,23 +4,13 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import { formatAddress } from '../../protocol/address.ts'
-import { openClusterSession } from '../../runtime/cluster-session.ts'
+import { foreignCoordinatorRefusal, openClusterSession } from '../../runtime/cluster-session.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 
 const RETRY_MS = 100
 
 export const coordinatorClientAddresses = (members: readonly EnsembleMember[]): string[] =>
   members.map(({ host, clientPort }) => formatAddress({ host, port: clientPort }))
-
-/**
- * Returns why a node of the cluster `own` must skip a coordinator whose tree has the id `theirs`, or null.
- */
-export function foreignCoordinatorRefusal(own: string | null, theirs: string | null): string | null {
-  if (own === null || own === theirs) return null
-  return theirs === null
-    ? 'it knows no cluster, or has another secret'
-    : `it serves another cluster, "${theirs}"`
-}
 
 /**
  * Repeats `work` until it ends in another way than by a lost connection or session, or by a missing znode.

@@ -7,7 +7,7 @@ import { asKey } from '../../protocol/ids.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
 import { asError } from '../../runtime/as-error.ts'
-import { openClusterSession } from '../../runtime/cluster-session.ts'
+import { foreignCoordinatorRefusal, openClusterSession } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSource } from '../../runtime/node-control-environment.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
@@ -25,13 +25,10 @@ import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_HTTP_PATH } from './join-messages.ts'
 import { NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { type NodeSetupOptions, prepareNodeDirectory, removedNodeText } from './prepare.ts'
+import { refuseIfClone } from './refuse-clone.ts'
 import { INITIAL_ADMIN_USER_NAME, NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
 import { addToRoster, serverIdForNode } from './roster.ts'
-import {
-  coordinatorClientAddresses,
-  foreignCoordinatorRefusal,
-  retryOnSessionLossOrMissingZnode,
-} from './sessions.ts'
+import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
 import { JOIN_TOKEN_TTL_MS } from './token.ts'
 
 interface NodeOptions extends NodeSetupOptions, CoordinatorChildProcessOptions {
@@ -40,6 +37,8 @@ interface NodeOptions extends NodeSetupOptions, CoordinatorChildProcessOptions {
   readonly site: string | undefined
   /** Asks the caller to stop the node, because an operator has removed it. */
   readonly requestStop: () => void
+  /** Asks the caller to stop the node, because it has turned out to be a clone after its start. */
+  readonly onClone: (message: string) => void
 }
 
 /**
@@ -53,6 +52,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
   const tls = ProcessTlsCertificates.of(options.tls, logger)
   const directory = new NodeDirectory(options.dataPath)
+  await refuseIfClone(directory, options.host, tls)
   await prepareNodeDirectory(directory, options, tls)
 
   const isLoopback = (await classifyHost(host)) === 'loopback'
@@ -113,6 +113,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     tls: options.tls,
     version: packageVersion(),
     logger,
+    onClone: options.onClone,
     protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
   })
   const stopTokens = keepTokenFile(directory, options)

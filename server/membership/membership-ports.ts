@@ -84,5 +84,10 @@ export interface MembershipOptions {
   readonly nextIncarnation: () => Incarnation | Promise<Incarnation>
   /** Called with each new session, so that other components can set their watches. */
   readonly onSession?: (client: CoordinatorClient) => void
+  /**
+   * Called when another copy of this server's directory is registered. That server may be running, or dead.
+   * The next try to register waits for the result.
+   */
+  readonly onOtherCopy?: (client: CoordinatorClient) => Promise<void>
   readonly ports: ControlPlaneEnvironment
 }

@@ -224,8 +224,8 @@ export class ClusterMembershipAgent {
   /**
    * Deletes the existing registration under this server's id, if an earlier incarnation of the same data
    * directory wrote it. That incarnation is over, because this process holds the directory's lock, so there
-   * is no need to wait for its session to expire. A server with another directory may still be alive, so its
-   * registration stays.
+   * is no need to wait for its session to expire. A server with another directory, or with a copy of this
+   * one, may still be alive, so its registration stays.
    *
    * The earlier incarnation's znode is deleted too, and every write to a registration checks that znode.
    * Otherwise:
@@ -260,6 +260,8 @@ export class ClusterMembershipAgent {
         )
         return
       }
+      const { copyId } = this.#options.registration
+      if ((earlier.copyId ?? copyId) !== copyId) return await this.#options.onOtherCopy?.(incarnation.client)
       await incarnation.client.multi([
         { type: 'delete', path: this.#incarnationPath(earlier.incarnation) },
         { type: 'delete', path: this.#path, version: stat.version },

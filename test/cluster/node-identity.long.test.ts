@@ -1,21 +1,26 @@
 /** Machines are replaced and lose their disks, and their addresses change hands. */
-import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+
+import { copyFileSync, cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { withTemporarySession } from '../../launcher/node/sessions.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import {
   addressOf,
   clientOf,
   command,
   directory,
+  files,
   found,
   node,
   REDUNDANT,
-  type Run,
+  Run,
   refused,
   root,
+  sessionAt,
   useNodes,
 } from '../support/nodes.ts'
 
@@ -26,6 +31,8 @@ async function joined(name: string, through: string, host = '127.0.0.1'): Promis
   await run.says('is ready')
   return run
 }
+
+const problemsAt = async (name: string) => (await command('health', [name])).output.match(/^! .*/gm)
 
 const untilHealthy = (through: string) =>
   expect.poll(async () => (await command('health', [through])).output).toContain('all is well')
@@ -55,9 +62,8 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   await untilHealthy('d')
 
   await b.end('SIGKILL')
-  const problems = async () => (await command('health', ['c'])).output.match(/^! .*/gm)
   await expect
-    .poll(problems)
+    .poll(() => problemsAt('c'))
     .toEqual(['! n2 at 127.0.0.2 is down: start it. If it is lost for good: catenary node remove n2'])
   expect((await command('node remove n3', ['c'])).output).toContain('which is no majority')
   expect(await command('node remove n2', ['c'])).toMatchObject({ status: 0 })
@@ -127,4 +133,94 @@ test('a second cluster at the first address, with the same secret, takes no node
   await node('c').says('is ready')
   expect((await (await clientOf(['b', 'c'])).get('key'))?.text()).toBe('real')
   for (const name of ['b', 'c']) expect(directory(name).state.coordinators).toEqual(coordinators)
+})
+
+/** Copies the directory of a running node, as an image of its machine would. */
+function clone(name: string, copy: string): void {
+  const filter = (path: string) => !/lock$|\.tmp$/.test(path)
+  cpSync(join(root, name), join(root, copy), { recursive: true, filter })
+}
+
+test('a clone of a running node is refused before it starts anything, and health names it', async () => {
+  await found('a')
+  const b = await joined('b', 'a', '127.0.0.2')
+  await (await joined('c', 'a', '127.0.0.3')).says(REDUNDANT)
+  await untilHealthy('a')
+  const client = await clientOf(['a'])
+  await client.put('key', 'value')
+  for (const copy of ['same', 'other']) clone('b', copy)
+  const before = files('same').filter(([file]) => String(file).startsWith('coordinator'))
+
+  await refused(node('same', { host: '127.0.0.2' }), 'this is a clone of n2, which runs at 127.0.0.2')
+  await refused(node('other', { host: '127.0.0.9' }), 'this is a clone of n2, which runs at 127.0.0.2')
+  expect(files('same')).toEqual(expect.arrayContaining(before))
+  await expect
+    .poll(() => problemsAt('c'))
+    .toEqual(['! a clone of n2 at 127.0.0.9 was refused in the last 10 minutes: empty its directory'])
+  await b.says('a clone of n2 at 127.0.0.9 was refused')
+  expect(b.output).not.toContain('new incarnation')
+
+  // A service manager starts the clone again while the original is down.
+  await b.end('SIGKILL')
+  await refused(node('same', { host: '127.0.0.2' }), 'this is a clone of n2')
+  // A directory that was moved to another disk is no clone, although the dead node is still registered.
+  clone('b', 'moved')
+  await node('moved', { host: '127.0.0.2' }).says(REDUNDANT)
+  expect((await client.get('key'))?.text()).toBe('value')
+})
+
+test('a clone of a separately started server ends, and leaves the original registered', async () => {
+  await found('a')
+  const { ports } = directory('a').state
+  const server = (name: string, host: string) =>
+    new Run([
+      ...`server --id=s2 --host=${host} --port=0 --http-port=0 --session-timeout=30000`.split(' '),
+      `--data=${join(root, name)}`,
+      `--coordinator=127.0.0.1:${ports['coordinator-port']}`,
+      `--secret-file=${directory('a').secretFile}`,
+    ])
+  const original = server('s2', '127.0.0.2')
+  await expect.poll(async () => (await command('status', ['a'])).output).toMatch(/s2 .* tail/)
+  clone('s2', 'copy')
+  await refused(server('copy', '127.0.0.9'), 'this is a clone of s2, which runs at 127.0.0.2')
+  await refused(server('copy', '127.0.0.9'), 'this is a clone of s2')
+  expect(await problemsAt('a')).toContainEqual(expect.stringContaining('a clone of s2 at 127.0.0.9'))
+  expect(original.output.match(/"registered"/g)).toHaveLength(1)
+})
+
+test('a spare without a coordinator is reported when it is dead, until it is removed', async () => {
+  await found('a')
+  await joined('b', 'a')
+  await (await joined('c', 'a')).says(REDUNDANT)
+  await (await joined('d', 'a')).end('SIGKILL')
+  await expect
+    .poll(() => problemsAt('a'))
+    .toEqual(['! n4 at 127.0.0.1 is down: start it. If it is lost for good: catenary node remove n4'])
+  expect(await command('node remove n4', ['a'])).toMatchObject({ status: 0 })
+  await untilHealthy('a')
+})
+
+test('a separately started server and manager skip a foreign coordinator while their own is down', async () => {
+  const a = await found('a')
+  mkdirSync(join(root, 'foreign'))
+  copyFileSync(directory('a').secretFile, directory('foreign').secretFile)
+  const foreign = await found('foreign')
+  await foreign.end('SIGTERM')
+  const list = ['a', 'foreign'].map((name) => `127.0.0.1:${directory(name).state.ports['coordinator-port']}`)
+  const shared = [`--coordinator=${list}`, `--secret-file=${directory('a').secretFile}`, '--http-port=0']
+  const long = '--session-timeout=30000'
+  const server = new Run(['server', '--id=s2', '--port=0', `--data=${join(root, 's2')}`, long, ...shared])
+  const manager = new Run(['manager', '--name=separate', long, ...shared])
+  await server.says('"registered"')
+  const candidates = () =>
+    withTemporarySession(sessionAt('a'), (client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
+  await expect.poll(candidates).toHaveLength(2)
+
+  await node('foreign').says('is ready')
+  await a.end('SIGKILL')
+  for (const run of [server, manager]) await run.says(`${list[1]} is skipped: it serves another cluster`)
+  await node('a').says('is ready')
+  await expect.poll(async () => (await command('status', ['a'])).output).toMatch(/s2 .* (head|tail)/)
+  // The foreign coordinator has called both sessions expired, and neither process has believed that.
+  expect(server.output + manager.output).not.toMatch(/expired|serve cluster/)
 })

@@ -7,7 +7,7 @@ import { UsageError } from '../../options/parse-values.ts'
 import { logLevelOption } from '../../options/shared-options.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { createPrettyLogStream } from '../../output/readable-log.ts'
-import { runServerUntilSignal } from '../../run-until-signal.ts'
+import { runServerUntilSignal, stopServerWithError } from '../../run-until-signal.ts'
 import { nodeAddressOptions, parseNodeAddressOptions } from './address-options.ts'
 
 export const runNodeCommand = defineCommand({
@@ -60,6 +60,7 @@ export const runNodeCommand = defineCommand({
         formerSecretFile: args['former-secret-file'] ?? null,
         program: process.argv[1] ?? '',
         requestStop: () => void process.kill(process.pid, 'SIGTERM'),
+        onClone: stopServerWithError,
         logger,
         log,
         say: (text) => stdout.write(`${text}\n`),

@@ -464,3 +464,27 @@ describe('close', () => {
     expect(client.state).toBe('closed')
   })
 })
+
+test('each silent address costs a second at first, and a slow coordinator then gets its full time', async () => {
+  const deadlines: { ms: number; fire: () => void }[] = []
+  const real = createNodejsSessionEnvironment(null)
+  const client = openCoordinatorClient(
+    { servers: 'a:1,b:1,c:1', sessionTimeoutMs: 30_000 },
+    {
+      ...real,
+      dial: () => ({ write() {}, destroy() {} }),
+      timers: {
+        ...real.timers,
+        after(ms, fire) {
+          deadlines.push({ ms, fire })
+          return { cancel() {} }
+        },
+      },
+    },
+  )
+  const call = client.exists('/').catch((error: unknown) => error)
+  for (let i = 0; i < 3; i++) deadlines[i]?.fire()
+  expect(deadlines.map(({ ms }) => ms)).toEqual([1000, 1000, 1000, 10_000])
+  await client.close()
+  expect(await call).toEqual(coded('CLOSED'))
+})

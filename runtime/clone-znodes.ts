@@ -1,0 +1,109 @@
+/**
+ * The znodes by which a server finds out that it is a clone: another server runs with a copy of its data
+ * directory (docs/architecture/nodes.md). A registration alone does not show that, because it outlives a
+ * killed server. So the newcomer writes a challenge, which only a running server answers.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import * as v from 'valibot'
+import type { CoordinatorClient } from '../client/coordinator/api.ts'
+import { isCoordinatorError } from '../client/coordinator/errors.ts'
+import { crashOnBug } from '../client/crash-on-bug.ts'
+import type { ServerRegistration } from '../protocol/cluster.ts'
+import { parseJsonWithSchema, type SchemaOutput } from '../protocol/json.ts'
+import { CLUSTER_ZNODE_PATHS, serverRegistrationFromJson, serverRegistrationPath } from './cluster-znodes.ts'
+
+type Challenge = SchemaOutput<typeof challengeSchema>
+const challengeSchema = v.object({
+  /** The host of the newcomer. */
+  host: v.string(),
+  /** The `copyId` of the registered server. */
+  original: v.string(),
+  isAnswered: v.boolean(),
+})
+
+interface ServerCopy {
+  readonly server: string
+  readonly copyId: string
+}
+
+const POLL_MS = 50
+const challengePath = (server: string) => `${CLUSTER_ZNODE_PATHS.clones}/${server}`
+const decoder = new TextDecoder()
+const challengeIn = (data: Uint8Array) => parseJsonWithSchema(challengeSchema, decoder.decode(data))
+
+/**
+ * Returns the registration of a server that runs under our name with another copy of our directory, or null.
+ * If such a server is registered, this waits until it answers or its session expires.
+ */
+export async function findRunningOriginal(
+  client: CoordinatorClient,
+  { server, copyId, host }: ServerCopy & { readonly host: string },
+): Promise<ServerRegistration | null> {
+  const path = challengePath(server)
+  for (let challenged = ''; ; await sleep(POLL_MS)) {
+    const znode = await readIfThere(client, serverRegistrationPath(server))
+    const other = znode && serverRegistrationFromJson(decoder.decode(znode.data))
+    if (other?.copyId === undefined || other.copyId === copyId) return null
+    const last = challenged === other.copyId ? await readIfThere(client, path) : null
+    const found = last && challengeIn(last.data)
+    if (found?.original === other.copyId) {
+      if (found.isAnswered) return other
+      continue
+    }
+    const challenge: Challenge = { host, original: other.copyId, isAnswered: false }
+    await client.ensurePath(path)
+    await client.setData(path, JSON.stringify(challenge))
+    challenged = other.copyId
+  }
+}
+
+/** Answers the challenges to this server for as long as the session lasts. */
+export function answerCloneChallenges(
+  client: CoordinatorClient,
+  { server, copyId }: ServerCopy,
+  onClone: (host: string) => void,
+): void {
+  const path = challengePath(server)
+  const answer = async () => {
+    for (;;) {
+      try {
+        const { data, stat } = await client.getData(path)
+        const challenge = challengeIn(data)
+        if (challenge?.original !== copyId || challenge.isAnswered) return
+        await client.setData(path, JSON.stringify({ ...challenge, isAnswered: true }), stat.version)
+        return onClone(challenge.host)
+      } catch (error) {
+        if (!isCoordinatorError(error)) throw error
+        if (error.code !== 'CONNECTION_LOSS') return
+      }
+    }
+  }
+  client.watchData(path, (znode) => {
+    if (znode !== null) answer().catch(crashOnBug)
+  })
+}
+
+export interface RefusedClone {
+  readonly server: string
+  readonly host: string
+  readonly atWallMs: number
+}
+
+/** Returns the last refused clone of each server. */
+export async function readRefusedClones(client: CoordinatorClient): Promise<RefusedClone[]> {
+  if ((await client.exists(CLUSTER_ZNODE_PATHS.clones)) === null) return []
+  const clones: RefusedClone[] = []
+  for (const server of await client.getChildren(CLUSTER_ZNODE_PATHS.clones)) {
+    const znode = await readIfThere(client, challengePath(server))
+    const challenge = znode && challengeIn(znode.data)
+    if (znode && challenge?.isAnswered)
+      clones.push({ server, host: challenge.host, atWallMs: znode.stat.mtime })
+  }
+  return clones
+}
+
+const readIfThere = (client: CoordinatorClient, path: string) =>
+  client.getData(path).catch((error: unknown) => {
+    if (isCoordinatorError(error, 'NO_NODE')) return null
+    throw error
+  })
