@@ -2,6 +2,9 @@ import * as v from 'valibot'
 import type { Incarnation, ServerId } from './ids.ts'
 import { incarnationSchema, lenientRecordSchema, type Schema, serverIdSchema } from './json.ts'
 
+/** Wall clocks agree if they differ by no more than this. */
+export const CLOCK_OFFSET_MS_MAX = 30_000
+
 /** What a server has measured on its link to one other server. */
 export interface LinkHealth {
   /** The run of the other server that this is about. Evidence against an earlier run counts for nothing. */
@@ -39,6 +42,8 @@ export interface HealthReport {
   readonly loadMs: number
   /** Whether the process uses over a quarter of a core. Its syncs may then show its load, and no fault. */
   readonly isBusy: boolean
+  /** Whether the other servers have outvoted this one's wall clock. Absent: they have not. */
+  readonly isClockWrong?: boolean
   /** The links that have been measured. A missing one is unknown. */
   readonly links: Readonly<Record<ServerId, LinkHealth>>
 }
@@ -53,6 +58,7 @@ export const healthReportSchema: Schema<HealthReport> = v.object({
   lagMs: duration,
   loadMs: duration,
   isBusy: v.boolean(),
+  isClockWrong: v.exactOptional(v.boolean()),
   links: lenientRecordSchema(
     v.object({
       incarnation: incarnationSchema,

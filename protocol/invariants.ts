@@ -28,6 +28,8 @@ export const INVARIANTS = {
   SecondCopyFirst:
     'a chain that was down keeps its last members and commits nothing until two serve, or one goes on alone',
   TwoServeOn: 'a member is demoted for slowness or a full disk only if two others go on serving',
+  RedundancyFirst:
+    'probation never keeps out a server with good probes while a chain that wants more copies has one',
   ReserveKept: 'no write grows a store after the head has heard that the disk of a member is full',
   HandoffBeforeServing: 'a joiner serves only after its predecessor handed off in that epoch',
   ScrubSparesHealthy: 'a scrub finds no difference between healthy members, and accuses no healthy member',

@@ -34,6 +34,8 @@ export interface OperatorOrders {
   readonly heads: ReadonlyMap<ChainId, ServerId>
   /** Whether to move members until the load of all servers is balanced. */
   readonly balance: boolean
+  /** The servers whose probations are to end, and to be forgotten. Absent: there are none. */
+  readonly lifts?: readonly ServerId[]
 }
 
 /** A sentence of the manager about one chain, for example why it waits. */

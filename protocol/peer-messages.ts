@@ -52,6 +52,14 @@ export interface HealthProbeReply {
   readonly wasQueued: boolean
   /** The incarnation of the server that answers. */
   readonly incarnation: Incarnation
+  /** The wall clock of the server that answers. Absent: that clock has no vote. */
+  readonly clock?: WallClockReading
+}
+
+export interface WallClockReading {
+  readonly wallMs: Millis
+  /** For how long the clock has neither jumped nor been outvoted. It is 0 while the clock is outvoted. */
+  readonly trustedMs: Millis
 }
 
 /** The chain id of a message that belongs to no chain, such as `pubsub`. */

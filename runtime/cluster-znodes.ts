@@ -87,10 +87,13 @@ export const userZnodePath = (user: string) => `${CLUSTER_ZNODE_PATHS.users}/${u
 export const drainOrderPath = (server: string) => `${CLUSTER_ZNODE_PATHS.drain}/${server}`
 export const slotMoveOrderPath = (name: string) => `${CLUSTER_ZNODE_PATHS.slotOrders}/${name}`
 export const headChangeOrderPath = (chain: string) => `${CLUSTER_ZNODE_PATHS.orders}/${HEAD_ORDER}${chain}`
+export const liftProbationOrderPath = (server: string) =>
+  `${CLUSTER_ZNODE_PATHS.orders}/${LIFT_ORDER}${server}`
 export const chainResetOrderPath = (chain: string) => `${chainConfigPath(chain)}/reset`
 
 /** An operator's order to change a chain's head is a znode. Its name is this prefix plus the chain's id. */
 const HEAD_ORDER = 'head-'
+const LIFT_ORDER = 'lift-'
 const BALANCE_ORDER = 'balance'
 export const BALANCE_ORDER_PATH = `${CLUSTER_ZNODE_PATHS.orders}/${BALANCE_ORDER}`
 
@@ -100,7 +103,10 @@ export function parseOperatorOrders(znodes: ReadonlyMap<string, string>): Operat
   for (const [name, data] of znodes)
     if (name.startsWith(HEAD_ORDER) && isValidNodeId(data))
       heads.set(asChainId(name.slice(HEAD_ORDER.length)), asServerId(data))
-  return { heads, balance: znodes.has(BALANCE_ORDER) }
+  const lifts = [...znodes.keys()].flatMap((name) =>
+    name.startsWith(LIFT_ORDER) ? asServerId(name.slice(LIFT_ORDER.length)) : [],
+  )
+  return { heads, balance: znodes.has(BALANCE_ORDER), ...(lifts.length > 0 && { lifts }) }
 }
 
 /** Whether a znode belongs to the cluster, and not to an application that uses the same coordinators. */

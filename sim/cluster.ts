@@ -573,7 +573,10 @@ export class SimCluster extends SimWorld {
       this.observer.look(process.name)
       this.copies?.look(process.name)
       for (const server of this.servers)
-        if (server.process === process) checkNoFalseAlarm(server, this.servers)
+        if (server.process === process) {
+          checkNoFalseAlarm(server, this.servers)
+          process.noteWallOffset(server.server?.health.wallClock.offsetMs ?? 0)
+        }
       this.atlas.look()
     })
   }

@@ -7,6 +7,7 @@ import {
   supportsFeature,
 } from '../protocol/replication.ts'
 import type { LinearizabilityVerdict } from './checker/verdict.ts'
+import { checkHeadsHaveRightClocks, setWallClocks } from './clocks.ts'
 import { SimCluster } from './cluster.ts'
 import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
 import { type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
@@ -390,17 +391,24 @@ async function live(
   }
   nemesis.heal()
   redis?.onHealed()
-  const isWell = () => nemesis.healed && cluster.isWhole && cluster.hasSitesInOrder && cluster.slotsRest
+  const isWhole = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
   // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was
   // ordered.
   const orders = plan.actions.filter(
     ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
   )
+  const withinS = WHOLE_WITHIN_S + orders.length * MOVE_WITHIN_S
+  if (plan.kinds.includes('wall-jump')) {
+    await advanceTimeUntilOrFail(cluster, 'the chains are whole again', withinS, isWhole)
+    await checkHeadsHaveRightClocks(cluster)
+    // A wrong clock keeps a chain from putting its sites in order.
+    if (cluster.shape.sites !== undefined) setWallClocks(cluster)
+  }
   await advanceTimeUntilOrFail(
     cluster,
     'the chains are whole again',
-    WHOLE_WITHIN_S + orders.length * MOVE_WITHIN_S,
-    isWell,
+    withinS,
+    () => isWhole() && cluster.hasSitesInOrder,
   )
   expiring?.finish()
   await redis?.finish()

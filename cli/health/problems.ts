@@ -1,6 +1,7 @@
 /** Finds what is wrong in a cluster, and says what to do about it. */
 
 import type { ServerStatus } from '../../client/index.ts'
+import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
 import {
   listClusterAlarms,
@@ -51,9 +52,6 @@ const VOTERS_MIN = 3
 const CERTIFICATE_DAYS_MIN = 14
 /** A replica that is more than this many entries behind counts as lagging. */
 const LAG_MAX = 10_000
-
-/** Clocks that differ by less are not reported, because the servers answer at different times. */
-const CLOCK_OFFSET_MS_MAX = 30_000
 
 /** Returns one sentence per problem, with its remedy. Empty if the cluster is healthy. */
 export function describeHealthProblems(findings: CollectedClusterState): string[] {
@@ -133,8 +131,7 @@ function clockProblems({ servers }: CollectedClusterState): string[] {
     if (offsetMs <= CLOCK_OFFSET_MS_MAX) return []
     const offset =
       offsetMs < 2 * DAY_MS ? `${Math.round(offsetMs / 1000)} s` : `${Math.round(offsetMs / DAY_MS)} days`
-    const [side, effect] = wallMs > rightMs ? ['ahead', 'early'] : ['behind', 'late']
-    return `the clock of ${server} is ${offset} ${side}: set it. While ${server} is a head, keys expire too ${effect}`
+    return `the clock of ${server} is ${offset} ${wallMs > rightMs ? 'ahead' : 'behind'}: set it`
   })
 }
 

@@ -19,6 +19,7 @@ import {
   chainResetOrderPath,
   chainStatusNotesToJson,
   headChangeOrderPath,
+  liftProbationOrderPath,
   serverProbationsToJson,
   slotMoveOrderPath,
 } from '../../runtime/cluster-znodes.ts'
@@ -70,6 +71,8 @@ interface ManagerPorts extends ControlPlaneEnvironment {
   readonly newClusterId: () => string
   /** The ACL for the cluster's znodes, or null if everybody may do everything. */
   readonly treeAcl: readonly Acl[] | null
+  /** Is shown each plan before it is written. The simulator checks it. */
+  readonly onPlan?: (view: ManagerClusterView, state: PlannerState, plan: ClusterChangePlan) => void
 }
 
 export interface Manager {
@@ -419,6 +422,7 @@ export class ManagerLoop implements Manager {
       ...(term.foundAtMs !== null && { foundAtMs: term.foundAtMs }),
     }
     const next = planClusterChanges(view, office.state)
+    this.#ports.onPlan?.(view, office.state, next)
     this.#tell(next)
     this.#move = next.move
     const progress = next.move?.isStalled === false ? [{ ...next.move, isProgress: true }] : []
@@ -433,6 +437,7 @@ export class ManagerLoop implements Manager {
       ...next.refusedResets.map((refused) => this.#refuseReset(refused)),
       ...next.doneOrders.map((order) => this.#endOrder(order)),
       ...next.endedMoves.map((ended) => this.#endMove(ended)),
+      ...next.lifted.map((server) => this.#endLift(server)),
       next.isBalanced ? this.#endBalance() : DONE,
       this.#writeNotes(term, [...next.waiting, ...next.misplaced, ...next.demoted, ...progress]),
       this.#writeProbations(view, next),
@@ -531,6 +536,11 @@ export class ManagerLoop implements Manager {
   async #endOrder({ name, to, slots }: SlotMoveOrder): Promise<void> {
     this.#logger.info({ chain: to }, `the order to move slots ${formatSlotRanges(slots)} to ${to} has ended`)
     await this.#delete(slotMoveOrderPath(name))
+  }
+
+  async #endLift(server: string): Promise<void> {
+    this.#logger.info(`an operator has lifted the probation of ${server}`)
+    await this.#delete(liftProbationOrderPath(server))
   }
 
   async #endBalance(): Promise<void> {

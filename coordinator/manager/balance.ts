@@ -11,6 +11,7 @@
 import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain-config.ts'
 import { desiredChainLength, isChainMeantToExist } from '../../protocol/cluster.ts'
 import { asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import { hasWrongClock } from './clock-rules.ts'
 import { eligibleSpareServers, placementCost, ServerRoleCounts } from './placement.ts'
 import { updateRejoinProbations } from './probation.ts'
 import { failureDomain, isInSiteOrder } from './sites.ts'
@@ -106,13 +107,14 @@ function replacements(
 
 /**
  * Lists the moves that improve the balance by making another member the head. Such a move takes one or more
- * rotations, in each of which the head becomes the tail. No move may leave the sites out of order.
+ * rotations, in each of which the head becomes the tail. No move may leave the sites out of order, or
+ * the head with a wrong clock.
  */
 function rotations(view: ManagerClusterView, config: ChainConfig, better: Better): Candidate[] {
   const servers = toServerIds(config.members)
   return servers.flatMap((head, steps) => {
     const after = [...servers.slice(steps), ...servers.slice(0, steps)]
-    if (!isInSiteOrder(view, after)) return []
+    if (!isInSiteOrder(view, after) || hasWrongClock(view, { server: head })) return []
     const gain = better(after)
     const isBetter = (gain.find((change) => change !== 0) ?? 0) < 0
     return isBetter ? [{ chain: config.chain, head, rank: [...gain, steps] }] : []

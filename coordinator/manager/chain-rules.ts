@@ -1,4 +1,4 @@
-import type { Member } from '../../protocol/chain-config.ts'
+import { headOf, type Member } from '../../protocol/chain-config.ts'
 import {
   type ChainConfigChange,
   type ChainPlanningContext,
@@ -14,6 +14,7 @@ import {
   toSpareServerCriteria,
   withMemberChanged,
 } from './chain-context.ts'
+import { mustYieldForClock } from './clock-rules.ts'
 import { evictDamagedMember } from './damage-rules.ts'
 import {
   cancelLeavesIfAllMembersLeave,
@@ -64,6 +65,7 @@ const RULES: readonly Rule[] = [
   demoteFailed,
   evictSlowMember,
   evictMemberLowOnSpace,
+  replaceHeadWithWrongClock,
   addJoiner,
   drainMember,
   finishHeadToTailRotation,
@@ -152,6 +154,14 @@ function demoteFailed(chain: ChainPlanningContext): ChainConfigChange | null {
   return null
 }
 
+/** Rotates the chain if the clock of its head is wrong. This comes before a join, which may take long. */
+function replaceHeadWithWrongClock(chain: ChainPlanningContext): ChainConfigChange | null {
+  const { config, state, view } = chain
+  if (!mustYieldForClock(view, state, config)) return null
+  if (config.yielding) return finishHeadToTailRotation(chain)
+  return { step: 'yield', reason: `the clock of ${headOf(config)?.server} is wrong: ${config.chain} rotates` }
+}
+
 /** Starts a join if the chain has too few members. Servers join at the tail, one at a time. */
 function addJoiner(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config, load } = chain
@@ -159,6 +169,8 @@ function addJoiner(chain: ChainPlanningContext): ChainConfigChange | null {
   // Wait until a leaving member has been dropped. It may rejoin in a moment and still has its data, whereas
   // another server would have to copy all data.
   if (hasLeavingMember(chain)) return null
+  // A join would cancel the rotation.
+  if (config.yielding && mustYieldForClock(chain.view, chain.state, config)) return null
   const search = toSpareServerCriteria(chain)
   const wanted = targetMemberCount(chain)
   const missing = wanted - search.staying.length

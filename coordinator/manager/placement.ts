@@ -11,6 +11,7 @@ import { desiredChainLength, type ServerRegistration } from '../../protocol/clus
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { type SlotRange, splitSlotsEvenly, subtractRanges } from '../../protocol/slots.ts'
 import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from '../../protocol/versions.ts'
+import { hasWrongClock } from './clock-rules.ts'
 import { registeredMembersNotLeaving } from './health-reports.ts'
 import { whyUnfitToJoin } from './probation.ts'
 import { countMembersMissingInSites, failureDomain, groupAdjacentBy, rankSiteForTail } from './sites.ts'
@@ -163,6 +164,7 @@ export function buildInitialChainConfig(
   for (let position = 0; position < size; position++) {
     const rank = (candidate: ServerRegistration, order: number) => [
       rankSiteForTail(view, toServerIds(chosen), candidate.site),
+      Number(position === 0 && hasWrongClock(view, candidate)),
       countInZoneOf(candidate, chosen),
       position === 0
         ? load.heads(candidate.server)

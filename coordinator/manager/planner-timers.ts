@@ -41,13 +41,10 @@ function observeLeaving(
   for (const key of keys) if (!leavingSinceMs.has(key)) leavingSinceMs.set(key, view.nowMs)
 }
 
-function observeYielding(
-  view: ManagerClusterView,
-  { yieldingSinceMs }: PlannerState,
-  config: ChainConfig,
-): void {
-  if (!config.yielding) yieldingSinceMs.delete(config.chain)
-  else if (!yieldingSinceMs.has(config.chain)) yieldingSinceMs.set(config.chain, view.nowMs)
+function observeYielding(view: ManagerClusterView, { yields }: PlannerState, config: ChainConfig): void {
+  if (!config.yielding) yields.delete(config.chain)
+  else if (yields.get(config.chain)?.epoch !== config.epoch)
+    yields.set(config.chain, { epoch: config.epoch, sinceMs: view.nowMs })
 }
 
 function observeFailures(

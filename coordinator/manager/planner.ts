@@ -5,7 +5,7 @@
  * with an old view, or two managers at once, can do no harm.
  */
 
-import { type ChainConfig, toServerIds } from '../../protocol/chain-config.ts'
+import { type ChainConfig, headOf, toServerIds } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
@@ -23,6 +23,7 @@ import {
   proposeServerJoin,
 } from './chain-context.ts'
 import { nextChainConfigChange } from './chain-rules.ts'
+import { mustYieldForClock } from './clock-rules.ts'
 import { deferDropsUntilLeasesExpire, recordLeaseFenceTimes } from './fences.ts'
 import { isChainDown } from './last-member.ts'
 import {
@@ -40,7 +41,7 @@ import {
   zoneSpreadWarning,
 } from './placement.ts'
 import { updatePlannerTimers } from './planner-timers.ts'
-import { describeRejoinProbations } from './probation.ts'
+import { describeRejoinProbations, liftedProbations } from './probation.ts'
 import { planChainRemoval } from './removal.ts'
 import { planForcedChainReset } from './reset.ts'
 import { sitePlacementWarning } from './site-rules.ts'
@@ -125,6 +126,7 @@ export function planClusterChanges(
   const { leaving, proposals, ...notes } = draft
   return {
     probations,
+    lifted: liftedProbations(view),
     demoted: describeRejoinProbations(view, state),
     ...notes,
     ...deferDropsUntilLeasesExpire(view, state, { proposals, leaving }),
@@ -153,9 +155,10 @@ function planBalance(
   const { config, dataVersion } = view.chains.get(move.chain) ?? {}
   if (!config || dataVersion === undefined) return
   const { reason } = move
-  if ('head' in move) return propose(view, draft, { config, dataVersion }, { step: 'yield', reason })
+  if ('head' in move) return propose(view, state, draft, { config, dataVersion }, { step: 'yield', reason })
   const joiner = view.servers.get(move.joins)
-  if (joiner !== undefined) propose(view, draft, { config, dataVersion }, proposeServerJoin(joiner, reason))
+  if (joiner !== undefined)
+    propose(view, state, draft, { config, dataVersion }, proposeServerJoin(joiner, reason))
 }
 
 /**
@@ -351,20 +354,24 @@ function planChange(
   const crowded = change ? null : (sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
   if (crowded !== null) draft.misplaced.push({ chain: config.chain, reason: crowded })
   if (!change) return
-  propose(view, draft, chainView, change)
+  propose(view, state, draft, chainView, change)
 }
 
 function propose(
   view: ManagerClusterView,
+  state: PlannerState,
   draft: Draft,
   { config, dataVersion }: { readonly config: ChainConfig; readonly dataVersion: number },
   change: ChainConfigChange,
 ): void {
   const { step, reason } = change
   const next = applied(config, change)
+  // A member with a wrong clock that comes first by this change takes no write, because it yields at once.
+  // Mutant: wrong-clock-takes-over
+  const yields = headOf(next)?.server !== headOf(config)?.server && mustYieldForClock(view, state, next)
   const proposal: ChainConfigProposal = {
     chain: config.chain,
-    config: next,
+    config: yields ? { ...next, yielding: true } : next,
     expectedVersion: dataVersion,
     step,
     reason,

@@ -56,7 +56,10 @@ const timed = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord): Rej
   hasLeft: false,
 })
 
-/** Takes over the stored probations in the first plan, ends those that are served, and forgets old ones. */
+/**
+ * Takes over the stored probations in the first plan, ends those that are served, and forgets old ones and
+ * those that an operator has lifted.
+ */
 export function updateRejoinProbations(view: ManagerClusterView, state: PlannerState): void {
   const { probations, limits } = state
   if (!state.hasReadProbations)
@@ -65,6 +68,10 @@ export function updateRejoinProbations(view: ManagerClusterView, state: PlannerS
   state.hasReadProbations = true
   for (const [key, probation] of probations) {
     const { record, sinceMs } = probation
+    if (view.orders.lifts?.includes(record.server)) {
+      probations.delete(key)
+      continue
+    }
     const config = view.chains.get(record.chain)?.config
     const server = view.servers.get(record.server)
     if (record.isOver || !server || !config || config.removed) {
@@ -81,6 +88,13 @@ export function updateRejoinProbations(view: ManagerClusterView, state: PlannerS
     else if (!hasRejoined) probation.hasLeft = true
   }
 }
+
+/**
+ * Returns the servers whose orders to lift a probation are done. An order stays until the stored records are
+ * gone, because the next manager would continue those.
+ */
+export const liftedProbations = ({ orders, probations = [] }: ManagerClusterView): ServerId[] =>
+  (orders.lifts ?? []).filter((server) => !probations.some((record) => record.server === server))
 
 /** Whether the time of a probation has passed, and the probes have been good for the last part of it. */
 function isServed(
@@ -155,6 +169,7 @@ export function whyUnfitToJoin(
   if (flaw === 'hung' || flaw === 'unreachable') return flaw
   if (isChainStalled(view, config) || awaitsSecondMember(config)) return null
   const probation = runningProbation(state, config.chain, server.server)
+  // Mutant: probation-before-redundancy
   const isExcused =
     probation?.cause === 'full'
       ? !hasEnoughAmpleMembers(view, config)
@@ -178,6 +193,6 @@ export const describeRejoinProbations = (
     const config = view.chains.get(chain)?.config
     if (isOver || !view.servers.has(server) || config?.removed) return []
     const lengthMs = config ? presentLengthMs(view, limits, config, record) : record.lengthMs
-    const reason = `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, once ${cause === 'full' ? 'it has room' : 'its probes are good'}`
+    const reason = `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, once ${cause === 'full' ? 'it has room' : 'its probes are good'}. \`catenary chain add ${server}\` lifts this probation`
     return [{ chain, reason }]
   })

@@ -20,6 +20,7 @@ import {
   stayingMembers,
   targetMemberCount,
 } from './chain-context.ts'
+import { hasMemberWithWrongClock, hasWrongClock } from './clock-rules.ts'
 import { leastNeededMember } from './placement.ts'
 import {
   beginHeadToTailRotation,
@@ -80,9 +81,14 @@ export function planRequestedHeadChange(chain: ChainPlanningContext): ChainConfi
   const reason = `${next} is to be the head of ${config.chain}`
   if (refusal !== null) chain.endMove(refusal)
   else if (countMembersOutOfSiteOrder(view, toServerIds(config.members), next) > 0) {
-    if (isChainSteadyAndFull(chain))
+    if (hasMemberWithWrongClock(view, config))
+      chain.endMove(`${reason}, but its sites cannot be put in order while the clock of a member is wrong`)
+    else if (isChainSteadyAndFull(chain))
       return rejoinMemberOutOfSiteOrder(chain, next) ?? beginHeadToTailRotation(chain, reason)
-    chain.endMove(`${reason}, but a member would have to join again for that, and the chain cannot spare one`)
+    else
+      chain.endMove(
+        `${reason}, but a member would have to join again for that, and the chain cannot spare one`,
+      )
   } else if (headOf(config)?.server === next) chain.endMove(`${next} is the head of ${config.chain}`)
   else return beginHeadToTailRotation(chain, reason)
   return null
@@ -102,7 +108,7 @@ export function finishHeadToTailRotation(chain: ChainPlanningContext): ChainConf
     const reason = `${head.server} has ended its writes: it is the tail of ${config.chain}, and ${next?.server} the head`
     return { step: 'rotate', members: rotateHeadToTail(config.members), reason }
   }
-  if (view.nowMs - (state.yieldingSinceMs.get(config.chain) ?? view.nowMs) >= state.limits.yieldMs) {
+  if (view.nowMs - (state.yields.get(config.chain)?.sinceMs ?? view.nowMs) >= state.limits.yieldMs) {
     state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
     const why = haveHeard ? 'it did not yield in time' : 'not all members have reported in time'
     return { step: 'stay', reason: `${head.server} stays the head of ${config.chain}: ${why}` }
@@ -122,6 +128,8 @@ export function whyCannotBeHead(
   const member = findMember(config, server)
   if (member === null || !member.serving || member.leaving)
     return `${server} does not serve ${config.chain}, so it cannot be its head`
+  if (hasWrongClock(view, member))
+    return `the clock of ${server} is wrong, so it cannot be the head of ${config.chain}`
   const site = preferredHeadSite(view, toServerIds(config.members))
   if (site !== undefined && site !== siteOfServer(view, server))
     return `${server} is not in site ${site}, where the head of ${config.chain} belongs: \`catenary settings --placement\` can put another site first`

@@ -6,6 +6,7 @@
  *    a rejoin: the one whose tail ends the longest piece of a stray's site.
  * 3. Without strays, some rotation of the chain is in order.
  */
+
 import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import { describeHeadChangeBackoff, isChainSteady } from './balance.ts'
@@ -18,6 +19,7 @@ import {
   targetMemberCount,
   toSpareServerCriteria,
 } from './chain-context.ts'
+import { hasMemberWithWrongClock } from './clock-rules.ts'
 import { chooseSpareServer, serversEligibleForNewChain } from './placement.ts'
 import {
   countMembersMissingInSites,
@@ -74,6 +76,8 @@ export function regroupMembersBySite(chain: ChainPlanningContext): ChainConfigCh
   const { config, view } = chain
   const members = toServerIds(config.members)
   if (isInSiteOrder(view, members) || !isIdle(chain)) return null
+  // The order may need that member as the head, and the chain would then rotate without end.
+  if (hasMemberWithWrongClock(view, config)) return null
   if (countMembersOutOfSiteOrder(view, members) > 0 && !isChainSteadyAndFull(chain)) return null
   return (
     rejoinMemberOutOfSiteOrder(chain) ??

@@ -100,6 +100,7 @@ function draggingAmong(
  * slowest is also compared with the best chain that the members and spares allow, which has two servers. One
  * of those must be a member, because an idle spare may be quick only for lack of load.
  */
+// Mutant: slow-members-shield-each-other
 function slowestBesideBestPair(
   view: ManagerClusterView,
   limits: PlannerLimits,

@@ -1,7 +1,7 @@
 import type { ChainConfig, ServerIncarnation, SlotMove } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
-import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
+import type { ChainId, Epoch, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
 import type { LeaseFence } from '../../protocol/leases.ts'
 import type {
   ChainResetOrder,
@@ -138,6 +138,8 @@ export interface ClusterChangePlan {
   readonly demoted: readonly ChainStatusNote[]
   /** All probations, as the coordinators are to store them. */
   readonly probations: readonly ServerDemotionRecord[]
+  /** The servers whose probations an operator has lifted: the znodes of these orders are to be deleted. */
+  readonly lifted: readonly ServerId[]
   /**
    * Chains for which the manager has refused an operator's reset order. The znodes of these orders must be
    * deleted, so that the orders are not obeyed later.
@@ -245,7 +247,7 @@ export interface PlannerState {
   /** For each chain, the member that was asked to leave so that it joins again at the tail. */
   readonly rejoins: Map<ChainId, ServerId>
   /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
-  readonly yieldingSinceMs: Map<ChainId, number>
+  readonly yields: Map<ChainId, { readonly epoch: Epoch; readonly sinceMs: number }>
   /**
    * For each chain whose change of the head (rotation) was aborted, the earliest time of the next attempt.
    */
@@ -268,7 +270,7 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   backoffs: new Map(),
   releases: new Map(),
   rejoins: new Map(),
-  yieldingSinceMs: new Map(),
+  yields: new Map(),
   rotationBackoffs: new Map(),
 })
 

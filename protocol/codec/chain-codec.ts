@@ -27,10 +27,11 @@ import {
   isChainMessage,
   isHealthProbeOrReply,
   type PeerMessage,
+  type WallClockReading,
 } from '../peer-messages.ts'
 import { scrubProgressSchema, scrubRangeSchema, scrubSummarySchema } from '../scrub.ts'
 import { type MemberSpaceLimit, SPACE_LEVELS } from '../space.ts'
-import { skipUnknownFields } from './added-fields.ts'
+import { type AddedMessageField, readAddedField, skipUnknownFields, writeAddedField } from './added-fields.ts'
 import {
   readKeyField,
   readLogPosition,
@@ -301,17 +302,32 @@ function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'sna
   to.list(message.sessions, writeSnapshotSession)
 }
 
+const PROBE_REPLY_CLOCK: AddedMessageField<WallClockReading> = {
+  tag: 0,
+  isRequired: false,
+  write(to, { wallMs, trustedMs }) {
+    to.millis(wallMs)
+    to.millis(trustedMs)
+  },
+  read: (reader) => ({ wallMs: reader.millis(), trustedMs: reader.millis() }),
+}
+
 function writeProbe(to: FieldWriter, message: HealthProbe | HealthProbeReply): void {
   to.millis(message.sentAt)
   to.flag(message.wasQueued)
   if (message.type === 'probe') to.flag(message.isUnheard)
-  else to.count(message.incarnation)
+  else {
+    to.count(message.incarnation)
+    if (message.clock !== undefined) writeAddedField(to, PROBE_REPLY_CLOCK, message.clock)
+  }
 }
 
 function readProbe(reader: FieldReader, kind: number): HealthProbe | HealthProbeReply {
   const [sentAt, wasQueued] = [reader.millis(), reader.flag()]
   if (kind === KIND.probe) return { type: 'probe', sentAt, wasQueued, isUnheard: reader.flag() }
-  return { type: 'probe-reply', sentAt, wasQueued, incarnation: asIncarnation(reader.count()) }
+  const incarnation = asIncarnation(reader.count())
+  const clock = readAddedField(reader, PROBE_REPLY_CLOCK)
+  return { type: 'probe-reply', sentAt, wasQueued, incarnation, ...(clock && { clock }) }
 }
 
 function readPeerMessage(reader: FieldReader): PeerMessage {

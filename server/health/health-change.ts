@@ -3,7 +3,7 @@ import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
 
 /**
  * What a report says that the published one does not.
- * - `state`: a link or the disk has stopped working, or works again. The manager must know at once.
+ * - `state`: a link, the disk or the clock has stopped working, or works again. The manager must know at once.
  * - `numbers`: a duration has changed much, or another set of links is measured.
  */
 export type HealthReportChangeKind = 'state' | 'numbers' | 'nothing'
@@ -14,6 +14,7 @@ export function classifyHealthReportChange(
 ): HealthReportChangeKind {
   if (published?.incarnation !== report.incarnation || published.isDiskHung !== report.isDiskHung)
     return 'state'
+  if (published.isClockWrong !== report.isClockWrong) return 'state'
   const before = new Map<string, LinkHealth>(Object.entries(published.links))
   const links = Object.entries(report.links)
   let hasChanged =

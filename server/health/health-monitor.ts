@@ -2,12 +2,14 @@
  * Connects a server's sensors to its clock, disk and network, and publishes what they find
  * (docs/architecture/health.md). The server only measures. The manager decides who is to blame.
  */
+
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type ClusterMap, serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asMillis, type Incarnation, type ServerId } from '../../protocol/ids.ts'
 import { type HealthProbe, type HealthProbeReply, NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
 import type { DataServerComponents } from '../context.ts'
+import { type ClockSample, toClockSample, WallClockSensor } from './clock-sensor.ts'
 import { DiskHealthSensor } from './disk-sensor.ts'
 import { classifyHealthReportChange } from './health-change.ts'
 import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
@@ -19,9 +21,13 @@ interface Link {
   sharesChain: boolean
   /** The transport's count of the bytes from that server, as of the last tick. */
   receivedBytes: number
+  clock: ClockSample | null
 }
 
 export class HealthMonitor {
+  readonly wallClock = new WallClockSensor(() =>
+    [...this.#links.values()].flatMap(({ clock }) => clock ?? []),
+  )
   readonly #server: DataServerComponents
   readonly #disk = new DiskHealthSensor()
   readonly #loop = new EventLoopSensor()
@@ -61,6 +67,7 @@ export class HealthMonitor {
       lagMs: Math.round(this.#loop.lagMs),
       loadMs: Math.round(this.#loop.loadMs),
       isBusy: this.#loop.isBusy,
+      ...(this.wallClock.isProvenWrong && { isClockWrong: true }),
       links: Object.fromEntries(links),
     }
   }
@@ -92,6 +99,7 @@ export class HealthMonitor {
     )
     this.#tickAtMs = nowMs
     this.#watchLoop()
+    this.#voteOnClock()
     this.#publish()
   }
 
@@ -106,6 +114,7 @@ export class HealthMonitor {
       return
     if (this.#server.options.onHealth?.(report) !== true) return
     this.#logDisk(report)
+    this.#logClock(report)
     this.#published = report
     this.#publishedAtMs = nowMs
   }
@@ -141,6 +150,22 @@ export class HealthMonitor {
 
   #loopTime(): ClockAndCpuTime {
     return { nowMs: this.#nowMs, cpuMs: this.#server.ports.cpuMs?.() ?? 0 }
+  }
+
+  // The wall clock.
+
+  #voteOnClock(): void {
+    const nowMs = this.#nowMs
+    this.wallClock.vote(nowMs, this.#server.ports.clock.wallMs)
+  }
+
+  #logClock({ isClockWrong }: HealthReport): void {
+    const { logger } = this.#server.ports
+    if (isClockWrong === this.#published?.isClockWrong) return
+    const aheadMs = Math.round(this.wallClock.offsetMs)
+    if (isClockWrong)
+      logger.error({ aheadMs }, 'the clock is wrong: set it. Keys expire by that of the others')
+    else logger.warn('the clock agrees with the others again')
   }
 
   // The other servers.
@@ -185,6 +210,7 @@ export class HealthMonitor {
           sensor: new PeerLinkHealthSensor(incarnation, this.#nowMs),
           sharesChain,
           receivedBytes: 0,
+          clock: null,
         })
     }
   }
@@ -206,27 +232,36 @@ export class HealthMonitor {
   }
 
   onProbe(from: ServerId, { sentAt, wasQueued, isUnheard }: HealthProbe): void {
-    const { outgoing, replicas } = this.#server
+    const { outgoing, replicas, ports } = this.#server
+    const nowMs = this.#nowMs
     outgoing.toServer(from, NO_CHAIN_ID, {
       type: 'probe-reply',
       sentAt,
       wasQueued: wasQueued || this.#isSaturated(from),
       incarnation: replicas.incarnation,
+      clock: {
+        wallMs: asMillis(Math.max(0, ports.clock.wallMs)),
+        trustedMs: asMillis(this.wallClock.trustedMs(nowMs, ports.clock.wallMs)),
+      },
     })
     const link = this.#links.get(from)
     if (link === undefined) return
     // After a pause, the probes of all others say that they did not hear this server. That is no fault of the
     // links, and passing it on would accuse the healthy servers.
-    const nowMs = this.#nowMs
     const wasPaused =
       nowMs >= this.#tickLateAtMs || nowMs - this.#pauseEndedMs < HEALTH_SENSOR_PARAMETERS.afterPauseMs
     link.sensor.onProbe(isUnheard && !wasPaused)
     if (isUnheard) this.#publish()
   }
 
-  onProbeReply(from: ServerId, { sentAt, wasQueued, incarnation }: HealthProbeReply): void {
+  onProbeReply(from: ServerId, { sentAt, wasQueued, incarnation, clock }: HealthProbeReply): void {
     this.learnIncarnation(from, incarnation)
-    this.#links.get(from)?.sensor.onAnswer(sentAt, this.#nowMs, wasQueued)
+    const link = this.#links.get(from)
+    if (link === undefined) return
+    const nowMs = this.#nowMs
+    link.sensor.onAnswer(sentAt, nowMs, wasQueued)
+    if (clock !== undefined && nowMs - sentAt <= HEALTH_SENSOR_PARAMETERS.clockRoundTripMsMax)
+      link.clock = toClockSample(clock, nowMs)
   }
 
   /** Handles a broken link. @param isRefused - whether nobody listens at the server's address. */

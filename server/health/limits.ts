@@ -41,6 +41,8 @@ export const HEALTH_SENSOR_PARAMETERS = {
    */
   busyCpuShare: 0.25,
   calmCpuShare: 0.15,
+  /** An answer that took longer than this says too little about the other server's wall clock. */
+  clockRoundTripMsMax: 5000,
   /** A duration is reported again if it has changed by this many milliseconds, and by `newsFactor`. */
   newsMs: 10,
   newsFactor: 1.3,

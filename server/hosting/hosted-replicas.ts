@@ -244,7 +244,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
    */
   tellTime(): Millis {
     const nowMs = this.#readClock()
-    const wallMs = asMillis(this.#clock.wallMs)
+    const wallMs = this.#agreedWallMs(nowMs)
     for (const hosted of this.values()) hosted.setClock(nowMs, wallMs)
     return nowMs
   }
@@ -255,8 +255,14 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
    */
   atPresentTime(chain: ChainId): ReplicaHost | undefined {
     const hosted = this.get(chain)
-    hosted?.setClock(this.#readClock(), asMillis(this.#clock.wallMs))
+    if (hosted === undefined) return undefined
+    const nowMs = this.#readClock()
+    hosted.setClock(nowMs, this.#agreedWallMs(nowMs))
     return hosted
+  }
+
+  #agreedWallMs(nowMs: Millis): Millis {
+    return asMillis(this.#server.health.wallClock.agreedWallMs(nowMs, this.#clock.wallMs))
   }
 
   /** Returns the time. If the machine was suspended, every lease ends before a replica learns that time. */

@@ -14,6 +14,26 @@ export const BREAKABLE_HEALTH_RULES = {
     rule: 'a slow member leaves only if two others go on serving',
     mutant: { change: () => true, noticed: { seed: 12, faults: 'slow-sync' } },
   },
+  'slow-members-shield-each-other': {
+    rule: 'the slowest member is compared with the best chain that members and spares allow',
+    mutant: { change: () => null, noticed: { story: 'two slow members' } },
+  },
+  'probation-before-redundancy': {
+    rule: 'a probation does not hold while a chain has one copy',
+    mutant: { change: () => false, noticed: { story: 'servers that stall' } },
+  },
+  'wrong-clock-expires-keys': {
+    rule: 'a server whose clock is outvoted uses the time of the others',
+    mutant: { change: () => null, noticed: { story: 'the clock of the head jumps' } },
+  },
+  'wrong-clock-stays-head': {
+    rule: 'a head whose clock is wrong has to yield',
+    mutant: { change: () => false, noticed: { story: 'the clock of the head jumps' } },
+  },
+  'wrong-clock-takes-over': {
+    rule: 'a member whose clock is wrong yields in the configuration that puts it first',
+    mutant: { change: () => false, noticed: { story: 'a failover passes over' } },
+  },
   'last-member-blamed': {
     rule: 'a member is blamed only if another one can carry the chain',
     mutant: { change: () => true, noticed: { story: 'the only member stays' } },

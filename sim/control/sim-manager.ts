@@ -4,6 +4,7 @@ import {
   type ManagerOptions,
 } from '../../coordinator/manager-process/manager-loop.ts'
 import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
+import { checkRedundancyFirst } from '../rules/probation.ts'
 import { DEFAULT_SIM_CLUSTER_ID } from '../server/sim-data-server.ts'
 import { createSimControlPlaneEnvironment } from './control-ports.ts'
 import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-platform.ts'
@@ -34,6 +35,7 @@ export class SimChainManager {
         ...createSimControlPlaneEnvironment(site, this.#incarnation),
         newClusterId: () => clusterId,
         treeAcl: null,
+        onPlan: checkRedundancyFirst,
       },
     )
   }

@@ -111,6 +111,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'power-cut': [20_000, 120_000],
   pause: [1_000, 20_000],
   'long-pause': [6_000, 60_000],
+  stalls: [15_000, 90_000],
   suspend: [2_000, 40_000],
   partition: [5_000, 40_000],
   'one-way': [5_000, 40_000],
@@ -122,6 +123,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'slow-disk': [4_000, 40_000],
   throttle: [8_000, 60_000],
   'slow-sync': [8_000, 60_000],
+  'slow-pair': [15_000, 90_000],
   'hung-disk': [8_000, 60_000],
   'filling-disk': [8_000, 60_000],
   'full-disk': [15_000, 90_000],
@@ -238,6 +240,15 @@ const POSITIONS: readonly Extract<FaultTargetSelector, { readonly chain: string 
   'joiner',
 ]
 
+/** Draws two positions in the same chain. */
+function twoMembers({ rng, chains }: DrawContext): FaultTargetSelector[] {
+  const chain = rng.pick(chains)
+  return rng
+    .shuffled(['head', 'middle', 'tail'] as const)
+    .slice(0, 2)
+    .map((role) => ({ role, chain }))
+}
+
 const inEnsemble = ({ rng }: DrawContext): FaultTargetSelector => ({
   role: rng.pick(['leader', 'leader', 'follower', 'manager'] as const),
 })
@@ -287,6 +298,13 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     type: 'pause',
     target: context.rng.chance(0.4) ? inChain(context, 'asker') : anyNode(context),
     forMs: Math.round(context.sessionTimeoutMs * (1.05 + 3 * context.rng.fraction())),
+  }),
+  stalls: (context) => ({
+    type: 'stalls',
+    targets: [...twoMembers(context), ...(context.rng.chance(0.3) ? [anyServer(context)] : [])],
+    pauseMs: forMs(context, 600, 3_000),
+    runMs: forMs(context, 500, 4_000),
+    times: context.rng.between(2, 6),
   }),
   suspend: (context) => ({ type: 'suspend', target: anyNode(context), forMs: forMs(context, 20, 8_000) }),
   partition: (context) => ({
@@ -348,6 +366,11 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     target: anyNode(context),
     extraMs: context.rng.scale(20, 500),
     forMs: forMs(context, 1_000, 20_000),
+  }),
+  'slow-pair': (context) => ({
+    type: 'slow-pair',
+    slow: twoMembers(context).map((target) => ({ target, extraMs: forMs(context, 100, 500) })),
+    forMs: forMs(context, 3_000, 20_000),
   }),
   'hung-disk': (context) => ({
     type: 'hung-disk',

@@ -7,6 +7,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'power-cut': 'everything dies at once; what was not synced is gone',
   pause: 'a process stops for 10 to 500 ms while its clock runs on',
   'long-pause': 'a process stops for longer than its session lasts',
+  stalls: 'several data servers stop again and again, each time for 0.6 to 3 s',
   suspend: 'a machine is suspended for 20 ms to 8 s: its monotonic clock stops, and its wall clock runs on',
   partition: 'the network falls apart, both ways: halves, one alone, or a bridge',
   'one-way': 'what one process sends does not arrive; what it is sent does',
@@ -18,6 +19,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
   throttle: 'a process runs for only a small part of the time, such as 10 ms of every 200',
   'slow-disk': 'a disk takes many times as long',
   'slow-sync': 'each sync of a disk takes 20 to 500 ms longer',
+  'slow-pair': 'each sync of two members of a chain takes 100 to 500 ms longer',
   'hung-disk': 'the syncs of a disk neither end nor fail',
   'filling-disk':
     'the disk of one data server, or of all, fills gradually into its reserve, and is freed later',

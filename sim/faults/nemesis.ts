@@ -202,6 +202,11 @@ export class NemesisFaultInjector {
           fault.targets.map((target) => this.#who(target)),
           fault.downMs,
         )
+      case 'stalls':
+        return this.#stalls(fault)
+      case 'slow-pair':
+        for (const slow of fault.slow) this.#toOne({ type: 'slow-sync', forMs: fault.forMs, ...slow })
+        return
       case 'power-cut':
         return this.#powerCut(fault)
       case 'coordinator-outage':
@@ -273,6 +278,15 @@ export class NemesisFaultInjector {
       this.#links.cut(pairs)
       this.#after(forMs, () => this.#links.restore(pairs))
     }
+  }
+
+  #stalls({ targets, pauseMs, runMs, times }: Extract<Fault, { type: 'stalls' }>): void {
+    const names = targets.flatMap((target) => this.#who(target) ?? [])
+    for (const [i, name] of names.entries())
+      for (let time = 0; time < times; time++)
+        this.#after(Math.round((time + i / names.length) * (pauseMs + runMs)), () =>
+          this.#toOne({ type: 'pause', target: { role: 'process', name }, forMs: pauseMs }),
+        )
   }
 
   /** Runs the `OldTermLeaderScenario` scenario. Only one runs at a time, because it has several steps. */

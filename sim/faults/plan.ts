@@ -78,6 +78,14 @@ const fault = v.variant('type', [
   v.object({ type: v.literal('crash'), targets: v.array(target), downMs: v.array(nonNegativeSchema) }),
   v.object({ type: v.literal('power-cut'), downMs: nonNegativeSchema, spreadMs: nonNegativeSchema }),
   v.object({ type: v.literal('pause'), target, forMs: nonNegativeSchema }),
+  // Each target pauses for `pauseMs`, runs for `runMs`, and so on. They begin one after the other.
+  v.object({
+    type: v.literal('stalls'),
+    targets: v.array(target),
+    pauseMs: positiveNumberSchema,
+    runMs: positiveNumberSchema,
+    times: countSchema,
+  }),
   v.object({ type: v.literal('suspend'), target, forMs: nonNegativeSchema }),
   // The process dies, and its machine answers nothing until the process restarts.
   v.object({ type: v.literal('vanish'), target, forMs: nonNegativeSchema }),
@@ -118,6 +126,11 @@ const fault = v.variant('type', [
     forMs: nonNegativeSchema,
   }),
   v.object({ type: v.literal('slow-sync'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
+  v.object({
+    type: v.literal('slow-pair'),
+    slow: v.array(v.object({ target, extraMs: nonNegativeSchema })),
+    forMs: nonNegativeSchema,
+  }),
   v.object({ type: v.literal('hung-disk'), target, forMs: nonNegativeSchema }),
   v.object({
     type: v.literal('filling-disk'),

@@ -63,7 +63,7 @@ export class SimProcess {
   #clockUs = 0
   #clockSinceUs = 0
   #wallSkewMs = 0
-  /** The furthest that the wall clock has ever been set back, as a negative number, or 0 if it never was. */
+  /** The furthest that the wall time in use has ever been behind, as a negative number, or 0 if it never was. */
   leastWallSkewMs = 0
   readonly #iterationUs: number
   #iterationEnds: (() => void)[] = []
@@ -325,6 +325,11 @@ export class SimProcess {
     this.#clockSinceUs = awakeUs
     this.#clockRate = rate
     this.note('clock rate', () => `${rate}`)
+  }
+
+  /** Notes that the process uses a wall time that is `offsetMs` behind its own clock. */
+  noteWallOffset(offsetMs: number): void {
+    this.leastWallSkewMs = Math.min(this.leastWallSkewMs, this.#wallSkewMs - Math.ceil(offsetMs))
   }
 
   skewWallClock(ms: number): void {

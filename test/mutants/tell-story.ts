@@ -1,4 +1,5 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
+
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { SLOW_DISK_STORIES } from '../coordinator/raft/slow-disk-stories.ts'
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
@@ -8,12 +9,15 @@ import { PRIMARY_BACKUP_STORIES } from '../replication/primary-backup/stories.ts
 import { QUORUM_STORIES } from '../replication/quorum/lease-stories.ts'
 import { LEASE_STORIES } from '../sim/control/lease-stories.ts'
 import { CARRIER_STORIES } from '../sim/failures/carrier-stories.ts'
+import { HEALTH_STORIES, PROBATION_STORIES } from '../sim/failures/health-stories.ts'
 import { restoreStories } from '../sim/failures/restore-stories.ts'
 
 const title = process.argv[2] ?? ''
 const stories = [
   LEASE_STORIES,
   CARRIER_STORIES,
+  PROBATION_STORIES,
+  HEALTH_STORIES,
   restoreStories('craq'),
   DAMAGE_STORIES,
   SESSION_STORIES,

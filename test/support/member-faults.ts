@@ -1,16 +1,19 @@
-/** Makes data servers of a local cluster slow, hangs their disks and cuts their links. It needs no root. */
+/** Makes data servers of a local cluster slow, hangs their disks, cuts their links and sets their clocks. It needs no root. */
+
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { LocalProcess } from '../../launcher/local-process.ts'
 import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
+import { type TestCluster, withCluster } from './cluster.ts'
 
 /** A delay that lasts until `heal`: the disk hangs, or the link is cut. */
 export const FOR_EVER_MS = 1e9
 
 interface Delays {
   syncMs: number
+  clockMs?: number
   /** The one-way delay of the messages to each port. */
   readonly linkMs: Record<number, number>
 }
@@ -34,6 +37,12 @@ export class MemberFaults {
 
   slowSyncs(server: string, ms: number): void {
     this.#delaysOf(server).syncMs = ms
+    this.#publish()
+  }
+
+  /** Sets the wall clock of a server this far ahead. */
+  shiftClock(server: string, ms: number): void {
+    this.#delaysOf(server).clockMs = ms
     this.#publish()
   }
 
@@ -79,5 +88,18 @@ export class MemberFaults {
   #publish(): void {
     writeFileSync(`${this.#file}.new`, JSON.stringify(this.#delays))
     renameSync(`${this.#file}.new`, this.#file)
+  }
+}
+
+/** Runs a test on a new cluster whose servers can be given faults. */
+export async function withMemberFaults(
+  options: Parameters<typeof withCluster>[0],
+  story: (test: TestCluster, faults: MemberFaults) => Promise<void>,
+): Promise<void> {
+  const faults = new MemberFaults()
+  try {
+    await withCluster({ ...options, env: faults.env }, (test) => story(test, faults))
+  } finally {
+    faults.close()
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Slows down the disk and the links of a data server from inside its process, so that no root is needed.
+ * Slows down the disk and the links of a data server, and shifts its clock, from inside its process.
  * `MemberFaults` has Node.js load this file first, and writes the delays to the file `$MEMBER_FAULTS`.
  * It delays the syncs that go through `node:fs`, but not those that LMDB makes itself.
  */
@@ -62,6 +62,8 @@ if (process.argv.includes('server')) {
   setInterval(() => {
     delays = readDelays()
   }, 5 * LOOK_MS).unref()
+  const { now } = Date
+  Date.now = () => now() + (delays.clockMs ?? 0)
   slowSyncs()
   slowLinks()
   syncBuiltinESMExports()

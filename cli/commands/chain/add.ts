@@ -1,4 +1,9 @@
-import { drainOrderPath } from '../../../runtime/cluster-znodes.ts'
+import { asServerId } from '../../../protocol/ids.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  drainOrderPath,
+  liftProbationOrderPath,
+} from '../../../runtime/cluster-znodes.ts'
 import { formatChainMembers } from '../../cluster/cluster-status.ts'
 import {
   type ClusterMetadata,
@@ -7,6 +12,7 @@ import {
   readClusterMetadata,
   underReplicatedChainNames,
 } from '../../cluster/cluster-tree.ts'
+import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import { nullIfNoNode } from '../../coordinators/znodes.ts'
@@ -19,20 +25,21 @@ import {
 
 export const chainAddCommand = defineCommand({
   command: 'add <ids..>',
-  describe: 'Use drained servers again, and wait until they are members',
+  describe: 'End the drain or the probation of servers, and wait until they are members',
   positionals: { ids: requiredStringListOption('Ids of data servers, such as n1') },
   options: {
     wait: flagOptionDefaultOn('Wait until each server is a member, or no chain needs it'),
     ...coordinatorConnectionOptions,
   },
   examples: {
-    '$0 chain add n1': 'after catenary chain drain n1',
+    '$0 chain add n1': 'after catenary chain drain n1, or after the repair of a slow n1',
     '$0 chain add n1 --no-wait': 'only cancels the drain, even if n1 is not running',
     '$0 server --id n4 --data ./n4 --port 7004 --http-port 8004': 'how a new server is added: start it',
   },
   epilogue: [
     'A new server needs no command: once it runs, the manager takes it into every chain that lacks members, at the tail. Servers',
-    'that no chain needs stand by, and replace the next one that fails. This command takes the drain marker off those named.',
+    'that no chain needs stand by, and replace the next one that fails. This command takes the drain marker off those named,',
+    'and lifts their probations. A server whose probes are bad still stays out.',
   ].join(' '),
   handler: async (args) => {
     const { ids: servers, wait } = args
@@ -42,9 +49,14 @@ export const chainAddCommand = defineCommand({
       for (const server of servers) {
         const wasDrained = (await nullIfNoNode(client.delete(drainOrderPath(server)))) !== null
         if (wasDrained) printToStdout(`${server} is no longer drained`)
-        // Refuse a server that is not registered. The exception is a server that was drained (removed from
-        // its chains) earlier: it may be restarting.
-        if (!tree.servers.has(server) && !wasDrained) unknown.push(server)
+        const isOnProbation = tree.probations.some((record) => record.server === server && !record.isOver)
+        if (isOnProbation) {
+          await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
+          await submitChainManagerOrder(client, liftProbationOrderPath(server), null)
+          printToStdout(`the manager lifts the probation of ${server}`)
+        }
+        // Refuse a server that is not registered, unless it was drained or on probation: it may be restarting.
+        if (!tree.servers.has(server) && !wasDrained && !isOnProbation) unknown.push(server)
       }
       if (unknown.length > 0) {
         throw new Error(
@@ -75,6 +87,7 @@ export const chainAddCommand = defineCommand({
  */
 export function describePendingJoin(tree: ClusterMetadata, server: string): string | null {
   if (!tree.servers.has(server)) return `${server} is not registered: is it running?`
+  if (tree.orders.lifts?.includes(asServerId(server))) return `${server} is still on probation`
   const chains = chainsWithServer(tree, server)
   const serves = chains.some(({ members }) =>
     members.some((member) => member.server === server && member.serving),

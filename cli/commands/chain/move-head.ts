@@ -2,13 +2,19 @@ import { whyCannotBeHead } from '../../../coordinator/manager/shape-rules.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import { hasFixedMembers } from '../../../protocol/replication.ts'
-import { CLUSTER_ZNODE_PATHS, headChangeOrderPath } from '../../../runtime/cluster-znodes.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  headChangeOrderPath,
+  healthReportFromJson,
+  healthReportPath,
+} from '../../../runtime/cluster-znodes.ts'
 import { formatChainMembers } from '../../cluster/cluster-status.ts'
 import {
   type ClusterMetadata,
   describeChainProgress,
   readClusterMetadata,
   requireChainByName,
+  textAt,
 } from '../../cluster/cluster-tree.ts'
 import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
 import { buildChainManagerView } from '../../cluster/manager-view.ts'
@@ -47,7 +53,11 @@ export const moveHeadCommand = defineCommand({
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
       if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
       if (headOf(config)?.server === to) return printToStdout(`${to} is the head of ${chain} already`)
-      const refusal = whyCannotBeHead(buildChainManagerView(tree), config, asServerId(to))
+      const report = tree.servers.has(to)
+        ? healthReportFromJson((await textAt(client, healthReportPath(to))) ?? '')
+        : null
+      const health = new Map(report === null ? [] : [[report.server, report]])
+      const refusal = whyCannotBeHead({ ...buildChainManagerView(tree), health }, config, asServerId(to))
       if (refusal !== null) throw new Error(refusal)
       await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
       await submitChainManagerOrder(client, headChangeOrderPath(chain), to)

@@ -1,7 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState, type PlannerState } from '../../../coordinator/manager/view.ts'
-import { serverProbationsFromJson, serverProbationsToJson } from '../../../runtime/cluster-znodes.ts'
+import {
+  parseOperatorOrders,
+  serverProbationsFromJson,
+  serverProbationsToJson,
+} from '../../../runtime/cluster-znodes.ts'
 import { config, first, four, health, next, three, view } from './sketch.ts'
 
 const whole = { servers: three, chain: config(5, 'n1 n2 n3') }
@@ -75,6 +79,13 @@ describe('probation', () => {
     }
     expect(next(alone)).toBe('join: n1 +n3')
     expect(next({ ...alone, health: [health('n1', { n3: 'silent' })] })).not.toMatch(/^join/)
+  })
+
+  test('is lifted by an order, which stays until the stored record is gone', () => {
+    const orders = parseOperatorOrders(new Map([['lift-n3', '']]))
+    const stored = planClusterChanges({ ...view({ ...short, probations: LONG }), orders })
+    expect(stored).toMatchObject({ proposals: [{ step: 'join' }], probations: [], lifted: [] })
+    expect(planClusterChanges({ ...view(short), orders }).lifted).toEqual(['n3'])
   })
 
   test('does not hold while the chain commits nothing', () => {

@@ -6,11 +6,11 @@ import {
   writeAddedField,
 } from '../../../protocol/codec/added-fields.ts'
 import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
-import { encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
+import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch, encodeServerToClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
-import { asChainId, asEpoch } from '../../../protocol/ids.ts'
+import { asChainId, asEpoch, asIncarnation, asMillis } from '../../../protocol/ids.ts'
 
 const text = (tag: number, isRequired = false): AddedMessageField<string> => ({
   tag,
@@ -75,4 +75,16 @@ test('a known field with a wrong length is refused', () => {
   const reader = new FieldReader(added(text(1)))
   const shorter = { ...text(1), read: () => String(reader.byte()) }
   expect(() => readAddedField(reader, shorter)).toThrow(/wrong length/)
+})
+
+test('the reply to a probe may carry a clock', () => {
+  const plain = {
+    type: 'probe-reply',
+    sentAt: asMillis(5),
+    wasQueued: false,
+    incarnation: asIncarnation(1),
+  } as const
+  const clock = { wallMs: asMillis(1_700_000_000_000), trustedMs: asMillis(0.5) }
+  const items = [{ ...plain, clock }, plain].map((message) => ({ chain: asChainId(''), message }))
+  expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
 })

@@ -1,0 +1,77 @@
+import { expect, test } from 'vitest'
+import { readClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
+import type { CoordinatorClient } from '../../client/coordinator/client.ts'
+import { catenary } from '../cli/run-catenary.ts'
+import { membersOf, until } from '../support/cluster.ts'
+import { withMemberFaults } from '../support/member-faults.ts'
+
+/** After this many demotions, a probation is 128 s long. That is longer than the test waits for anything. */
+const STALLS = 8
+
+const probationsOf = async (tree: CoordinatorClient, server: string) =>
+  (await readClusterMetadata(tree)).probations.filter((record) => record.server === server)
+
+test(
+  'RedundancyFirst: two servers that stall again and again are never kept from a chain with one copy',
+  { timeout: 600_000 },
+  () =>
+    withMemberFaults(
+      { coordinators: 1, silenceMs: 1_000, sessionTimeoutMs: 30_000 },
+      async ({ cluster, connect, coordinator }, faults) => {
+        const [client, tree] = [await connect(), coordinator()]
+        const [head = '', ...others] = await membersOf(cluster)
+        for (let stall = 1; stall <= STALLS; stall++) {
+          for (const server of others) {
+            faults.freeze(cluster.process(server))
+            await until(`${server} is dropped`, async () => {
+              const [chain] = (await readClusterMetadata(tree)).chains
+              return chain?.config?.members.every((member) => member.server !== server) === true
+            })
+          }
+          await client.put('stalls', `${stall}`)
+          faults.heal()
+          await until('all three serve', async () => {
+            const [chain] = (await readClusterMetadata(tree)).chains
+            return chain?.config?.members.filter(({ serving }) => serving).length === 3
+          })
+        }
+        for (const server of others)
+          expect((await probationsOf(tree, server))[0]?.lengthMs).toBeGreaterThanOrEqual(128_000)
+        const log = cluster.processes.map(({ output }) => output).join('')
+        expect(log).toMatch(/is 1 short of 3 members; n\d is on probation/)
+        expect(log).not.toMatch(/is 2 short of 3 members; [^"]*on probation/)
+        await cluster.process(head).kill()
+        expect(String(await client.get('stalls'))).toBe(`${STALLS}`)
+      },
+    ),
+)
+
+test('two slow members leave for an idle spare, and chain add lifts a probation', () =>
+  withMemberFaults({ coordinators: 1, servers: 4 }, async ({ cluster, connect, coordinator }, faults) => {
+    const [client, tree] = [await connect(), coordinator()]
+    const env = { CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(',') }
+    const health = async () => (await catenary(['health'], { env })).stdout.replace(/\s+/g, ' ')
+    const [, slow = '', slowest = ''] = await membersOf(cluster)
+    faults.slowSyncs(slow, 150)
+    faults.slowSyncs(slowest, 400)
+    await until('both have left', async () => {
+      await client.increment('writes')
+      const members = await membersOf(cluster)
+      return members.length === 2 && !members.includes(slow) && !members.includes(slowest)
+    })
+
+    // The probation cannot end by itself, because the disk is still slow.
+    const remedy = `\`catenary chain add ${slowest}\` lifts this probation`
+    await until('health names the way', async () => (await health()).includes(remedy))
+    expect(await catenary(['chain', 'add', slowest, '--no-wait'], { env })).toMatchObject({
+      status: 0,
+      stdout: `the manager lifts the probation of ${slowest}\n`,
+    })
+    await until('the order is done', async () => (await readClusterMetadata(tree)).orders.lifts === undefined)
+    expect(await probationsOf(tree, slowest)).toEqual([])
+    expect(await probationsOf(tree, slow)).toMatchObject([{ isOver: false }])
+    await until('only its probes keep it out', async () => (await health()).includes(`${slowest} is slow`))
+
+    faults.slowSyncs(slowest, 0)
+    await until('it returns', async () => (await membersOf(cluster)).includes(slowest))
+  }))

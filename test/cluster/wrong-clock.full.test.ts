@@ -1,0 +1,48 @@
+import { expect, test } from 'vitest'
+import { healthReportPath } from '../../runtime/cluster-znodes.ts'
+import { catenary } from '../cli/run-catenary.ts'
+import { membersOf, until } from '../support/cluster.ts'
+import { withMemberFaults } from '../support/member-faults.ts'
+
+const DAY_MS = 86_400_000
+
+test('a member whose clock is a year ahead is not the head, and a key with 30 days to live survives', () =>
+  withMemberFaults({ coordinators: 1 }, async ({ cluster, connect, coordinator }, faults) => {
+    const [client, tree] = [await connect(), coordinator()]
+    const env = { CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(',') }
+    const reportOf = async (server: string) => {
+      const znode = await tree.getData(healthReportPath(server)).catch(() => null)
+      return new TextDecoder().decode(znode?.data)
+    }
+    const mustBecome = async (...members: string[]) => {
+      await until(`the chain is ${members}`, async () => `${await membersOf(cluster)}` === `${members}`)
+      await client.put('other', 'x')
+      expect(String(await client.get('session'))).toBe('kept')
+    }
+    await client.put('session', 'kept', { expiresInMs: 30 * DAY_MS })
+    const [a = '', b = '', c = ''] = await membersOf(cluster)
+    await until('the head has probed the others', async () => {
+      const report = await reportOf(a)
+      return report.includes(`"${b}"`) && report.includes(`"${c}"`)
+    })
+
+    // The clock of the head jumps.
+    faults.shiftClock(a, 365 * DAY_MS)
+    await mustBecome(b, c, a)
+    expect((await catenary(['health'], { env })).stdout).toContain(`the clock of ${a} is 365 days ahead`)
+    expect(await catenary(['chain', 'move-head', 'c0', '--to', a], { env })).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining(`the clock of ${a} is wrong`),
+    })
+
+    // It is the next in line when the head dies, and only one other server is left to disagree.
+    expect(await catenary(['chain', 'move-head', 'c0', '--to', c], { env })).toMatchObject({ status: 0 })
+    await mustBecome(c, a, b)
+    await cluster.process(c).kill()
+    await mustBecome(b, a)
+
+    faults.heal()
+    await until('its clock agrees again', async () => !(await reportOf(a)).includes('isClockWrong'))
+    expect(await catenary(['chain', 'move-head', 'c0', '--to', a], { env })).toMatchObject({ status: 0 })
+    await mustBecome(a, b)
+  }))
