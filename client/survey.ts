@@ -8,9 +8,9 @@ import { decodeServerToClientBatch, encodeClientBatch } from '../protocol/codec/
 import { CodecError } from '../protocol/codec/fields.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
+import { nodeTimers } from '../transport/node-timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
-import { nodeTimers } from './node-timers.ts'
 
 /** Once one server has answered, the others get this long. It is what a silent address costs. */
 const OTHERS_MS = 1000

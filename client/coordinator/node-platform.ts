@@ -1,10 +1,10 @@
 import type { Address } from '../../protocol/transport.ts'
 import { dialSocket, socketConnectEventName } from '../../transport/dial-socket.ts'
 import { runInMicrotask } from '../../transport/microtask.ts'
+import { nodeTimers } from '../../transport/node-timers.ts'
 import { adviceIfPeerUsesTls, outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { crashOnBug } from '../crash-on-bug.ts'
-import { nodeTimers } from '../node-timers.ts'
 import type { CoordinatorSessionEnvironment, CoordinatorSocket, CoordinatorSocketEvents } from './platform.ts'
 
 /**

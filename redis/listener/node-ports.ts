@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { getHeapStatistics } from 'node:v8'
-import { nodeEventLoop } from '../../client/node-timers.ts'
 import { residentBytes } from '../../runtime/resident-bytes.ts'
+import { nodeEventLoop } from '../../transport/node-timers.ts'
 import { nodeScriptTimer } from '../lua/node-script-timer.ts'
 import { threadCpuTimeMs } from '../lua/thread-time.ts'
 import type { ProcessInfo, RedisListenerRuntime } from './ports.ts'

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { nodeTimers } from '../../client/node-timers.ts'
 import { scanAllChains } from '../../client/scan.ts'
 import type { ReadResult } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { asChainId, asKey, asMillis, asSeq, type ChainId, type Key } from '../../protocol/ids.ts'
+import { nodeTimers } from '../../transport/node-timers.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
 const NOTHING = { value: new Uint8Array(), version: asSeq(1), expiresAtWallMs: asMillis(0) }

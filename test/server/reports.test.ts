@@ -1,9 +1,9 @@
 import { expect, test, vi } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { replicaReportPath, replicaReportsParentPath } from '../../runtime/cluster-znodes.ts'
 import { StatusReportPublisher } from '../../server/membership/reports.ts'
+import { nodeTimers } from '../../transport/node-timers.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
 
 const [chain, server] = [asChainId('c0'), asServerId('n1')]

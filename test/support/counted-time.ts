@@ -1,7 +1,7 @@
 import { clearInterval, clearTimeout, setInterval, setTimeout } from 'node:timers'
 import { afterAll, beforeAll } from 'vitest'
-import { nodeTimers } from '../../client/node-timers.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
+import { nodeTimers } from '../../transport/node-timers.ts'
 
 /** One iteration of the event loop counts as at most this long, however long it really takes. */
 const ITERATION_MS_MAX = 20

@@ -4,7 +4,6 @@
  */
 
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { nodeTimers } from '../../client/node-timers.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import {
   asChainId,
@@ -32,6 +31,7 @@ import type { DataServerEnvironment } from '../../server/environment.ts'
 import type { ReplicationProtocol } from '../../server/hosting/replica-host.ts'
 import { createMessageSender } from '../../server/network/outgoing.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
+import { nodeTimers } from '../../transport/node-timers.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { untimedPorts } from './program-host.ts'
 import { CRAQ } from './protocols.ts'

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { nodeTimers } from '../../../client/node-timers.ts'
 import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { nodeTimers } from '../../../transport/node-timers.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, Expired, type RawClient } from './raw-client.ts'
