@@ -4,8 +4,9 @@
  * the dialler closes a connection on which it has sent something and then hears nothing. An idle connection
  * costs nothing.
  */
-import { performance } from 'node:perf_hooks'
-import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
+import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
+
+type Loop = Pick<EventLoop, 'timers' | 'nextIteration'>
 
 /** One end's part in this. Its connection calls these methods once the handshake is over. */
 export interface LinkActivityObserver {
@@ -24,19 +25,21 @@ export const silenceLimitMs = (handshakeMs: number): number => Math.round(SILENC
 
 /** The dialler's part. Any byte counts as an answer, so a slow or full link is not taken for a silent one. */
 export class SilenceDetector implements LinkActivityObserver {
+  readonly #loop: Loop
   readonly #limitMs: number
   readonly #onSilent: () => void
   /** The time of the oldest write since which nothing has arrived, or null. */
   #unansweredSinceMs: number | null = null
-  #timer: NodeJS.Timeout | null = null
+  #timer: TimerHandle | null = null
 
-  constructor(limitMs: number, onSilent: () => void) {
+  constructor(loop: Loop, limitMs: number, onSilent: () => void) {
+    this.#loop = loop
     this.#limitMs = limitMs
     this.#onSilent = onSilent
   }
 
   onSent(): void {
-    this.#unansweredSinceMs ??= performance.now()
+    this.#unansweredSinceMs ??= this.#loop.timers.nowMs()
     if (this.#timer === null) this.#lookIn(this.#limitMs)
   }
 
@@ -46,30 +49,34 @@ export class SilenceDetector implements LinkActivityObserver {
 
   stop(): void {
     this.#unansweredSinceMs = null
-    clearTimeout(this.#timer ?? undefined)
+    this.#timer?.cancel()
   }
 
   #lookIn(ms: number): void {
     // Let the event loop read the socket first. If this process has stood still, the answer may wait there.
-    this.#timer = setTimeout(() => setImmediate(() => this.#look()), ms).unref()
+    this.#timer = this.#loop.timers.after(ms, () => this.#loop.nextIteration(() => this.#look()))
+    this.#timer.unref?.()
   }
 
   #look(): void {
     this.#timer = null
     if (this.#unansweredSinceMs === null) return
-    const leftMs = this.#unansweredSinceMs + this.#limitMs - performance.now()
-    if (leftMs > 0) this.#lookIn(leftMs)
-    else this.#onSilent()
+    const leftMs = this.#unansweredSinceMs + this.#limitMs - this.#loop.timers.nowMs()
+    if (leftMs > 0) return this.#lookIn(leftMs)
+    // Mutant: silence-unnoticed
+    this.#onSilent()
   }
 }
 
 /** The listener's part. */
 export class SignOfLifeSender implements LinkActivityObserver {
+  readonly #timers: Loop['timers']
   readonly #connection: { readonly isPaused: boolean; sendSignOfLife(): void }
   #owesAnswer = false
-  #timer: NodeJS.Timeout | null = null
+  #timer: TimerHandle | null = null
 
-  constructor(connection: { readonly isPaused: boolean; sendSignOfLife(): void }) {
+  constructor({ timers }: Loop, connection: { readonly isPaused: boolean; sendSignOfLife(): void }) {
+    this.#timers = timers
     this.#connection = connection
   }
 
@@ -79,11 +86,13 @@ export class SignOfLifeSender implements LinkActivityObserver {
 
   onReceived(): void {
     this.#owesAnswer = true
-    this.#timer ??= setTimeout(() => this.#answer(), SIGN_OF_LIFE_MS).unref()
+    if (this.#timer !== null) return
+    this.#timer = this.#timers.after(SIGN_OF_LIFE_MS, () => this.#answer())
+    this.#timer.unref?.()
   }
 
   stop(): void {
-    clearTimeout(this.#timer ?? undefined)
+    this.#timer?.cancel()
   }
 
   #answer(): void {

@@ -1,4 +1,5 @@
 /** Connects to NATS brokers, for the nats transport and for other code that uses NATS. */
+
 import { readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
@@ -15,7 +16,10 @@ import {
   usernamePasswordAuthenticator,
 } from 'nats'
 import { StoreError } from '../protocol/errors.ts'
+import { silenceLimitMs } from './link-silence.ts'
+import { redialWhenSilent } from './nats-silence.ts'
 import { type ParsedNatsUrl, parseNatsUrl } from './nats-url.ts'
+import { nodeTimers } from './node-timers.ts'
 
 interface NatsConnectOptions {
   /** A URL for `parseNatsUrl`. */
@@ -31,8 +35,8 @@ const TIMEOUT_MS = 2000
 const ROUND_TRIPS = 4
 
 /**
- * Connects to one of the brokers, and reconnects to any of them whenever the connection is lost. Credential
- * files are read for each attempt, so that they can be replaced. TLS files are read once.
+ * Connects to one of the brokers, and reconnects to any of them whenever the connection is lost or silent.
+ * Credential files are read for each attempt, so that they can be replaced. TLS files are read once.
  *
  * @throws {StoreError} `BAD_ARGUMENT`: a bad URL, or a file that cannot be read. `CONNECTION_LOST`: no broker
  * answers there, or none accepts our credentials.
@@ -48,7 +52,6 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
     // The delay before reconnecting is short, so that a broker's restart causes only a short pause. It is
     // random, so that the nodes do not all reconnect at the same moment.
     reconnectDelayHandler: () => 50 + Math.random() * 200,
-    pingInterval: 10_000,
     ...authenticatorOf(found),
     ...(wantsTls ? { tls: tlsOf(found) } : {}),
   }
@@ -68,11 +71,17 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
  * longer for a near broker that has vanished.
  */
 async function connectNearOrFar(settings: ConnectionOptions, timeoutMs: number): Promise<NatsConnection> {
+  const attempt = async (timeout: number) => {
+    const beganMs = nodeTimers.nowMs()
+    const connection = await connect({ ...settings, timeout })
+    redialWhenSilent(connection, silenceLimitMs(nodeTimers.nowMs() - beganMs))
+    return connection
+  }
   try {
-    return await connect({ ...settings, timeout: timeoutMs })
+    return await attempt(timeoutMs)
   } catch (error) {
     if (!(error instanceof NatsError) || error.code !== ErrorCode.Timeout) throw error
-    return connect({ ...settings, timeout: ROUND_TRIPS * timeoutMs })
+    return attempt(ROUND_TRIPS * timeoutMs)
   }
 }
 

@@ -19,6 +19,7 @@ import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { PerIterationOutputFlusher } from './iteration-flusher.ts'
 import { type LinkActivityObserver, SignOfLifeSender, SilenceDetector } from './link-silence.ts'
 import { runInMicrotask } from './microtask.ts'
+import { nodeEventLoop } from './node-timers.ts'
 import { adviceIfPeerUsesTls, outboundTlsFailureText } from './tls-mistakes.ts'
 
 /**
@@ -205,8 +206,8 @@ export class TcpConnection {
     if (this.#over) return
     this.#activity =
       silenceMs === undefined
-        ? new SignOfLifeSender(this)
-        : new SilenceDetector(silenceMs, () => this.#fail(`silent for ${silenceMs} ms`))
+        ? new SignOfLifeSender(nodeEventLoop, this)
+        : new SilenceDetector(nodeEventLoop, silenceMs, () => this.#fail(`silent for ${silenceMs} ms`))
     this.#peer = peer
     this.#principal = principal
     clearTimeout(this.#helloTimer)

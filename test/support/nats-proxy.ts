@@ -13,6 +13,8 @@ interface NatsProxy {
   /** While true, nothing is read from the broker. This simulates a node that has stopped reading. */
   deaf: boolean
   readonly lost: number
+  /** Lets the open connections go silent, as a firewall does that has forgotten them. New ones work. */
+  forget(): void
   /** Breaks every connection. */
   cut(): void
   close(): Promise<void>
@@ -119,6 +121,9 @@ export async function startNatsProxy(
     },
     get lost() {
       return faults.lost
+    },
+    forget() {
+      for (const socket of sockets) socket.pause().removeAllListeners('close')
     },
     cut,
     close() {

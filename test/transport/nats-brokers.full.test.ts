@@ -2,9 +2,11 @@
  * The transport over realistic brokers: with credentials, TLS, leaf nodes, clusters, slow consumers and bad
  * networks.
  */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { findFreePorts } from '../../launcher/free-ports.ts'
 import { openNatsTransport } from '../../transport/nats.ts'
@@ -179,6 +181,23 @@ test('a slow consumer is cut off by the broker, hears of the gap before what fol
   const numbers = heard.map((item) => numberOf(item.payload))
   expect(numbers).toEqual([...numbers].sort((a, b) => a - b))
   expect(new Set(numbers).size).toBe(numbers.length)
+})
+
+test('a connection that goes silent is dialled again, also if it only listens or has a full buffer', async () => {
+  const server = await broker('silent', '')
+  const proxy = await startNatsProxy(server.url)
+  onTestFinished(() => proxy.close())
+  const direct = await openNode(server.url, 'n1')
+  const [idle, busy] = [await openNode(proxy.url, 'n2'), await openNode(proxy.url, 'n3')]
+  await talk(direct, idle)
+  await talk(direct, busy)
+  proxy.forget()
+  await sleep(1500) // a ping is in flight before the buffer fills
+  for (let n = 0; n < 32; n++) busy.transport.send('n1', new Uint8Array(512 * 1024))
+  for (const node of [idle, busy]) {
+    await node.ear.until('the link is reported as broken', () => node.ear.downs.length > 0)
+    await talk(direct, node)
+  }
 })
 
 test('a network that loses and delays: what arrives is in order, once, and every gap is told of first', async () => {
