@@ -343,6 +343,13 @@ export const isReadStillAnswerable = (replica: Replica, { epoch }: ReadClearedTo
 
 // Lost queries, and refusals.
 
+/** Drops the waiting reads whose clients have given up. They would use up the limit of waiting reads. */
+export function forgetUnwantedReads(replica: Replica, out: ReplicaOutbox): void {
+  const isWanted = ({ request }: WaitingRead) => out.isWanted?.(request) !== false
+  if (replica.query !== null) replica.query.reads = replica.query.reads.filter(isWanted)
+  replica.waitingReads = replica.waitingReads.filter(isWanted)
+}
+
 /** Cancels the query in flight. Its reads wait for the next query. */
 export function cancelQueryInFlight(replica: Replica): void {
   if (replica.query !== null) replica.waitingReads.unshift(...replica.query.reads)

@@ -39,6 +39,7 @@ import {
   sendAck,
 } from './link-upstream.ts'
 import {
+  forgetUnwantedReads,
   onLeaseRenewed,
   onRead,
   onReadClearedToAnswer,
@@ -170,7 +171,10 @@ function onTick(replica: Replica, out: ReplicaOutbox): void {
   replica.hooks.beforeTick(replica, out)
   retryUpstreamHandshake(replica, out)
   const { query, nowMs, limits } = replica
-  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) resendVersionQueryOrBarrier(replica, out)
+  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) {
+    forgetUnwantedReads(replica, out)
+    resendVersionQueryOrBarrier(replica, out)
+  }
   expireDecodeFailure(replica)
   runUnlessDamaged(replica, out, continueRecounts)
   suspectSilentNeighbours(replica)

@@ -23,7 +23,7 @@ x-node: &node
   environment:
     CATENARY_URL: catenary://n1,n2,n3
     CATENARY_SECRET_FILE: /data/cluster.secret
-  # The check does not ask /readyz: after a restart of all nodes, n1 is not ready until n2 runs, which waits for n1.
+  # The check does not ask /syncedz: after a restart of all nodes, n1 is not ready until n2 runs, which waits for n1.
   healthcheck:
     test: >-
       node -e 'fetch("http://" + os.hostname() + ":8001/healthz").then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))'

@@ -91,7 +91,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} is not ready'
-          action: Its /readyz says what it waits for.
+          action: Its /syncedz says what it waits for.
       - alert: CatenaryNoLease
         expr: catenary_hears_coordinators == 0 and on() max(catenary_hears_coordinators) > 0
         for: 1m

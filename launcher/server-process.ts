@@ -199,6 +199,7 @@ async function startParts(
     syncTimes,
     onReport: (chain, report) => membership?.report(chain, report),
     onHealth: (report) => membership?.reportHealth(report) === true,
+    isHealthReported: () => membership?.isHealthReported === true,
     onReader: (isCaching) => membership?.noteReader(isCaching),
     onUnknownServer: (server) => membership?.meet(server),
     onStorageFailed: (error) => {

@@ -235,6 +235,8 @@ export const dataServerStatusSchema = v.object({
   admitted: flag,
   /** Whether the server is registered, and connected to a coordinator of its cluster. */
   hearsCoordinators: flag,
+  /** Says what the server cannot reach, if it refuses clients for that reason. Otherwise null. */
+  cutOff: v.optional(v.nullable(v.string())),
   /**
    * The time left on the server's lease, which lets it answer strong reads by itself. It is 0 if the server
    * has no lease, which is normal while it has no readers.

@@ -125,6 +125,8 @@ export interface DataServerOptions {
    * @returns false if the report cannot be published yet. It is then offered again at the next tick.
    */
   readonly onHealth?: (report: HealthReport) => boolean
+  /** Whether the coordinators are connected, and have stored the newest health report. Default: true. */
+  readonly isHealthReported?: () => boolean
   /**
    * Called at most once per replica and iteration, if the replica has readers that need the server's lease.
    * `isCaching` is true if one of them has asked for a delegation.

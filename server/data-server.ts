@@ -266,6 +266,7 @@ export class DataServer implements DataServerComponents {
       incarnation: this.replicas.incarnation,
       clusterId: this.options.clusterId,
       otherCluster: this.#otherCluster,
+      cutOff: this.health.cutOff,
       wallMs: this.ports.clock.wallMs,
       address: this.#address,
       httpPort: this.httpPort,

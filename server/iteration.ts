@@ -163,6 +163,7 @@ export class ServerIterationDriver {
     if (options.rests === false || !replicas.areIdle || scrubs.order !== null) this.#wake()
     else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)
     health.onTick(stepMs, this.#tickMs)
+    this.#server.local.onTick(stepMs)
   }
 
   get #isResting(): boolean {

@@ -7,7 +7,7 @@ import type { ChainStatusNote } from '../../protocol/orders.ts'
 import { isSpaceAtOrBelow } from '../../protocol/space.ts'
 import type { DataServerStatus, HostedReplicaStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
-import { whyServerNotReady } from '../../server/status/readiness.ts'
+import { whyServerNotSynced } from '../../server/status/readiness.ts'
 import { formatTable } from '../output/print.ts'
 
 interface ReplicaRow {
@@ -250,8 +250,9 @@ export function listClusterAlarms(
   const alarms = withoutCoordinators(chains, running)
   for (const status of running) {
     const { server } = status
-    const unready = whyServerNotReady({ ...status, cluster: null })
-    if (unready !== null) alarms.push(`${server} is not ready: ${unready}`)
+    const unready = whyServerNotSynced({ ...status, cluster: null })
+    if (unready !== null)
+      alarms.push(unready === status.cutOff ? unready : `${server} is not ready: ${unready}`)
     alarms.push(...spaceAlarms(status))
     for (const { chain, file } of status.replicas)
       if (file?.compactionProblem && file.freeShare > 0.5)

@@ -34,7 +34,7 @@ export const serverCommand = defineCommand({
     port: numberOptionWithDefault(7001, 'Port for clients and for the other servers; 0 takes a free one'),
     'http-port': numberOptionWithDefault(
       8001,
-      'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one',
+      'Port of /healthz, /readyz, /syncedz, /metrics and /status; 0 takes a free one',
     ),
     'redis-port': numberOption(
       'Port for clients of Redis Cluster; 0 takes a free one. Default: no such port',

@@ -88,7 +88,7 @@ spec:
             - { name: http, containerPort: 9001 }
           # Not ready is no reason for a restart: the process works, or waits for others.
           livenessProbe: { httpGet: { path: /healthz, port: http }, initialDelaySeconds: 20, failureThreshold: 6 }
-          readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 5 }
+          readinessProbe: { httpGet: { path: /syncedz, port: http }, periodSeconds: 5 }
           resources:
             requests: { cpu: 250m, memory: 512Mi }
             limits: { memory: 1Gi }

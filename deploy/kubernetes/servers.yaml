@@ -131,7 +131,8 @@ spec:
             - { name: http, containerPort: 8001 }
           # Not ready is no reason for a restart: the process works, or waits for others.
           livenessProbe: { httpGet: { path: /healthz, port: http }, initialDelaySeconds: 20, failureThreshold: 6 }
-          readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 5 }
+          # Rolling updates and the budget wait for this probe. Clients do not, because the service lists all pods.
+          readinessProbe: { httpGet: { path: /syncedz, port: http }, periodSeconds: 5 }
           resources:
             requests: { cpu: '1', memory: 1Gi }
             limits: { memory: 2Gi }

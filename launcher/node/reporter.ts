@@ -7,7 +7,7 @@ import { servingMembers } from '../../protocol/chain-config.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { TlsFilePaths } from '../../runtime/security/tls.ts'
-import { whyServerNotReady } from '../../server/status/readiness.ts'
+import { whyServerNotSynced } from '../../server/status/readiness.ts'
 import type { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { ENSEMBLE_SIZE, isCoordinatorInRoster } from './ensemble-step.ts'
 import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
@@ -77,7 +77,7 @@ const isMember = ({ server, configurations }: DataServerStatus): boolean =>
 /** Returns null if the server serves, or is a spare because every chain has enough members. */
 function waitsFor(status: DataServerStatus): string | null {
   const { configurations, cluster } = status
-  const reason = whyServerNotReady(status)
+  const reason = whyServerNotSynced(status)
   if (reason !== null || isMember(status)) return reason
   const isShort = configurations.some(({ members }) => members.length < (cluster?.replicationFactor ?? 0))
   return configurations.length === 0 || isShort ? 'waiting for a place in a chain' : null

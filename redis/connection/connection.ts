@@ -74,6 +74,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #broken: string | null = null
   /** Whether the client has closed its sending side. */
   #hasSentAll = false
+  /** Whether the connection ends once the requests that have begun are answered. */
+  #takesNoMore = false
   #ending = false
   #closed = false
   #working = false
@@ -172,7 +174,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#closed || this.#ending || this.#broken !== null) return
+    if (this.#closed || this.#ending || this.#takesNoMore || this.#broken !== null) return
     this.lastActiveMs = this.listener.ports.timers.nowMs()
     const mistake = this.lastCommand === 'NULL' ? adviceIfPeerUsesTls(chunk) : null
     if (mistake !== null) return this.giveUp(mistake)
@@ -302,7 +304,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   #next(): RespRequestArguments | null {
-    if (this.#broken !== null) return null
+    if (this.#broken !== null || this.#takesNoMore) return null
     this.#reader.isUnauthenticated = this.principal === null
     this.#reader.args.area = this.area
     try {
@@ -322,7 +324,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       this.listener.refuse(reply, `ERR Protocol error: ${this.#broken}`)
       this.listener.onProtocolError(this.remote, this.#broken)
     }
-    if (this.#broken !== null || this.#hasSentAll) this.end()
+    if (this.#broken !== null || this.#hasSentAll || this.#takesNoMore) this.end()
   }
 
   /** Whether no request is being executed. */
@@ -517,6 +519,16 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.listener.tracking.end(this)
     this.principal = this.listener.access.initial
     this.listener.channels.forget(this)
+  }
+
+  /**
+   * Answers the requests that have begun, and then closes the connection. Many clients send unanswered
+   * requests again over their next connection, so a write that may have happened must get its error first.
+   */
+  endAfterReplies(): void {
+    this.#takesNoMore = true
+    this.#held = null
+    this.queue.wake()
   }
 
   end(): void {

@@ -129,6 +129,9 @@ export class RedisListenerCore implements RedisConnectionServices {
     })
     this.changes.listeners.push(this.events, this.tracking)
     options.store.onTold = (payload) => this.channels.onTold(payload)
+    options.store.onCutOff = () => {
+      for (const connection of this.#connections.values()) connection.endAfterReplies()
+    }
     this.#isOpen = this.access === UNRESTRICTED_AUTHENTICATOR
     this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
     this.version = options.version
@@ -195,9 +198,14 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.#connections.delete(connection.id)
   }
 
-  /** @throws {ReplyError} the client has to log in first, or may not do this. */
+  /** @throws {ReplyError} the client has to log in first, or may not do this, or this server is cut off. */
   admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void {
     const { principal } = connection
+    const { cutOff } = this.store
+    if (cutOff !== null && principal !== null && !command.flags.includes('no_auth')) {
+      connection.endAfterReplies()
+      throw new ReplyError(`CLUSTERDOWN ${cutOff}; ask another server`)
+    }
     if (principal !== null && this.#isOpen) return
     if (principal === null) {
       if (command.flags.includes('no_auth')) return

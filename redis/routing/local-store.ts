@@ -76,6 +76,14 @@ export class LocalReplicaRedisStore implements RedisStore {
     this.#server.peers.onPublished = onTold
   }
 
+  get cutOff(): string | null {
+    return this.#server.health.cutOff
+  }
+
+  set onCutOff(onCutOff: () => void) {
+    this.#server.health.onCutOff = onCutOff
+  }
+
   keyCount(chain: ChainId): number | null {
     return this.#server.hosted(chain)?.keyCount ?? null
   }

@@ -24,6 +24,8 @@ import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { Address, Transport, TransportEvents } from '../../protocol/transport.ts'
+import { LOCAL_REQUEST_DEADLINE_MS, tryAgainFailure } from '../../server/clients/local-calls.ts'
+import { uncertainWriteFailure } from '../../server/clients/pending-calls.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 import type { RedisListenerRuntime } from '../listener/ports.ts'
@@ -31,7 +33,6 @@ import type { OrderedWriteQueue, ReadCallback, RedisStore, WriteCallback } from 
 import { acceptsChainWrites } from './topology.ts'
 import { needsRedirect, ProxyWriteQueue } from './write-lane.ts'
 
-const TIMEOUT_MS = 10_000
 const CONNECT_TIMEOUT_MS = 5_000
 
 interface ProxyStoreOptions {
@@ -128,6 +129,24 @@ export class ProxyingRedisStore implements RedisStore {
     this.#local.onTold = onTold
   }
 
+  get cutOff(): string | null {
+    return this.#local.cutOff
+  }
+
+  set onCutOff(onCutOff: () => void) {
+    this.#local.onCutOff = () => {
+      // Closing the client fails the forwarded requests, and keeps it from sending them when the cut ends.
+      const engine = this.#started
+      if (engine !== null) {
+        this.#engine = null
+        this.#started = null
+        this.#sharedMap = null
+        void engine.close()
+      }
+      onCutOff()
+    }
+  }
+
   keyCount(chain: ChainId): number | null {
     return this.#local.keyCount(chain)
   }
@@ -187,7 +206,7 @@ export class ProxyingRedisStore implements RedisStore {
     const destination = destinationOf(chain, command)
     const consistency = { type: 'strong' } as const
     const request = { type: 'read', destination, command, consistency, policy: 'spread', bytes } as const
-    this.#submit((id) => ({ id, timeoutMs: TIMEOUT_MS, ...request }), done)
+    this.#submit((id) => ({ id, timeoutMs: LOCAL_REQUEST_DEADLINE_MS, ...request }), done)
   }
 
   #writeElsewhere(
@@ -200,7 +219,15 @@ export class ProxyingRedisStore implements RedisStore {
     this.#forwarded.count++
     this.#forwarded.bytes += bytes
     this.#submit<WriteResult>(
-      (id) => ({ id, type: 'write', destination, command, lanes, bytes, timeoutMs: TIMEOUT_MS }),
+      (id) => ({
+        id,
+        type: 'write',
+        destination,
+        command,
+        lanes,
+        bytes,
+        timeoutMs: LOCAL_REQUEST_DEADLINE_MS,
+      }),
       (result) => {
         this.#forwarded.count--
         this.#forwarded.bytes -= bytes
@@ -218,18 +245,20 @@ export class ProxyingRedisStore implements RedisStore {
     done: (result: Result | Failure) => void,
   ): void {
     if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
+    if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
     const use = (engine: ClientEngine) => {
+      if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
       const operation = request(engine.newId())
       engine.submit(operation, {
         done: (result) => done(result as Result),
-        failed: (error) => done(failureOf(error, operation)),
+        failed: (error) => done(failureOf(error, operation, this.cutOff)),
       })
     }
     this.#engine ??= this.#open()
     this.#engine.then(use, (error: unknown) => {
       this.#engine = null
       const reason = error instanceof Error ? error.message : String(error)
-      done({ type: 'failure', code: 'OVERLOADED', message: `no other server can be reached: ${reason}` })
+      done(tryAgainFailure(`no other server can be reached: ${reason}`))
     })
   }
 
@@ -284,15 +313,16 @@ function destinationOf(
  * client. A temporary error tells the client to retry later, unless the request is a write that may have been
  * applied.
  */
-function failureOf(error: StoreError, operation: SubmittedOperation): Failure {
+function failureOf(error: StoreError, operation: SubmittedOperation, cutOff: string | null): Failure {
   const { code, outcome } = error
+  // A read has no effect, so it may always be tried again.
+  const isDefinite = outcome === 'definite' || operation.type === 'read'
+  if (cutOff !== null) return isDefinite ? tryAgainFailure(cutOff) : uncertainWriteFailure(cutOff)
   // Pass WRONG_CHAIN on unchanged for a scan. The scan chooses which chains to read, so it must learn that
   // slots have moved.
   if (code === 'WRONG_CHAIN' && operation.type === 'read' && operation.command.type === 'scan')
     return { type: 'failure', code, message: error.message }
-  const isDefinite = outcome === 'definite'
-  if (isDefinite && ERRORS[code].retry !== 'never')
-    return { type: 'failure', code: 'OVERLOADED', message: error.message }
+  if (isDefinite && ERRORS[code].retry !== 'never') return tryAgainFailure(error.message)
   const isDoubtful = !isDefinite && ERRORS[code].outcome === 'definite'
   return { type: 'failure', code: isDoubtful ? 'TIMEOUT' : code, message: error.message }
 }

@@ -63,6 +63,10 @@ export interface RedisStore {
   tellOthers(payload: Uint8Array): void
   /** Called with each message from the listener of another server. */
   onTold: (payload: Uint8Array) => void
+  /** Says why this server is cut off, or is null. While it is, every request fails at once. */
+  readonly cutOff: string | null
+  /** Called when the server has become cut off, after all waiting requests have failed. */
+  onCutOff: () => void
   /**
    * Returns the number of committed keys in this server's replica of the chain, or null if it is not known.
    */

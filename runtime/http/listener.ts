@@ -38,8 +38,13 @@ interface HttpListenerOptions {
    * itself.
    */
   readonly unhealthy: () => string | null
-  /** The answer to `/readyz`: null if the process is ready, otherwise what it waits for. */
+  /** The answer to `/readyz`: null if clients should be sent to the process, otherwise why not. */
   readonly unready: () => string | null
+  /**
+   * The answer to `/syncedz`: null if a rolling restart may go on with the next process, otherwise what this one
+   * waits for. Default: that to `/readyz`.
+   */
+  readonly unsynced?: () => string | null
   /**
    * Returns the page for `/metrics` (Prometheus). Its code is loaded only at the first request, because it
    * needs 5 MB of memory.
@@ -49,7 +54,7 @@ interface HttpListenerOptions {
   readonly routes?: Readonly<Record<string, RouteHandler>>
   /** Handlers of paths for POST. They need no login, and must authenticate their callers themselves. */
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
-  /** Checks logins (HTTP Basic) for all paths except /healthz and /readyz. Default: no login is needed. */
+  /** Checks logins (HTTP Basic) for all paths except the three checks. Default: no login is needed. */
   readonly logins?: Pick<LoginChecker, 'check'> | null
   /** Authenticates clients by their certificates. Default: certificates are ignored. */
   readonly certificates?: CertificateAuthenticator | null
@@ -78,8 +83,8 @@ export interface HttpListener {
 }
 
 /**
- * Serves `GET /healthz` and `GET /readyz` (200 `ok`, or 503 and the reason), `GET /metrics` (for Prometheus)
- * and `GET /status` (JSON). The latter two need a user if there are `logins`.
+ * Serves the checks `/healthz`, `/readyz` and `/syncedz` (200 `ok`, or 503 and the reason), `/metrics` (for
+ * Prometheus) and `/status` (JSON). The latter two need a user if there are `logins`.
  * @throws as `listen` does, for example `EADDRINUSE`.
  */
 export async function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
@@ -101,9 +106,11 @@ export async function openHttpListener(options: HttpListenerOptions): Promise<Ht
       return void response.writeHead(405).end('only GET\n')
     if (path === '/healthz') return sayWhether(response, options.unhealthy())
     if (path === '/readyz') return sayWhether(response, options.unhealthy() ?? options.unready())
+    if (path === '/syncedz')
+      return sayWhether(response, options.unhealthy() ?? (options.unsynced ?? options.unready)())
     const route = Object.hasOwn(options.routes ?? {}, path) ? options.routes?.[path] : undefined
     if (route === undefined && path !== '/metrics' && path !== '/status')
-      return void response.writeHead(404, TEXT).end('try /healthz, /readyz, /metrics or /status\n')
+      return void response.writeHead(404, TEXT).end('try /healthz, /readyz, /syncedz, /metrics or /status\n')
     const { logins = null, certificates = null } = options
     const answer = () => {
       if (path === '/metrics') {

@@ -27,6 +27,7 @@ import {
   latencyCategoryOfWrite,
   type RequestLatencyCategory,
 } from './listener-times.ts'
+import { uncertainWriteFailure } from './pending-calls.ts'
 
 type Result = WriteResult | ReadResult | ChangefeedPage | Failure
 type Done = (result: Result) => void
@@ -36,6 +37,7 @@ interface Waiting {
   readonly done: Done
   readonly kind: RequestLatencyCategory
   readonly stamp: number
+  readonly beganAtMs: number
   /** The scheduler queue of the connection that made the request. */
   readonly queue: WorkQueue
 }
@@ -46,6 +48,16 @@ interface Waiting {
  */
 const UNTIMED = -1
 const ABANDONED: Failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the client has gone' }
+
+/** A request fails if it has no answer after this long. Native clients have deadlines of their own. */
+export const LOCAL_REQUEST_DEADLINE_MS = 10_000
+
+/** The answer to a request that has had no effect, and may succeed later. */
+export const tryAgainFailure = (message: string): Failure => ({
+  type: 'failure',
+  code: 'OVERLOADED',
+  message,
+})
 
 export class InProcessRequests {
   readonly #server: DataServerComponents
@@ -58,6 +70,10 @@ export class InProcessRequests {
   readonly #waiting = new ShortLivedEntryMap<RequestId, Waiting>()
   /** The last request id. Local ids count down from zero, and those of native clients count up. */
   #last = 0
+  /** The sum of all ticks. A pause of this process counts as one tick, so it ends no request. */
+  #tickedMs = 0
+  /** No request reaches its deadline before this value of `#tickedMs`. */
+  #nextDeadlineMs = 0
 
   constructor(server: DataServerComponents) {
     this.#server = server
@@ -117,7 +133,14 @@ export class InProcessRequests {
   #begin(chain: ChainId, done: Done, kind: RequestLatencyCategory): RequestId {
     const request = asRequestId(--this.#last)
     const queue = this.#server.scheduler.current ?? this.#tasks
-    this.#waiting.set(request, { chain, done, kind, stamp: this.times.stamp, queue })
+    this.#waiting.set(request, {
+      chain,
+      done,
+      kind,
+      stamp: this.times.stamp,
+      beganAtMs: this.#tickedMs,
+      queue,
+    })
     return request
   }
 
@@ -126,9 +149,10 @@ export class InProcessRequests {
     command: ReadCommand | WriteCommand | ChangefeedCommand,
     done: (result: Failure) => void,
   ): ReplicaHost | null {
-    const { replicas, view } = this.#server
+    const { replicas, view, health } = this.#server
     const hosted = replicas.get(chain) ?? null
-    const refusal = hosted === null ? chainNotHostedFailure(chain) : view.refusalOf(chain, command)
+    let refusal = hosted === null ? chainNotHostedFailure(chain) : view.refusalOf(chain, command)
+    if (health.cutOff !== null) refusal = tryAgainFailure(health.cutOff)
     if (refusal === null) return hosted
     this.times.failed(refusal.code)
     this.#end(done, refusal)
@@ -161,16 +185,40 @@ export class InProcessRequests {
 
   /** Fails the waiting requests of a chain whose replica has stopped. */
   failAll(chain: ChainId, failure: (isWrite: boolean) => Failure): void {
+    this.#failEach((waiting) => (waiting.chain === chain ? failure(isWrite(waiting)) : null))
+  }
+
+  /** Fails every request that waits. The writes among them may still be applied. */
+  failWaiting(reason: string): void {
+    this.#failEach((waiting) => giveUp(waiting, reason))
+  }
+
+  /** Fails the requests that have reached their deadline. */
+  onTick(stepMs: number): void {
+    this.#tickedMs += stepMs
+    if (this.#tickedMs < this.#nextDeadlineMs) return
+    this.#nextDeadlineMs = this.#tickedMs + LOCAL_REQUEST_DEADLINE_MS
+    this.#failEach((waiting) => {
+      // Mutant: no-deadline
+      const deadlineMs = waiting.beganAtMs + LOCAL_REQUEST_DEADLINE_MS
+      if (deadlineMs <= this.#tickedMs)
+        return giveUp(waiting, `${waiting.chain} has not answered in ${LOCAL_REQUEST_DEADLINE_MS} ms`)
+      this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
+      return null
+    })
+  }
+
+  #failEach(failureOf: (waiting: Waiting) => Failure | null): void {
     for (const request of [...this.#waiting.keys()]) {
       const waiting = this.#waiting.get(request)
-      if (waiting?.chain !== chain) continue
-      this.reply(request, failure(waiting.kind !== UNTIMED && !isReadLatencyCategory(waiting.kind)))
+      const failure = waiting === undefined ? null : failureOf(waiting)
+      if (failure !== null) this.reply(request, failure)
     }
   }
 
-  /** Always true, because a caller in this process cannot disconnect. */
-  isWanted(): boolean {
-    return true
+  /** Whether the caller still waits for the answer. */
+  isWanted(request: RequestId): boolean {
+    return this.#waiting.get(request) !== undefined
   }
 
   reply(request: RequestId, result: Result): void {
@@ -182,3 +230,8 @@ export class InProcessRequests {
     this.#end(waiting.done, result)
   }
 }
+
+const isWrite = ({ kind }: Waiting): boolean => kind !== UNTIMED && !isReadLatencyCategory(kind)
+
+const giveUp = (waiting: Waiting, reason: string): Failure =>
+  isWrite(waiting) ? uncertainWriteFailure(reason) : tryAgainFailure(reason)

@@ -24,11 +24,12 @@ import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 import {
+  isReadLatencyCategory,
   ListenerLatenciesAndFailures,
   latencyCategoryOfRead,
   latencyCategoryOfWrite,
 } from './listener-times.ts'
-import { PendingReplicaRequests, type UserAwaitingReply } from './pending-calls.ts'
+import { PendingReplicaRequests, type UserAwaitingReply, uncertainWriteFailure } from './pending-calls.ts'
 
 /** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
 const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
@@ -78,6 +79,16 @@ const sentBy = <Command extends ReadCommand | WriteCommand>(
  */
 const MAY_HEAR = () => null
 
+/** Whether a request is of no use at a server that is cut off. A watch would miss the chain's changes there. */
+const needsOtherServers = (message: ClientToServerMessage): boolean =>
+  message.type === 'read' ? message.options.consistency.type === 'strong' : 'command' in message
+
+const askAnother = (reason: string): Failure => ({
+  type: 'failure',
+  code: 'NOT_SERVING',
+  message: `${reason}; ask another server`,
+})
+
 export class NativeProtocolListener {
   readonly times = new ListenerLatenciesAndFailures()
   readonly mapHolders: ClusterMapSubscribers
@@ -109,6 +120,8 @@ export class NativeProtocolListener {
     // This client does not read its replies, and its connection is being closed. Drop the rest of its batch.
     if (this.#server.outgoing.refuses(client)) return
     const { call } = message
+    const { cutOff } = this.#server.health
+    if (cutOff !== null && needsOtherServers(message)) return this.#fail(client, call, askAnother(cutOff))
     const user = principal.member ? null : waitingUser(principal, message)
     const isOverShare = user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX
     if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MUCH_WAITS)
@@ -243,6 +256,14 @@ export class NativeProtocolListener {
       if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
       this.#server.outgoing.toClient(client, { type: 'read-reply', call, result })
     } else this.#server.outgoing.toClient(client, { type: 'write-reply', call, result })
+  }
+
+  /** Fails every request that waits in a replica. The writes among them may still be applied. */
+  failWaiting(reason: string): void {
+    for (const { request, kind } of this.#pending.list()) {
+      this.reply(request, isReadLatencyCategory(kind) ? askAnother(reason) : uncertainWriteFailure(reason))
+      this.#server.iteration.schedule()
+    }
   }
 
   /**

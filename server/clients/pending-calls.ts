@@ -1,4 +1,5 @@
 import type { Principal } from '../../protocol/access.ts'
+import type { Failure } from '../../protocol/commands.ts'
 import { asRequestId, type RequestId } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import type { RequestLatencyCategory } from './listener-times.ts'
@@ -26,6 +27,13 @@ export interface UserAwaitingReply {
   /** Returns why the user may no longer receive the reply, or null if the user may. */
   refusal(): string | null
 }
+
+/** The answer to a write that a replica has taken, if nobody waits for its outcome any longer. */
+export const uncertainWriteFailure = (reason: string): Failure => ({
+  type: 'failure',
+  code: 'CONNECTION_LOST',
+  message: `${reason}; the write may have happened`,
+})
 
 const RING_SIZE = 4096
 
@@ -88,8 +96,12 @@ export class PendingReplicaRequests {
     else this.#users.delete(principal)
   }
 
+  /** Lists all pending requests, in no particular order. */
+  list(): PendingCall[] {
+    return this.#count === 0 ? [] : [...this.#ring.filter((one) => one !== null), ...this.#others.values()]
+  }
+
   forgetClient(client: string): void {
-    for (const pending of [...this.#ring, ...this.#others.values()])
-      if (pending?.client === client) this.take(pending.request)
+    for (const pending of this.list()) if (pending.client === client) this.take(pending.request)
   }
 }

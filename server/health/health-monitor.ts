@@ -10,6 +10,7 @@ import { asMillis, type Incarnation, type ServerId } from '../../protocol/ids.ts
 import { type HealthProbe, type HealthProbeReply, NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
 import type { DataServerComponents } from '../context.ts'
 import { type ClockSample, toClockSample, WallClockSensor } from './clock-sensor.ts'
+import { CutOffDetector } from './cut-off-detector.ts'
 import { DiskHealthSensor } from './disk-sensor.ts'
 import { classifyHealthReportChange } from './health-change.ts'
 import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
@@ -18,7 +19,7 @@ import { type ClockAndCpuTime, EventLoopSensor } from './loop-sensor.ts'
 
 interface Link {
   readonly sensor: PeerLinkHealthSensor
-  sharesChain: boolean
+  isNeeded: boolean
   /** The transport's count of the bytes from that server, as of the last tick. */
   receivedBytes: number
   clock: ClockSample | null
@@ -31,6 +32,11 @@ export class HealthMonitor {
   readonly #server: DataServerComponents
   readonly #disk = new DiskHealthSensor()
   readonly #loop = new EventLoopSensor()
+  readonly #cutOffDetector = new CutOffDetector()
+  /** A sentence that says why this server is cut off, or null if it is not. */
+  cutOff: string | null = null
+  /** Called when the server has become cut off, after its waiting requests have failed. */
+  onCutOff: () => void = () => {}
   /** The links that are probed. */
   readonly #links = new Map<ServerId, Link>()
   /** The newest known incarnation of each other server. */
@@ -91,7 +97,7 @@ export class HealthMonitor {
       const receivedBytes = outgoing.carrier.receivedBytes?.(server) ?? 0
       if (receivedBytes > link.receivedBytes) link.sensor.onHeard()
       link.receivedBytes = receivedBytes
-      if (link.sensor.onTick({ stepMs, silenceMs, sharesChain: link.sharesChain })) this.#probe(server, link)
+      if (link.sensor.onTick({ stepMs, silenceMs, isNeeded: link.isNeeded })) this.#probe(server, link)
     }
     // Count the real time since the last tick, so that late ticks do not delay the report of a hung disk.
     this.#watchDisk(
@@ -101,6 +107,32 @@ export class HealthMonitor {
     this.#watchLoop()
     this.#voteOnClock()
     this.#publish()
+    this.#watchCutOff(stepMs)
+  }
+
+  /** Fails the requests that wait while this server is cut off, so that their clients go elsewhere. */
+  #watchCutOff(stepMs: number): void {
+    const { id, view, options, ports, native, local } = this.#server
+    const reason = this.#cutOffDetector.onTick(stepMs, {
+      self: id,
+      protocol: options.protocol,
+      chains: view.chains,
+      links: this.#links,
+      isReported: options.isHealthReported?.() ?? true,
+      silenceMs: this.#silenceMs,
+    })
+    const wasCutOff = this.cutOff !== null
+    // Mutant: cut-off-unnoticed
+    this.cutOff = reason === null ? null : `${id} is cut off: ${reason}`
+    if (this.cutOff === null) {
+      if (wasCutOff) ports.logger.warn('this server is no longer cut off')
+      return
+    }
+    native.failWaiting(this.cutOff)
+    local.failWaiting(this.cutOff)
+    if (wasCutOff) return
+    ports.logger.error(`${this.cutOff}. It refuses clients until that ends`)
+    this.onCutOff()
   }
 
   #publish(): void {
@@ -198,17 +230,19 @@ export class HealthMonitor {
     const chains = view.chains.map(serversOf)
     const inChains = new Set(chains.flat())
     const inOwnChains = new Set(chains.filter((servers) => servers.includes(id)).flat())
+    const heads = new Set(view.chains.map(({ members }) => members[0]?.server))
     this.#isSpare = !inChains.has(id)
     for (const [server, incarnation] of this.#incarnations) {
       const sharesChain = inOwnChains.has(server)
+      const isNeeded = sharesChain || (this.#isSpare && heads.has(server))
       const known = this.#links.get(server)
       const isOfInterest = this.#isSpare || !inChains.has(server) || known?.sensor.health?.state === 'silent'
       if (!sharesChain && !(isOfInterest && this.#registered.has(server))) this.#links.delete(server)
-      else if (known !== undefined) known.sharesChain = sharesChain
+      else if (known !== undefined) known.isNeeded = isNeeded
       else
         this.#links.set(server, {
           sensor: new PeerLinkHealthSensor(incarnation, this.#nowMs),
-          sharesChain,
+          isNeeded,
           receivedBytes: 0,
           clock: null,
         })

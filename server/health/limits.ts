@@ -1,6 +1,6 @@
 /** The times and thresholds of a server's measurements. docs/architecture/health.md explains them. */
 export const HEALTH_SENSOR_PARAMETERS = {
-  /** A server that shares a chain with this one is probed this often, to measure the round trip. */
+  /** A server probes the others in its chains this often, and a spare probes the heads. */
   probeEveryMs: 400,
   /** It is also probed when nothing has arrived from it for this long. */
   quietMs: 200,
@@ -12,6 +12,10 @@ export const HEALTH_SENSOR_PARAMETERS = {
   silenceRoundTrips: 4,
   /** The time of silence grows by this much while the round trip is unknown. */
   firstAnswerMs: 3000,
+  /** A server counts as cut off if its chains stay blocked for this many times the cluster's time of silence. */
+  cutOffSilences: 3,
+  /** It waits this long for the coordinators instead, if it still hears most other servers. */
+  cutOffInMajorityMs: 10_000,
   /** A tick that is this late shows that the process was paused. */
   pauseMs: 100,
   /** For this long after a pause, the server does not pass on that others cannot hear it. */

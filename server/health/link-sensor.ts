@@ -14,8 +14,8 @@ export interface PeerLinkHealthSensorInput {
   readonly stepMs: number
   /** The cluster's time of silence. */
   readonly silenceMs: number
-  /** Whether the two servers share a chain. */
-  readonly sharesChain: boolean
+  /** Whether the two servers share a chain, or this one is a spare and the other one a head. */
+  readonly isNeeded: boolean
 }
 
 const SAMPLES = 5
@@ -107,13 +107,13 @@ export class PeerLinkHealthSensor {
     }
   }
 
-  #probeEveryMs({ sharesChain }: PeerLinkHealthSensorInput): number {
+  #probeEveryMs({ isNeeded }: PeerLinkHealthSensorInput): number {
     if (this.#state !== 'answers')
-      return sharesChain ? HEALTH_SENSOR_PARAMETERS.probeRetryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
+      return isNeeded ? HEALTH_SENSOR_PARAMETERS.probeRetryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
     const isInDoubt =
-      this.#quietMs >= HEALTH_SENSOR_PARAMETERS.quietMs && (sharesChain || this.#unansweredTicks !== null)
+      this.#quietMs >= HEALTH_SENSOR_PARAMETERS.quietMs && (isNeeded || this.#unansweredTicks !== null)
     if (isInDoubt || this.#sampleCount < FIRST_SAMPLES) return HEALTH_SENSOR_PARAMETERS.quietMs
-    return sharesChain ? HEALTH_SENSOR_PARAMETERS.probeEveryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
+    return isNeeded ? HEALTH_SENSOR_PARAMETERS.probeEveryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
   }
 
   /**

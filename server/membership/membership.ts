@@ -519,6 +519,12 @@ export class ClusterMembershipAgent {
     return true
   }
 
+  /** Whether a coordinator is connected, and the newest health report has been stored. */
+  get isHealthReported(): boolean {
+    const incarnation = this.#incarnation
+    return incarnation?.client.state === 'connected' && incarnation.reports.isHealthConfirmed
+  }
+
   #pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
       this.#ports.timers.after(ms, resolve)

@@ -54,6 +54,10 @@ export class StatusReportPublisher {
     this.#send(healthReportPath(report.server), report)
   }
 
+  get isHealthConfirmed(): boolean {
+    return this.#reports.get(healthReportPath(this.#options.server))?.isConfirmed === true
+  }
+
   #send(path: string, report: OwnReport['newest']): void {
     const known = this.#reports.get(path) ?? { isWriting: false, dataVersion: null }
     const own = Object.assign(known, { newest: report, isConfirmed: false })

@@ -10,7 +10,7 @@ import type { AccessControl } from '../../runtime/security/access-control.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { backupRoute } from '../backup/backup-listener.ts'
 import type { DataServer } from '../data-server.ts'
-import { whyServerNotReady } from '../status/readiness.ts'
+import { whyServerNotReady, whyServerNotSynced } from '../status/readiness.ts'
 import { slotUsageRoutes } from '../status/slot-usage.ts'
 
 /** @throws if the port is taken. */
@@ -34,6 +34,7 @@ export async function openServerHttpListener(options: {
     status: () => server.status(),
     unhealthy: () => server.storageError?.message ?? null,
     unready: () => whyServerNotReady(server.status()),
+    unsynced: () => whyServerNotSynced(server.status()),
     metrics: async () => {
       const { createServerMetricsPage } = await import('../status/metrics.ts')
       return createServerMetricsPage(() => ({

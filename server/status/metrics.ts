@@ -16,7 +16,7 @@ import {
   type MetricSample,
   PrometheusMetricsPage,
 } from '../../runtime/metrics/metric-page.ts'
-import { whyServerNotReady } from './readiness.ts'
+import { whyServerNotSynced } from './readiness.ts'
 
 export interface ServerMetricsSource extends CertificateMetricsSource {
   readonly status: DataServerStatus
@@ -56,8 +56,8 @@ const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
 ]
 
 const SERVER: readonly MetricFamily<ServerMetricsSource>[] = [
-  defineGauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
-    whyServerNotReady(status) === null ? 1 : 0,
+  defineGauge('catenary_ready', '1 if /syncedz answers 200', ({ status }) =>
+    whyServerNotSynced(status) === null ? 1 : 0,
   ),
   ...diskSpaceMetrics<ServerMetricsSource>(({ status }) => status.disk),
   defineGauge(

@@ -2,20 +2,33 @@ import { desiredChainLength } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 
+const NOT_REGISTERED = 'this server is not registered at the coordinators yet'
+
 /**
- * Checks whether a data server serves everything that it should. `/readyz` reports this, and a rolling
- * restart waits for it before it restarts the next server. A server without a lease counts as ready, because
- * it can still answer strong reads by checking with the whole chain. A spare server is ready if its disk has
- * room.
+ * Checks whether clients should be sent to a data server. `/readyz` reports this. A spare or a joining server
+ * is ready, because it forwards or redirects requests. So is a server that has lost only the coordinators.
  *
  * @returns null if the server is ready, otherwise the reason.
  */
 export function whyServerNotReady(status: DataServerStatus): string | null {
-  if (status.storage !== 'ok') return `the disk failed: ${status.storage}`
-  if (status.health?.isDiskHung) return 'the disk hangs: a sync has not ended for seconds'
-  if (status.otherCluster !== null)
-    return `the coordinators serve another cluster (${status.otherCluster}), not that of this server's data (${status.clusterId})`
-  if (!status.admitted) return 'this server is not registered at the coordinators yet'
+  const problem = whyUseless(status)
+  if (problem !== null) return problem
+  if (!status.admitted && !status.replicas.some(({ serving }) => serving))
+    return whyOtherCluster(status) ?? NOT_REGISTERED
+  const isServed = status.configurations.some(({ members }) => members.some(({ serving }) => serving))
+  return isServed ? null : 'no chain has a member that serves'
+}
+
+/**
+ * Checks whether a data server has caught up, and serves everything that it should. `/syncedz` reports this,
+ * and a rolling restart waits for it before it restarts the next server. A spare is synced if its disk has room.
+ *
+ * @returns null if the server is synced, otherwise the reason.
+ */
+export function whyServerNotSynced(status: DataServerStatus): string | null {
+  const problem = whyUseless(status) ?? whyOtherCluster(status)
+  if (problem !== null) return problem
+  if (!status.admitted) return NOT_REGISTERED
   const wanted = (chain: ChainId) => (status.cluster === null ? 0 : desiredChainLength(status.cluster, chain))
   for (const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } of status.replicas) {
     if (unreadable) return `${chain}: ${unreadable.text}`
@@ -31,3 +44,14 @@ export function whyServerNotReady(status: DataServerStatus): string | null {
   if (isSpare && status.isFull) return 'its disk is full: no chain can use it'
   return null
 }
+
+function whyUseless(status: DataServerStatus): string | null {
+  if (status.storage !== 'ok') return `the disk failed: ${status.storage}`
+  if (status.health?.isDiskHung) return 'the disk hangs: a sync has not ended for seconds'
+  return status.cutOff ?? null
+}
+
+const whyOtherCluster = ({ otherCluster, clusterId }: DataServerStatus): string | null =>
+  otherCluster === null
+    ? null
+    : `the coordinators serve another cluster (${otherCluster}), not that of this server's data (${clusterId})`

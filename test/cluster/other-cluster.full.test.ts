@@ -38,7 +38,7 @@ test(
         expect(clusterId).toBe(before?.clusterId)
         expect(otherCluster).toBe((await cluster.serverStatus(fresh))?.clusterId)
       }
-      const ready = await fetch(`http://127.0.0.1:${cluster.httpPort(members[0] ?? '')}/readyz`)
+      const ready = await fetch(`http://127.0.0.1:${cluster.httpPort(members[0] ?? '')}/syncedz`)
       expect([ready.status, await ready.text()]).toEqual([503, expect.stringContaining('another cluster')])
       expect((await cluster.serverStatus(fresh))?.replicas[0]?.members).toHaveLength(1)
     }),

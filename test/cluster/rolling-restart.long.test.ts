@@ -12,7 +12,7 @@ const page = async (cluster: LocalCluster, name: string, path: string) => {
 }
 
 const untilReady = (cluster: LocalCluster, name: string) =>
-  until(`${name} is ready`, async () => (await page(cluster, name, '/readyz'))?.status === 200)
+  until(`${name} is ready`, async () => (await page(cluster, name, '/syncedz'))?.status === 200)
 
 /** Returns the value of a metric. `metric` is its name, with the labels if it has any. */
 const numberIn = (text: string | undefined, metric: string): number =>

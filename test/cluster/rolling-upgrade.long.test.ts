@@ -36,7 +36,7 @@ test(
       await load.progress()
 
       const isReady = async (name: string) =>
-        (await fetch(`http://127.0.0.1:${cluster.httpPort(name)}/readyz`).catch(() => null))?.status === 200
+        (await fetch(`http://127.0.0.1:${cluster.httpPort(name)}/syncedz`).catch(() => null))?.status === 200
       const upgrade = async (name: string) => {
         const process = cluster.process(name)
         expect(await process.stop(), `exit status of ${name}`).toBe(0)

@@ -20,6 +20,7 @@ const METHODS = [
 const PATHS = [
   '/healthz',
   '/readyz',
+  '/syncedz',
   '/metrics',
   '/status',
   '/',

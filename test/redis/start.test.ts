@@ -30,6 +30,8 @@ test('nobody is told of a cluster without chains: the listener opens when all sl
     changes: nothing,
     tellOthers: nothing,
     onTold: nothing,
+    cutOff: null,
+    onCutOff: nothing,
     keyCount: () => null,
     committed: () => 0,
   }

@@ -8,7 +8,7 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { openDataServer } from '../../server/process/open-data-server.ts'
-import { whyServerNotReady } from '../../server/status/readiness.ts'
+import { whyServerNotSynced } from '../../server/status/readiness.ts'
 import { CRAQ } from '../support/protocols.ts'
 
 const MIB = 1024 * 1024
@@ -47,9 +47,9 @@ test('a server without room refuses a chain, says so, and is no spare; with room
     await server.learnConfig(config(3))
     expect(reports).toMatchObject([{ server: 'n4', epoch: 3, state: 'failed' }])
     expect(server.status()).toMatchObject({ isFull: true, disk: { freeBytes }, storage: 'ok', replicas: [] })
-    expect(whyServerNotReady(server.status())).toBe('its disk is full: no chain can use it')
+    expect(whyServerNotSynced(server.status())).toBe('its disk is full: no chain can use it')
     freeBytes = 100 * MIB
-    expect(whyServerNotReady(server.status())).toBeNull()
+    expect(whyServerNotSynced(server.status())).toBeNull()
     await server.learnConfig(config(4))
     expect(server.status().replicas).toMatchObject([{ chain: 'c0', role: 'joining' }])
   } finally {

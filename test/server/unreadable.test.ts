@@ -7,7 +7,7 @@ import { encodeEntries } from '../../protocol/codec/entry-codec.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '../../protocol/ids.ts'
-import { whyServerNotReady } from '../../server/status/readiness.ts'
+import { whyServerNotSynced } from '../../server/status/readiness.ts'
 import { decodeWalRecord } from '../../server/storage/chain-records.ts'
 import { rawTime } from '../support/raw-payload.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -53,7 +53,7 @@ test('a server that cannot read its predecessor says of which chain and which en
     expect(() => server.incoming.onPayload(n0, payload, UNRESTRICTED_PRINCIPAL)).toThrow(FrameError)
   const status = server.status()
   expect(status.replicas[0]?.unreadable?.seq).toBe(2)
-  expect(whyServerNotReady(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
+  expect(whyServerNotSynced(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
   // An unknown sender sends the same corrupt payload, and is refused too. The server's status must still
   // report that the corrupt entry came from n0.
   expect(() => server.incoming.onPayload('unknown', payload, UNRESTRICTED_PRINCIPAL)).toThrow(FrameError)

@@ -82,8 +82,8 @@ function flagsOf(name: string, more: Options): string[] {
 export const node = (name: string, more: Options = {}, setup?: string): Run =>
   new Run(['node', ...flagsOf(name, more)], setup)
 
-export const init = (name: string, more: Options = {}): Run =>
-  new Run(['node', 'init', ...flagsOf(name, more)])
+export const init = (name: string, more: Options = {}, setup?: string): Run =>
+  new Run(['node', 'init', ...flagsOf(name, more)], setup)
 
 /** Founds a cluster, and starts its first node. Resolves when that is ready. */
 export async function found(name: string, more: Options = {}): Promise<Run> {

@@ -148,6 +148,17 @@ export class NamespaceNetwork {
     return once(() => ip('-n', this.#hub, 'rule', 'del', ...rule))
   }
 
+  /** Lets the router drop the packets of all open connections from now on. New connections pass. */
+  async forgetConnections(): Promise<void> {
+    for (const name of this.#names) {
+      const sockets = await ip('netns', 'exec', this.#namespace(name), 'ss', '-tnH', 'state', 'established')
+      for (const [, own, ownPort, other, otherPort] of sockets.matchAll(/([\d.]+):(\d+) +([\d.]+):(\d+)/g)) {
+        const rule = `from ${own} to ${other} ipproto tcp sport ${ownPort} dport ${otherPort} blackhole`
+        await ip('-n', this.#hub, 'rule', 'add', ...rule.split(' '))
+      }
+    }
+  }
+
   /**
    * Slows packets to a process down: with a delay if the kernel has netem, otherwise with a bandwidth limit
    * (tbf).

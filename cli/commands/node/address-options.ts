@@ -25,7 +25,7 @@ export const nodeAddressOptions = {
     'Advertised address or name, under which other machines and clients reach this one',
   ),
   port: port('port', 'Port for clients and for the other servers'),
-  'http-port': port('http-port', 'Port of /readyz, /metrics and /status, and for nodes that join'),
+  'http-port': port('http-port', 'Port of /readyz, /syncedz, /metrics and /status, and for nodes that join'),
   'redis-port': port('redis-port', 'Port for clients of Redis'),
   'coordinator-port': port('coordinator-port', 'Port for clients of the coordinator'),
   'peer-port': port('peer-port', 'Port for the other coordinators'),

@@ -15,7 +15,7 @@ import {
   latencyCategoryOfWrite,
 } from '../../../server/clients/listener-times.ts'
 import { createServerMetricsPage } from '../../../server/status/metrics.ts'
-import { whyServerNotReady } from '../../../server/status/readiness.ts'
+import { whyServerNotSynced } from '../../../server/status/readiness.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import {
   type ReplicaFields,
@@ -177,8 +177,8 @@ test.each([
   ['just restarted', status({ epoch: 0 as never, members: [], serving: false }), /not known here yet/],
   ['dropped, and needed again', status({ members: OTHERS, serving: false }), /short of members/],
   ['dropped, and replaced', status({ members: [...OTHERS, ...OTHERS, ...OTHERS], serving: false }), null],
-])('/readyz of a data server: %s', (_, of, reason) => {
-  const found = whyServerNotReady(of)
+])('/syncedz of a data server: %s', (_, of, reason) => {
+  const found = whyServerNotSynced(of)
   if (reason === null) expect(found).toBeNull()
   else expect(found).toMatch(reason)
 })

@@ -38,7 +38,7 @@ const ask = async (path: string, authorization?: string) => {
 const ann = buildBasicAuthHeader({ user: 'ann', password: 'ge:heim ü' })
 
 test('how it is may be asked by everybody', async () => {
-  for (const path of ['/healthz', '/readyz']) expect((await ask(path)).status).toBe(200)
+  for (const path of ['/healthz', '/readyz', '/syncedz']) expect((await ask(path)).status).toBe(200)
   expect((await ask('/nothing')).status).toBe(404)
   expect(asked).toEqual([])
 })

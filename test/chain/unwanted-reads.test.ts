@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import type { ReplicaOutbox } from '../../chain/events.ts'
+import { step } from '../../chain/step.ts'
+import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
+import { asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
+import { ChainWorld } from '../support/chain-world.ts'
+
+test('reads whose clients have given up no longer wait for a silent tail', () => {
+  const world = new ChainWorld({ seed: 1, servers: 3, members: 3 })
+  for (const server of world.servers) world.tellConfig(server)
+  for (let i = 0; i < 30; i++) for (const link of world.busyLinks()) link.to.iterate(world.take(link, 99))
+  const head = world.servers[0]?.replica
+  if (head === undefined) throw new Error('the world has no head')
+  const ignore = () => {}
+  const out: ReplicaOutbox = {
+    ...{ persist: ignore, send: ignore, reply: ignore, report: ignore, flushStore: ignore, note: ignore },
+    isWanted: (request) => request === 2,
+  }
+  const waiting = () => [...(head.query?.reads ?? []), ...head.waitingReads].map(({ request }) => request)
+  const command = { type: 'get', keys: [asKey('k')] } as const
+  step(head, { type: 'lease', untilMs: asMillis(0) }, out)
+  for (const request of [1, 2, 3].map(asRequestId)) {
+    step(head, { type: 'read', request, command, options: STRONG_READ_OPTIONS }, out)
+    step(head, { type: 'flush' }, out)
+  }
+  expect(waiting()).toEqual([1, 2, 3])
+  step(head, { type: 'clock', nowMs: asMillis(head.nowMs + head.limits.retryMs), wallMs: asMillis(1) }, out)
+  step(head, { type: 'tick' }, out)
+  expect(waiting()).toEqual([2])
+})

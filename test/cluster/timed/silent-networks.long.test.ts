@@ -1,0 +1,155 @@
+/** Three nodes in network namespaces, on a network that drops packets without a word. This needs root. */
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Redis } from 'ioredis'
+import { expect, onTestFinished, test } from 'vitest'
+import { readTrimmedFile } from '../../../launcher/node/node-directory.ts'
+import { clientOf, directory, init, node, REDUNDANT, type Run, root, useNodes } from '../../support/nodes.ts'
+import { NamespaceNetwork } from '../../torture/network.ts'
+
+useNodes()
+
+const NODES = ['a', 'b', 'c']
+const PATIENT = { timeout: 60_000 }
+
+async function openNetwork(): Promise<NamespaceNetwork> {
+  const network = await NamespaceNetwork.open(NODES)
+  onTestFinished(() => network.close())
+  return network
+}
+
+/** Starts the nodes, each behind the words of `launcher`. `a` becomes the head. */
+async function startNodes(hostOf: (name: string) => string, launcher: (name: string) => string) {
+  const runs = new Map<string, Run>()
+  for (const name of NODES) {
+    const [options, setup] = [{ host: hostOf(name) }, `set -- ${launcher(name)} "$@"`]
+    if (name === 'a') expect(await init(name, options, setup).status).toBe(0)
+    runs.set(name, node(name, name === 'a' ? options : { join: directory('a').token(), ...options }, setup))
+    await runs.get(name)?.says(name === 'c' ? REDUNDANT : 'is ready')
+  }
+  return runs
+}
+
+const startIn = (network: NamespaceNetwork) =>
+  startNodes(
+    (name) => network.site(name).host,
+    (name) => network.site(name).launcher.join(' '),
+  )
+
+function redisAt(network: NamespaceNetwork, name: string): Redis {
+  const redis = new Redis({
+    host: network.site(name).host,
+    port: directory(name).state.ports['redis-port'],
+    username: 'admin',
+    password: readTrimmedFile(directory('a').passwordFile) ?? '',
+    maxRetriesPerRequest: null,
+  })
+  redis.on('error', () => {})
+  onTestFinished(() => redis.disconnect())
+  return redis
+}
+
+async function check(network: NamespaceNetwork, name: string, path: string): Promise<string> {
+  const reply = await fetch(
+    `http://${network.site(name).host}:${directory(name).state.ports['http-port']}${path}`,
+  )
+  return `${reply.status} ${await reply.text()}`.trim()
+}
+
+test.for([
+  ['head', 'a'],
+  ['tail', 'c'],
+] as const)('a %s that is cut off fails what waits, and sends its clients away', async ([, alone]) => {
+  const network = await openNetwork()
+  await startIn(network)
+  const others = NODES.filter((name) => name !== alone)
+  const [writer, reader] = [redisAt(network, alone), redisAt(network, alone)]
+  const native = await clientOf([alone])
+  await native.put('kept', 'v')
+  await Promise.all([writer.incr('n'), reader.ping()])
+
+  // At first, the clients are on the side of that node.
+  const heals = []
+  const clientHeals = []
+  for (const other of others)
+    clientHeals.push(await network.cut('clients', other), await network.cut(other, 'clients'))
+  for (const other of others) heals.push(await network.cut(alone, other), await network.cut(other, alone))
+  const closed = once(writer, 'close')
+  const readUntilError = async () => {
+    for (let n = 0; n < 100_000; n++) await reader.get('kept') // the lease lasts for a moment
+  }
+  await Promise.all([
+    expect(writer.incr('n')).rejects.toThrow(/^UNCERTAIN n\d is cut off: it reaches neither/),
+    expect(readUntilError()).rejects.toThrow(/^TRYAGAIN n\d is cut off/),
+  ])
+  await closed
+  for (const path of ['/readyz', '/syncedz'])
+    expect(await check(network, alone, path)).toMatch(/^503 .*cut off/)
+  expect(await check(network, alone, '/healthz')).toBe('200 ok')
+  expect(await native.get('kept', { consistency: 'eventual' })).not.toBeNull()
+  await expect(native.get('kept', { timeoutMs: 5000 })).rejects.toThrow()
+
+  for (const heal of clientHeals) await heal()
+  expect(await check(network, 'b', '/readyz')).toBe('200 ok')
+  expect(await redisAt(network, 'b').set('other', 'v')).toBe('OK')
+  expect(await native.put('native', 'v')).toBeDefined()
+
+  for (const heal of heals) await heal()
+  await expect.poll(() => check(network, alone, '/syncedz'), PATIENT).toBe('200 ok')
+  // The client has reconnected by itself, and has not repeated the uncertain write.
+  expect(['1', '2']).toContain(await writer.get('n'))
+})
+
+test('clients and nodes dial again after a firewall has forgotten all connections', async () => {
+  const network = await openNetwork()
+  await startIn(network)
+  const client = await clientOf(NODES)
+  await client.increment('n')
+  await network.forgetConnections()
+  await client.increment('n')
+  for (const name of NODES) await expect.poll(() => check(network, name, '/syncedz'), PATIENT).toBe('200 ok')
+  expect(await redisAt(network, 'c').incr('n')).toBe(3)
+})
+
+test('writes go on when a node dies, and lookups of its name hang', async () => {
+  const network = await openNetwork()
+  const addresses = new Map(NODES.map((name) => [name, network.site(name).host]))
+  const nameServer = network.site('clients').host
+  await startNameServer(nameServer, addresses)
+  const file = join(root, 'resolv.conf')
+  writeFileSync(file, `nameserver ${nameServer}\noptions timeout:30 attempts:5\n`)
+  const resolving = `unshare -m sh -c 'mount --bind ${file} /etc/resolv.conf && exec "$@"' sh`
+  const runs = await startNodes(
+    (name) => `${name}.test`,
+    (name) => `${network.site(name).launcher.join(' ')} ${resolving}`,
+  )
+  addresses.delete('a')
+  await runs.get('a')?.end('SIGKILL')
+  // The survivors must also find each other anew, while they keep looking up the dead name.
+  await network.forgetConnections()
+  for (const name of ['b', 'c']) {
+    const redis = redisAt(network, name)
+    await expect.poll(() => redis.set(name, 'v').catch(String), PATIENT).toBe('OK')
+  }
+})
+
+/** Answers queries for `NAME.test`. A name that `addresses` lacks gets no answer at all. */
+async function startNameServer(host: string, addresses: ReadonlyMap<string, string>): Promise<void> {
+  const socket = createSocket('udp4')
+  socket.on('message', (query, from) => {
+    const address = addresses.get(query.toString('latin1', 13, 13 + query.readUInt8(12)))
+    if (address === undefined) return
+    const end = query.indexOf(0, 12)
+    const wantsIpv4 = query.readUInt16BE(end + 1) === 1
+    const header = [...query.subarray(0, 2), 0x81, 0x80, 0, 1, 0, wantsIpv4 ? 1 : 0, 0, 0, 0, 0]
+    const answer = wantsIpv4
+      ? [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, ...address.split('.').map(Number)]
+      : []
+    socket.send(Buffer.from([...header, ...query.subarray(12, end + 5), ...answer]), from.port, from.address)
+  })
+  socket.bind(53, host)
+  await once(socket, 'listening')
+  onTestFinished(() => void socket.close())
+}
