@@ -29,6 +29,9 @@ const WRITE_EVERY_MS = 1_000
 /** The number of keys that are tried to find one of a chain. A chain with too few slots is not checked. */
 const KEYS_TRIED = 200
 
+/** A server that is cut off must say so in this time, also if it has only just started. */
+const CUT_OFF_WITHIN_S = 30
+
 /** One part of the check. */
 interface Demand {
   /** The name of the writer's process. */
@@ -59,6 +62,24 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
     withinS: withinS + longestHandoverMs / 1000,
     slotsOf: ({ slots }) => intersectRanges(slots, moving),
   })
+  await checkCutOffServers(cluster)
+}
+
+/** Fails the run with `stuck` if a server that needs others, and reaches nobody, lets its clients wait. */
+async function checkCutOffServers(cluster: SimCluster): Promise<void> {
+  const { network, servers, coordinators } = cluster
+  const letsClientsWait = ({ name, server, disk }: SimCluster['servers'][number]) => {
+    if (server === null || server.storageError !== null || !disk.process.isHealthy) return false
+    const isAlone = [...servers, ...coordinators].every(
+      (to) => to.name === name || network.isCut(to.name, name),
+    )
+    const { chains } = server.view
+    const needsOthers = ({ members }: ChainConfig) => members.some((member) => member.server !== name)
+    const refusesClients = server.health.cutOff !== null && server.local.count === 0
+    return isAlone && chains.length > 0 && chains.every(needsOthers) && !refusesClients
+  }
+  const what = () => `${servers.find(letsClientsWait)?.name} is cut off, and must refuse its clients`
+  await advanceTimeUntilOrFail(cluster, what, CUT_OFF_WITHIN_S, () => !servers.some(letsClientsWait))
 }
 
 async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
@@ -148,6 +169,7 @@ function startWriter(cluster: SimCluster, owing: Set<ChainId>, demanded: Demand)
     }
   }
   client.boot()
+  for (const { name } of cluster.servers) cluster.network.tellAddress(client.process, name)
   client.process.run(write)
   client.process.timers.every(WRITE_EVERY_MS, write)
   return client

@@ -10,6 +10,18 @@ export const BREAKABLE_HEALTH_RULES = {
     rule: 'one of two members that cannot reach each other has to leave',
     mutant: { change: () => null, noticed: { seed: 7, faults: 'server-cut' } },
   },
+  'cut-off-unnoticed': {
+    rule: 'a server that is cut off refuses its clients',
+    mutant: { change: () => null, noticed: { story: 'a server that is cut off' } },
+  },
+  'no-deadline': {
+    rule: 'a request of the Redis listener fails if it gets no answer',
+    mutant: { change: () => Number.POSITIVE_INFINITY, noticed: { story: 'a request that gets no answer' } },
+  },
+  'silence-unnoticed': {
+    rule: 'a connection that stays silent is dialled again',
+    mutant: { change: 'remove', noticed: { story: 'forgotten connections' } },
+  },
   'slowness-below-two': {
     rule: 'a slow member leaves only if two others go on serving',
     mutant: { change: () => true, noticed: { seed: 12, faults: 'slow-sync' } },

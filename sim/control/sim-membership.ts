@@ -38,6 +38,10 @@ export class SimMembershipAgent {
     return this.#membership.reportHealth(report)
   }
 
+  get isHealthReported(): boolean {
+    return this.#membership.isHealthReported
+  }
+
   noteReader(isCaching: boolean): void {
     if (this.#membership.noteReader(isCaching)) this.#incarnation.promised()
   }

@@ -117,6 +117,9 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'one-way': [5_000, 40_000],
   'server-cut': [5_000, 40_000],
   distance: [8_000, 60_000],
+  'cut-off': [15_000, 90_000],
+  'forgotten-connections': [10_000, 90_000],
+  'dead-name': [10_000, 90_000],
   'link-break': [1_000, 20_000],
   'slow-link': [3_000, 30_000],
   'slow-process': [5_000, 40_000],
@@ -331,6 +334,20 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     target: anyServer(context),
     extraMs: context.rng.pick([20, 80, 100, 400]),
     forMs: forMs(context, 1_000, 20_000),
+  }),
+  'cut-off': (context) => ({
+    type: 'partition',
+    shape: { type: 'alone', target: anyServer(context), clientsToo: false },
+    forMs: forMs(context, 2_000, 20_000),
+  }),
+  'forgotten-connections': (context) => ({
+    type: 'forgotten-connections',
+    ...(context.rng.chance(0.7) && { of: context.rng.chance(0.6) ? anyNode(context) : anyClient(context) }),
+  }),
+  'dead-name': (context) => ({
+    type: 'dead-name',
+    target: anyNode(context),
+    forMs: forMs(context, 1_000, 30_000),
   }),
   'link-break': (context) => {
     const [a, b] = anyPair(context)

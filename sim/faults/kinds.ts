@@ -12,6 +12,11 @@ export const FAULT_KIND_DESCRIPTIONS = {
   partition: 'the network falls apart, both ways: halves, one alone, or a bridge',
   'one-way': 'what one process sends does not arrive; what it is sent does',
   'server-cut': 'a data server loses its links to one other server or to all, in one direction or in both',
+  'cut-off':
+    'a data server loses its links to all other servers and coordinators, and clients still reach it',
+  'forgotten-connections':
+    'a firewall forgets the open connections of one process, or of all: they stay silent, and new ones work',
+  'dead-name': 'lookups of the name of a process hang: only those who have its last good address can dial it',
   'link-break': 'all connections of a pair break; new ones can be made at once',
   'slow-link': 'one direction of a link takes many times as long',
   distance: 'the round trips of a data server to the others take 20 to 400 ms longer',
@@ -106,6 +111,8 @@ export const POSSIBLY_PERMANENT_FAULT_KINDS: readonly FaultKind[] = [
   'partition',
   'one-way',
   'server-cut',
+  'cut-off',
+  'dead-name',
   'distance',
   'throttle',
   'slow-sync',

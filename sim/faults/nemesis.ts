@@ -66,6 +66,7 @@ export class NemesisFaultInjector {
   readonly #throttled = new Map<string, number>()
   readonly #slowDisks = new Map<string, number>()
   readonly #slowSyncs = new Map<string, number>()
+  readonly #deadNames = new Map<string, number>()
   readonly #hung = new Map<string, number>()
   readonly #full = new Map<string, number>()
   readonly #filling = new Map<string, number>()
@@ -225,6 +226,8 @@ export class NemesisFaultInjector {
         return this.#oneWay(fault)
       case 'server-cut':
         return this.#serverCut(fault)
+      case 'forgotten-connections':
+        return this.#forgetConnections(fault.of)
       case 'link-break':
       case 'slow-link':
         return this.#oneLink(fault)
@@ -328,6 +331,11 @@ export class NemesisFaultInjector {
       case 'vanish':
         this.#partition({ type: 'alone', target: { role: 'process', name }, clientsToo: true }, fault.forMs)
         return this.#crash(name, fault.forMs)
+      case 'dead-name':
+        this.#cluster.network.deadNames.add(name)
+        return this.#hold(this.#deadNames, name, fault.forMs, () =>
+          this.#cluster.network.deadNames.delete(name),
+        )
       case 'distance':
         return this.#distance(name, fault)
       case 'ambush':
@@ -470,6 +478,15 @@ export class NemesisFaultInjector {
   }
 
   // Links.
+
+  /** Spares the connections of Redis clients, whose listeners are named by ports. Those clients are not ours. */
+  #forgetConnections(target: FaultTargetSelector | undefined): void {
+    const name = target === undefined ? undefined : this.#who(target)
+    if (name === null) return
+    this.#cluster.network.forgetConnections(
+      (ends, listener) => Number.isNaN(Number(listener)) && (name === undefined || ends.includes(name)),
+    )
+  }
 
   #partition(shape: NetworkPartitionShape, forMs: number): void {
     const names = this.#everybody()

@@ -25,6 +25,8 @@ export interface ConnectionEndpointHandlers {
 export interface SimConnectionEndpoint {
   readonly peer: string
   readonly open: boolean
+  /** Whether the network has forgotten this connection, so that nothing arrives any more. */
+  readonly isForgotten: boolean
   send(payload: unknown): void
   close(): void
 }
@@ -91,6 +93,7 @@ export class SimConnection {
   readonly #receiveFar = () => this.#receive(this.#far as End)
   #opened = false
   #broken = false
+  #isForgotten = false
   /**
    * Changes whenever a network cut begins or ends. The timeout of a cut does nothing if this number has
    * changed since the timeout was started.
@@ -117,9 +120,13 @@ export class SimConnection {
   }
 
   #linkOf(end: End, peer: string): SimConnectionEndpoint {
-    const isOpen = () => this.#opened && !this.#broken && !end.closed
+    const isOpen = () => this.#opened && (!this.#broken || this.#isForgotten) && !end.closed
+    const isForgotten = () => this.#isForgotten
     return {
       peer,
+      get isForgotten() {
+        return isForgotten()
+      },
       get open() {
         return isOpen()
       },
@@ -128,9 +135,10 @@ export class SimConnection {
     }
   }
 
-  dial(as: string, find: () => { process: SimProcess; accept: ConnectionAcceptor } | null): void {
+  /** @param find - returns the listener, or null if nobody listens. Without it, the dial gets no answer. */
+  dial(as: string, find: (() => { process: SimProcess; accept: ConnectionAcceptor } | null) | null): void {
     const { name } = this.#near.process
-    if (this.#isCut()) {
+    if (find === null || this.#isCut()) {
       this.#scheduler.after(this.#network.model.dialTimeoutUs, () => this.break('no answer'))
       return
     }
@@ -166,6 +174,17 @@ export class SimConnection {
   joins(a: string, b: string): boolean {
     const { name } = this.#near.process
     return (name === a && this.#to === b) || (name === b && this.#to === a)
+  }
+
+  /**
+   * Drops all that is sent from now on, as a firewall does that has forgotten the connection. Neither end is
+   * told, not even when the other one closes.
+   */
+  forgetIf(matches: (ends: readonly string[], listener: string) => boolean): void {
+    if (!this.#opened || !matches([this.#near.process.name, this.#to], this.#listener)) return
+    this.#isForgotten = true
+    this.#broken = true
+    this.#network.forget(this)
   }
 
   #isCut(): boolean {

@@ -25,6 +25,10 @@ export class Network {
   readonly #cuts = new Set<string>()
   readonly #slow = new Map<string, number>()
   readonly #extraUs = new Map<string, number>()
+  /** The processes whose names get no answer from the name servers. */
+  readonly deadNames = new Set<string>()
+  /** The names that each incarnation of a process has looked up. It keeps their last good addresses. */
+  readonly #lookedUp = new Set<string>()
   readonly #connections = new Set<SimConnection>()
   /** Number of messages that have arrived. */
   delivered = 0
@@ -72,11 +76,18 @@ export class Network {
   ): SimConnectionEndpoint {
     const connection = new SimConnection(this, this.#scheduler, { from, to, listener, events })
     this.#connections.add(connection)
-    connection.dial(as, () => {
+    if (!this.deadNames.has(to)) this.tellAddress(from, to)
+    const find = () => {
       const entry = this.#acceptors.get(`${to}/${listener}`)
       return entry?.process.alive ? entry : null
-    })
+    }
+    connection.dial(as, this.#lookedUp.has(lookupKey(from, to)) ? find : null)
     return connection.dialler
+  }
+
+  /** From now on, this incarnation of `process` can dial `name`, also while lookups of that name hang. */
+  tellAddress(process: SimProcess, name: string): void {
+    this.#lookedUp.add(lookupKey(process, name))
   }
 
   // Faults.
@@ -97,6 +108,7 @@ export class Network {
       const [a = '', b = ''] = pair.split('>')
       this.heal(a, b)
     }
+    this.deadNames.clear()
     this.#slow.clear()
     this.#extraUs.clear()
   }
@@ -115,6 +127,7 @@ export class Network {
 
   /** Whether messages between `a` and `b` arrive in both directions, and in the usual time. */
   isHealthy(a: string, b: string): boolean {
+    if (this.deadNames.has(a) || this.deadNames.has(b)) return false
     const faults = [this.#cuts, this.#slow, this.#extraUs]
     return faults.every((pairs) => !pairs.has(`${a}>${b}`) && !pairs.has(`${b}>${a}`))
   }
@@ -122,6 +135,11 @@ export class Network {
   /** Breaks every connection between the processes `a` and `b`. They can reconnect immediately. */
   break(a: string, b: string): void {
     for (const connection of [...this.#connections]) if (connection.joins(a, b)) connection.break('reset')
+  }
+
+  /** Lets the open connections that match go silent for ever. New ones work. */
+  forgetConnections(matches: (ends: readonly string[], listener: string) => boolean): void {
+    for (const connection of [...this.#connections]) connection.forgetIf(matches)
   }
 
   // Inspection and manual control, for the teaching page.
@@ -187,3 +205,5 @@ export class Network {
     this.#connections.delete(connection)
   }
 }
+
+const lookupKey = (from: SimProcess, to: string): string => `${from.name}.${from.incarnation}>${to}`

@@ -1,3 +1,4 @@
+import { SilenceDetector, silenceLimitMs } from '../../transport/link-silence.ts'
 import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from './connection.ts'
 import type { Network } from './network.ts'
 import type { SimProcess } from './process.ts'
@@ -75,6 +76,7 @@ export class SimTransport {
   readonly #events: MessageEvents
   readonly #dialled = new Map<string, SimConnectionEndpoint>()
   readonly #accepted = new Map<string, SimConnectionEndpoint>()
+  readonly #silences = new WeakMap<SimConnectionEndpoint, SilenceDetector>()
   readonly #harsh: MessageFaultRates | null
 
   constructor(options: {
@@ -155,7 +157,22 @@ export class SimTransport {
       link = this.#newLinkTo(to)
       this.#dialled.set(to, link)
     }
+    // Signs of life are not simulated. So only a connection that can bring none is watched.
+    if (link.isForgotten) this.#silenceOf(link).onSent()
     return link
+  }
+
+  #silenceOf(link: SimConnectionEndpoint): SilenceDetector {
+    const loop = { timers: this.#process.timers, nextIteration: (run: () => void) => run() }
+    const detector =
+      this.#silences.get(link) ??
+      new SilenceDetector(loop, silenceLimitMs(0), () => {
+        if (this.#dialled.get(link.peer) !== link) return
+        this.hangUp(link.peer)
+        this.#events.onDown(link.peer, 'silent')
+      })
+    this.#silences.set(link, detector)
+    return detector
   }
 
   #newLinkTo(to: string): SimConnectionEndpoint {

@@ -357,6 +357,7 @@ export class SimDataServer {
         onUnknownServer: (server) => this.#membership?.meet(server),
         onReport: (chain, report) => this.#membership?.report(chain, report),
         onHealth: (report) => this.#membership?.reportHealth(report) === true,
+        isHealthReported: () => this.#membership?.isHealthReported === true,
         onStorageFailed: () => this.#membership?.abandon(),
       },
       this.#ports(running),

@@ -10,6 +10,7 @@ import { QUORUM_STORIES } from '../replication/quorum/lease-stories.ts'
 import { LEASE_STORIES } from '../sim/control/lease-stories.ts'
 import { CARRIER_STORIES } from '../sim/failures/carrier-stories.ts'
 import { HEALTH_STORIES, PROBATION_STORIES } from '../sim/failures/health-stories.ts'
+import { NETWORK_STORIES } from '../sim/failures/network-stories.ts'
 import { restoreStories } from '../sim/failures/restore-stories.ts'
 
 const title = process.argv[2] ?? ''
@@ -18,6 +19,7 @@ const stories = [
   CARRIER_STORIES,
   PROBATION_STORIES,
   HEALTH_STORIES,
+  NETWORK_STORIES,
   restoreStories('craq'),
   DAMAGE_STORIES,
   SESSION_STORIES,
