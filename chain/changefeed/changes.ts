@@ -166,13 +166,21 @@ const isOfOtherLog = (replica: Replica, { after, isBeyondLog }: WaitingChangefee
   return after.epoch !== NO_EPOCH && after.seq <= log.commit.seq && !log.has(after)
 }
 
+/**
+ * Whether the log has grown past a position that lay beyond it. If no lease comes in time, the watch must end
+ * all the same: a repeated request would find its position in the log, and silently skip changes. That is not
+ * so if the entry there has another epoch, as at a removed head that still takes writes.
+ */
+const isOvertakenByLog = ({ log }: Replica, { after, isBeyondLog }: WaitingChangefeedRequest): boolean =>
+  isBeyondLog && after.seq <= log.last && (after.epoch === NO_EPOCH || log.has(after))
+
 const lost = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
-  const why =
-    seq < log.base.seq
-      ? `${self} keeps the changes of ${chain} from seq ${log.base.seq + 1} on, and no longer from ${seq + 1} on`
-      : `the log of ${chain} was set back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
+  const isDiscarded = seq < log.base.seq
+  const why = isDiscarded
+    ? `${self} keeps the changes of ${chain} from seq ${log.base.seq + 1} on, and no longer from ${seq + 1} on`
+    : `the log of ${chain} was set back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
   return newFailure(
-    'POSITION_LOST',
+    isDiscarded ? 'POSITION_LOST' : 'LOG_SET_BACK',
     `watch: ${why}; start again with what there is now (watch with snapshot: true), and forget what you had`,
   )
 }
@@ -244,10 +252,12 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
   const { nowMs, limits } = replica
   const waitingChanges = replica.changefeed.waiting
   if (waitingChanges.length === 0) return
-  const isLate = ({ since, command, isBeyondLog }: WaitingChangefeedRequest) =>
-    isBeyondLog
-      ? isLeaseValid(replica) || nowMs - since >= limits.changesWaitMsMax
-      : nowMs - since >= Math.min(command.waitMs, limits.changesWaitMsMax)
+  const isLate = (waiting: WaitingChangefeedRequest) => {
+    const { since, command, isBeyondLog } = waiting
+    if (isBeyondLog && isLeaseValid(replica)) return true
+    const waitMs = isBeyondLog && !isOvertakenByLog(replica, waiting) ? Infinity : command.waitMs
+    return nowMs - since >= Math.min(waitMs, limits.changesWaitMsMax)
+  }
   const isOver = (waiting: WaitingChangefeedRequest) =>
     isLate(waiting) || out.isWanted?.(waiting.request) === false
   if (!waitingChanges.some(isOver)) return
@@ -260,12 +270,10 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
  * has no lease and has seen no new entry, because it may have been removed from the chain. In that case it
  * sends the client to another replica, with a newer cluster map.
  */
-function endWait(
-  replica: Replica,
-  { request, command, after, isBeyondLog }: WaitingChangefeedRequest,
-  out: ReplicaOutbox,
-): void {
-  if (isBeyondLog && isLeaseValid(replica)) return out.reply(request, lost(replica, after))
+function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
+  const { request, command, after, isBeyondLog } = waiting
+  if ((isBeyondLog && isLeaseValid(replica)) || isOvertakenByLog(replica, waiting))
+    return out.reply(request, lost(replica, after))
   const hasAdvanced =
     command.after !== null && after.seq > clientPositionToLogPosition(replica, command.after).seq
   if (hasAdvanced || isLeaseValid(replica))

@@ -334,6 +334,8 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   if (code === 'OTHER_CLUSTER') return onOtherCluster(state, request, failure, out)
   if (code === 'SESSION_EXPIRED') return onSessionExpired(state, request, out)
   if (code === 'POSITION_LOST') return onPositionLost(state, request, failure, out)
+  // Ask no other replica. Its log may have passed the position by now, and it would skip changes.
+  if (code === 'LOG_SET_BACK') return failRequest(state, request, { ...failure, code: 'POSITION_LOST' }, out)
   switch (ERRORS[code].retry) {
     case 'never':
       return failRequest(state, request, failure, out)

@@ -223,20 +223,20 @@ test('a position of a log that was set back since, by a restore or a reset, is l
   one.put('b', 'y')
   const withoutLease = one.changes(3)
   one.lease(1000)
-  expect(one.shown(one.changes(3))).toBe('POSITION_LOST')
+  expect(one.shown(one.changes(3))).toBe('LOG_SET_BACK')
   const [committed, held] = [one.changes(1), one.changes(2)]
   one.commit()
   expect([withoutLease, committed, held].map(one.shown)).toEqual([null, '2by next 2', null])
   // A client resumes the changefeed after seq 1, and names the epoch in which it saw that entry. If the log
-  // has an entry of another epoch at that seq, the client gets POSITION_LOST.
+  // has an entry of another epoch at that seq, the client gets LOG_SET_BACK.
   expect([one.changes(1, { epoch: 1 }), one.changes(1, { epoch: 2 })].map(one.shown)).toEqual([
     '2by next 2',
-    'POSITION_LOST',
+    'LOG_SET_BACK',
   ])
   one.lease(2000)
   one.clock(1000)
   one.tick()
-  expect([withoutLease, held].map(one.shown)).toEqual(['POSITION_LOST', 'next 2'])
+  expect([withoutLease, held].map(one.shown)).toEqual(['LOG_SET_BACK', 'next 2'])
 })
 
 test('an idle replica skips no changes for a position beyond its log, while it waits for its lease', () => {
@@ -250,7 +250,28 @@ test('an idle replica skips no changes for a position beyond its log, while it w
   expect(one.shown(request)).toBe(null)
   one.lease(1000)
   one.tick()
-  expect(one.shown(request)).toBe('POSITION_LOST')
+  expect(one.shown(request)).toBe('LOG_SET_BACK')
+})
+
+test('if no lease comes and the log passes the position, the watch ends instead of being repeated', () => {
+  const one = soleMember()
+  const request = one.changes(2)
+  for (const key of ['a', 'b', 'c']) {
+    one.put(key, 'x')
+    one.commit()
+  }
+  one.clock(10_000)
+  one.tick()
+  expect(one.shown(request)).toBe('LOG_SET_BACK')
+})
+
+test('a head that may have been removed sends the client elsewhere, if its own writes pass the position', () => {
+  const one = soleMember()
+  const request = one.changes(2, { epoch: 2 })
+  for (const key of ['a', 'b', 'c']) one.put(key, 'x')
+  one.clock(10_000)
+  one.tick()
+  expect(one.shown(request)).toBe('NOT_SERVING')
 })
 
 test('a replica without a lease does not say that nothing has changed', () => {

@@ -127,6 +127,16 @@ test('a lost position is lost once all replicas have said so', async () => {
   cluster.intercept = () => null
 })
 
+test('a position of another log is lost at once, although another replica would accept it', async () => {
+  cluster.intercept = (_, message) => {
+    if (message.type !== 'changes') return null
+    cluster.intercept = () => null
+    const failure = { type: 'failure', code: 'LOG_SET_BACK', message: 'restored' } as const
+    return { type: 'failed', call: message.call, failure, map: null }
+  }
+  await expect(client.watch('', { fromSeq: 1 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
+})
+
 test('what makes no sense is refused, and a closed client ends its watches', async () => {
   expect(() => client.watch('', { fromSeq: 0 })).toThrow(/fromSeq 0/)
   expect(() => client.watch('', { fromSeq: 1, snapshot: true })).toThrow(/either/)

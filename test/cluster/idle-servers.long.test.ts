@@ -1,0 +1,88 @@
+/** A server without readers has no lease. Each use of the lease is tried at servers that have been idle. */
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import { catenary } from '../cli/run-catenary.ts'
+import { until, withCluster } from '../support/cluster.ts'
+
+const untilIdle = (cluster: LocalCluster) =>
+  until('no server has a lease', async () =>
+    (await cluster.serverStatuses()).every((status) => status?.leaseMs === 0),
+  )
+
+test('a watch from beyond the log of an idle replica ends with POSITION_LOST, also if the log grows', () =>
+  withCluster({ coordinators: 1 }, async ({ cluster, connect }) => {
+    const client = await connect()
+    await client.put('first', 'value')
+    for (const writeCount of [0, 400]) {
+      await untilIdle(cluster)
+      // The paused coordinator gives no lease, and the log grows past the position meanwhile.
+      if (writeCount > 0) cluster.process('coordinator-1').signal('SIGSTOP')
+      const outcome = client
+        .watch('', { fromSeq: 300 })
+        .next()
+        .catch((error: unknown) => error)
+      await Promise.all(
+        Array.from({ length: 4 }, async (_, writer) => {
+          for (let i = 0; i < writeCount / 4; i++) await client.put(`k${writer}-${i}`, 'value')
+        }),
+      )
+      expect(await outcome).toMatchObject({ code: 'POSITION_LOST' })
+    }
+  }))
+
+test.each(['craq', 'hermes', 'primary-backup-local'] as const)(
+  'idle servers of %s answer a strong read, and get a lease',
+  (protocol) =>
+    withCluster({ coordinators: 1, protocol }, async ({ cluster, connect }) => {
+      const client = await connect()
+      await client.put('key', 'value')
+      await untilIdle(cluster)
+      await until('a reader has caused a lease', async () => {
+        expect((await client.get('key'))?.text()).toBe('value')
+        return (await cluster.serverStatuses()).some((status) => (status?.leaseMs ?? 0) > 0)
+      })
+    }),
+)
+
+test('idle servers are healthy, and serve weak reads, caches, watches, backups and slot moves', () =>
+  withCluster({ coordinators: 1, chains: 2 }, async ({ cluster, connect }) => {
+    const client = await connect()
+    await client.put('key', 'old')
+    const run = async (...words: string[]) => {
+      await untilIdle(cluster)
+      const ended = await catenary([...words, '--servers', cluster.clientServers.join(',')])
+      expect(ended).toMatchObject({ status: 0 })
+      return ended.stdout
+    }
+    const status = await run('status')
+    expect(status).toContain('idle')
+    expect(status).not.toContain('none')
+    expect(await run('health')).toContain('all is well')
+    for (const { name } of cluster.servers)
+      expect((await fetch(`http://127.0.0.1:${cluster.httpPort(name)}/readyz`)).status).toBe(200)
+    await run('backup', 'take', join(cluster.options.directory, 'idle.backup'))
+
+    for (const consistency of ['eventual', { maxAgeMs: 1000 }, { maxVersions: 1 }] as const)
+      for (const readPolicy of ['head', 'tail'] as const) {
+        await untilIdle(cluster)
+        expect((await client.get('key', { consistency, readPolicy }))?.text()).toBe('old')
+      }
+
+    await untilIdle(cluster)
+    const caching = await connect({ cache: true })
+    expect((await caching.get('key'))?.text()).toBe('old')
+    await client.put('key', 'new')
+    expect((await caching.get('key'))?.text()).toBe('new')
+    await caching.close()
+
+    await run('slots', 'move', '0-16000', '--to', 'c1', '--wait')
+    await untilIdle(cluster)
+    expect((await client.get('key'))?.text()).toBe('new')
+
+    await untilIdle(cluster)
+    const watch = client.watch('key')
+    await watch.ready()
+    await client.put('key', 'newest')
+    expect((await watch.next()).value).toMatchObject({ key: 'key' })
+  }))
