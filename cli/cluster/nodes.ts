@@ -25,3 +25,7 @@ export async function readClusterNodes(client: CoordinatorClient): Promise<Clust
     return { name: serverIdForNode(number), number, host, coordinator, isRemoved }
   })
 }
+
+/** Returns the name of the node that runs the coordinator with this client address, if a node does. */
+export const nodeNameOfCoordinator = (nodes: readonly ClusterNode[], client: string): string | undefined =>
+  nodes.find(({ coordinator }) => coordinator === client)?.name

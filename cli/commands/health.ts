@@ -1,5 +1,6 @@
 import type { LiveHealthReport } from '../../learn/live/snapshot.ts'
 import { MIB } from '../cluster/cluster-status.ts'
+import { nodeNameOfCoordinator } from '../cluster/nodes.ts'
 import { defineCommand } from '../command.ts'
 import { collectClusterState } from '../health/collect-findings.ts'
 import { describeRepairsAndScrubs } from '../health/damage-findings.ts'
@@ -59,7 +60,7 @@ export async function collectHealthForLiveView(target: ClusterTarget): Promise<L
 }
 
 function rowsOf({ coordinators, servers, certificates, tree, nodes = [] }: CollectedClusterState) {
-  const nodeOf = (client: string) => nodes.find(({ coordinator }) => coordinator === client)?.name
+  const nodeOf = (client: string) => nodeNameOfCoordinator(nodes, client)
   const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
     process: `coordinator ${nodeOf(client) ?? client}`,

@@ -57,7 +57,8 @@ export function formatMemberForReconfig(text: string, role: EnsembleConfigLine['
   const [member, ...others] = parseEnsembleMembers(text, 'member')
   if (member === undefined || others.length > 0) throw new UsageError('one member at a time')
   return formatEnsembleConfigLine({
-    number: parseCoordinatorNumber(member.id),
+    // Beside the coordinators of nodes, another one must have a name like theirs.
+    number: parseCoordinatorNumber(member.id.replace(/^n(?=\d+$)/, '')),
     host: bracketedHost(member.host),
     peerPort: member.peerPort,
     electionPort: placeholderElectionPort(member.peerPort),
@@ -95,10 +96,15 @@ export const ensembleClientAddresses = ({ rows }: EnsembleConfig) =>
  * Formats the list of coordinators for the terminal.
  * @param stateOf - returns the state of the coordinator with this client address. Default: no states are
  * shown.
+ * @param nameOf - returns the name of the node that runs the coordinator with this client address, if any.
  */
-export function formatEnsembleConfig(config: EnsembleConfig, stateOf?: (client: string) => string): string {
+export function formatEnsembleConfig(
+  config: EnsembleConfig,
+  stateOf?: (client: string) => string,
+  nameOf?: (client: string) => string | undefined,
+): string {
   const rows = ensembleConfigToJson(config).members.map(({ number, role, peer, client }) => [
-    String(number),
+    nameOf?.(client) ?? String(number),
     role === 'observer' ? 'learner, no vote' : 'votes',
     peer,
     client,

@@ -11,7 +11,7 @@ import {
   statusesOfAnsweringServers,
 } from '../cluster/cluster-status.ts'
 import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
-import type { ClusterNode } from '../cluster/nodes.ts'
+import { type ClusterNode, nodeNameOfCoordinator } from '../cluster/nodes.ts'
 import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
 import type { CoordinatorProbeResult } from '../coordinators/member-states.ts'
 import { describeDamageProblems } from './damage-findings.ts'
@@ -163,8 +163,12 @@ function silentServers(
 const servingCount = ({ members }: ReportedChain) => members.filter(({ serving }) => serving).length
 const lacksMembers = (chain: ReportedChain) => chain.wanted !== null && servingCount(chain) < chain.wanted
 
+/** Names a coordinator by its node, or else by its address. */
+const coordinatorText = (nodes: readonly ClusterNode[], client: string): string =>
+  `coordinator ${nodeNameOfCoordinator(nodes, client) ?? client}`
+
 function coordinatorProblems(
-  { coordinators }: CollectedClusterState,
+  { coordinators, nodes = [] }: CollectedClusterState,
   down: readonly ClusterNode[],
 ): string[] {
   if (coordinators.length === 0)
@@ -187,11 +191,13 @@ function coordinatorProblems(
       : []),
     ...silent.map(
       ({ client, state }) =>
-        `coordinator ${client} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``,
+        `${coordinatorText(nodes, client)} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``,
     ),
     ...coordinators.flatMap(({ client, freeMiB }) =>
       freeMiB !== null && freeMiB < COORDINATOR_FREE_MIB_MIN
-        ? [`coordinator ${client}: its disk has ${freeMiB} MiB free. Make room before it has to stop`]
+        ? [
+            `${coordinatorText(nodes, client)}: its disk has ${freeMiB} MiB free. Make room before it has to stop`,
+          ]
         : [],
     ),
   ]
@@ -201,13 +207,13 @@ function coordinatorProblems(
  * Reports coordinators that run another version than the data servers. `listClusterAlarms` compares only the
  * data servers.
  */
-function versionProblems({ coordinators, servers }: CollectedClusterState): string[] {
+function versionProblems({ coordinators, servers, nodes = [] }: CollectedClusterState): string[] {
   const told = statusesOfAnsweringServers(servers).flatMap(({ version }) => version ?? [])
   const ofServers = new Set(told)
   const [version] = told
   const others = coordinators.filter((one) => one.version !== null && one.version !== version)
   if (ofServers.size !== 1 || others.length === 0) return []
-  const names = others.map((one) => `coordinator ${one.client} ${one.version}`).join(', ')
+  const names = others.map((one) => `${coordinatorText(nodes, one.client)} ${one.version}`).join(', ')
   return [`several versions run: the data servers have ${version}, ${names}. Finish the upgrade`]
 }
 
@@ -242,10 +248,11 @@ function cutOffServers({ servers, coordinators }: CollectedClusterState): string
 }
 
 /** Reports only the earliest end, because one CA may end for all processes. The table shows each one. */
-function certificateProblems({ certificates }: CollectedClusterState): string[] {
+function certificateProblems({ certificates, nodes = [] }: CollectedClusterState): string[] {
   const ending = [...certificates].filter(([, days]) => days < CERTIFICATE_DAYS_MIN)
   const [first] = ending.sort(([, a], [, b]) => a - b)
   if (first === undefined) return []
-  const whose = ending.length === 1 ? first[0] : `${ending.length} processes`
+  const name = first[0].replace(/^coordinator (.*)/, (_, client: string) => coordinatorText(nodes, client))
+  const whose = ending.length === 1 ? name : `${ending.length} processes`
   return [`the certificate or the CA of ${whose} expires in ${first[1]} days: replace it, then send SIGHUP`]
 }

@@ -15,11 +15,13 @@ const PATIENCE_MS = 10_000
  * Returns the members of a running ensemble, from `/zookeeper/config`.
  *
  * @param access - the TLS settings and credentials for the connection.
+ * @param ownId - that znode has only numbers. The ids of all members differ from this one only in theirs.
  * @throws if no server answers within ten seconds, or the znode lists no members.
  */
 export async function fetchEnsembleMembers(
   servers: readonly string[],
   access: CoordinatorSecurityOptions,
+  ownId: string,
 ): Promise<readonly EnsembleMember[]> {
   const client = coordinator({ servers: servers.join(','), sessionTimeoutMs: 6000, ...access })
   let timer: NodeJS.Timeout | undefined
@@ -33,20 +35,24 @@ export async function fetchEnsembleMembers(
     const { data } = await Promise.race([read(client), late])
     const config = parseEnsembleConfig(new TextDecoder().decode(data))
     if (config === null) throw new Error(`--join: ${servers.join(', ')} name no members in /zookeeper/config`)
-    return config.rows.map(configLineToEnsembleMember)
+    return config.rows.map((row) => ({
+      ...configLineToEnsembleMember(row),
+      id: ownId.replace(/\d+$/, String(row.number)),
+    }))
   } finally {
     clearTimeout(timer)
     await client.close()
   }
 }
 
+/** Returns the coordinator of the node that has this line's number. */
 export const configLineToEnsembleMember = ({
   number,
   host,
   peerPort,
   clientPort,
 }: EnsembleConfigLine): EnsembleMember => ({
-  id: `coordinator-${number}`,
+  id: `n${number}`,
   host: unbracketedHost(host),
   peerPort,
   clientPort,

@@ -223,12 +223,12 @@ function httpAnswers(parts: {
  * @throws if no coordinator answers in time.
  */
 async function knownMembers(
-  { members }: CoordinatorProcessOptions,
+  { id: ownId, members }: CoordinatorProcessOptions,
   data: { readonly clusterId: string | null },
   join: readonly string[] | null,
   access: CoordinatorSecurityOptions,
 ): Promise<readonly EnsembleMember[]> {
   if (join === null || data.clusterId !== null) return members
-  const others = await fetchEnsembleMembers(join, access)
+  const others = await fetchEnsembleMembers(join, access, ownId)
   return [...members, ...others.filter((other) => !members.some(({ id }) => id === other.id))]
 }

@@ -152,7 +152,8 @@ export interface CoordinatorOptions extends CoordinatorMemberSettings {
   readonly onLeading?: (term: number | null) => void
 }
 
-const NUMBER = /-(\d{1,3})$/
+/** The coordinator of a node has that node's name, such as `n1`. */
+const NUMBER = /(?:-|^n)(\d{1,3})$/
 
 /**
  * Returns the number at the end of a member's id.

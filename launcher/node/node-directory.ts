@@ -53,7 +53,7 @@ const stateSchema = v.object({
   clusterId: v.nullable(v.string()),
   /** A random name of this directory, by which it finds its record in the roster again after a crash. */
   id: v.string(),
-  /** The server is `n<number>`, and the coordinator `coordinator-<number>`. Null until the roster has it. */
+  /** The node's name is `n<number>`. Null until the roster has it. */
   number: v.nullable(positiveCountSchema),
   host: v.string(),
   ports: portsSchema,

@@ -22,7 +22,8 @@ const rosterSchema = v.array(
 )
 
 export const serverIdForNode = (number: number): string => `n${number}`
-export const coordinatorIdForNode = (number: number): string => `coordinator-${number}`
+/** A node has one name, which both of its processes use. */
+export const coordinatorIdForNode = serverIdForNode
 
 const decoder = new TextDecoder()
 

@@ -79,9 +79,11 @@ export function toParsedServerStatus(status: DataServerStatus, address: string):
 }
 
 function coordinatorAnswer(status: CoordinatorStatus, address: string): ParsedCoordinatorStatus {
+  // Both processes of a node have its name, and the page knows each card by its name.
+  const name = /^n\d+$/.test(status.member) ? `coordinator ${status.member}` : status.member
   return {
     type: 'coordinator',
-    coordinator: { ...status, name: status.member, address, answers: true, error: null },
+    coordinator: { ...status, name, address, answers: true, error: null },
     ensemble: status.ensemble,
   }
 }

@@ -3,11 +3,12 @@
 import { copyFileSync, cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { CertificateAuthority } from '../support/certificates.ts'
 import {
   addressOf,
   clientOf,
@@ -15,6 +16,7 @@ import {
   directory,
   files,
   found,
+  init,
   node,
   REDUNDANT,
   Run,
@@ -223,4 +225,43 @@ test('a separately started server and manager skip a foreign coordinator while t
   await expect.poll(async () => (await command('status', ['a'])).output).toMatch(/s2 .* (head|tail)/)
   // The foreign coordinator has called both sessions expired, and neither process has believed that.
   expect(server.output + manager.output).not.toMatch(/expired|serve cluster/)
+})
+
+test('a node has one name in commands, logs and metrics', async () => {
+  const verbose = { 'log-level': 'info' }
+  await init('a').status
+  const runs = [node('a', verbose)]
+  await runs[0]?.says('is ready')
+  for (const name of ['b', 'c']) runs.push(node(name, { ...verbose, join: directory('a').token() }))
+  await runs[0]?.says(REDUNDANT)
+  await untilHealthy('a')
+  const texts: string[] = []
+  for (const words of ['status', 'health', 'node list', 'coordinator list']) {
+    const { output } = await command(words, ['a'])
+    for (const name of ['n1', 'n2', 'n3']) expect(output, words).toContain(` ${name} `)
+    texts.push(output)
+  }
+  const login = Buffer.from(`admin:${readTrimmedFile(directory('a').passwordFile)}`).toString('base64')
+  for (const name of ['a', 'b', 'c'])
+    for (const path of ['metrics', 'status']) {
+      const url = `http://127.0.0.1:${directory(name).state.ports['coordinator-http-port']}/${path}`
+      texts.push(await (await fetch(url, { headers: { authorization: `Basic ${login}` } })).text())
+    }
+  const all = [...texts, ...runs.map(({ output }) => output)].join('\n')
+  expect(all).toMatch(/catenary_raft_peer_lag_entries\{member="n\d"/)
+  expect(all).not.toMatch(/coordinator-\d/)
+})
+
+test('health names a CA that ends before its certificates', async () => {
+  const authority = new CertificateAuthority()
+  onTestFinished(() => authority.remove())
+  const { cert, key } = authority.sign('/CN=node', { days: 365 })
+  await found('a', { 'tls-cert': cert, 'tls-key': key, 'tls-ca': authority.cert })
+  const { output } = await command(`health --tls-ca ${authority.cert}`, ['a'])
+  expect(output).toContain('the certificate or the CA of 2 processes expires in 1 days')
+})
+
+test.runIf(process.platform === 'linux')('a node whose own name is a loopback address says so', async () => {
+  // The resolver reads this name as 127.0.0.1, and needs no entry in /etc/hosts for it.
+  await (await found('a', { host: '127.1' })).says('The name 127.1 is a loopback address here')
 })

@@ -5,6 +5,9 @@ import { catenary, startCatenary } from '../cli/run-catenary.ts'
 import { startBrowser } from '../support/browser.ts'
 import { membersOf, withCluster } from '../support/cluster.ts'
 import { startNatsServer } from '../support/nats-server.ts'
+import { addressOf, directory, found, node, REDUNDANT, useNodes } from '../support/nodes.ts'
+
+useNodes()
 
 async function openLiveView(args: readonly string[]) {
   const [port] = await findFreePorts(1)
@@ -87,3 +90,17 @@ test('the client port of one server is enough to see the whole chain and its hea
     await page.getByRole('tab', { name: 'Health' }).click()
     await page.getByText('All is well.').waitFor()
   }))
+
+test('the cards of idle nodes have the names of the nodes, and no crossed-out lease', async () => {
+  const a = await found('a')
+  for (const name of ['b', 'c']) await node(name, { join: directory('a').token() }).says('is ready')
+  await a.says(REDUNDANT)
+  const url = `catenary://${addressOf('a')}`
+  const page = await openLiveView(['--connect', url, '--secret-file', directory('a').secretFile])
+  const names = async () => (await page.locator('.live-name').allTextContents()).sort()
+  await expect.poll(names).toEqual(['n1', 'n1', 'n2', 'n2', 'n3', 'n3'])
+  await expect.poll(() => page.locator('.ring[aria-label="idle: needs no lease"]').count()).toBe(3)
+  expect(await page.locator('.ring.gone').count()).toBe(0)
+  expect(await page.getByText(/\bZ\d|coordinator-\d/).count()).toBe(0)
+  if (process.env['SCREENSHOT'] !== undefined) await page.screenshot({ path: process.env['SCREENSHOT'] })
+})

@@ -1,6 +1,7 @@
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../../protocol/address.ts'
+import { type ClusterNode, nodeNameOfCoordinator, readClusterNodes } from '../../cluster/nodes.ts'
 import { defineCommand } from '../../command.ts'
 import {
   ensembleClientAddresses,
@@ -32,12 +33,15 @@ export const listCoordinatorsCommand = defineCommand({
       tls,
     )
     if (!named.some(({ serves }) => serves)) return showWithoutMajority(named, args.json)
-    const config = await withCoordinatorSession(target, args, readEnsembleConfig)
+    const { config, nodes } = await withCoordinatorSession(target, args, async (client) => ({
+      config: await readEnsembleConfig(client),
+      nodes: await readClusterNodes(client).catch(() => []), // unlike the members, they need a login
+    }))
     const others = ensembleClientAddresses(config).filter(
       (address) => !named.some(({ client }) => client === formatAddress(address)),
     )
     const seen = [...named, ...(await probeCoordinators(others, tls))]
-    show(config, seen, args.json)
+    show(config, nodes, seen, args.json)
     await warnOfOthers(target, config, seen)
   },
 })
@@ -73,13 +77,19 @@ function showWithoutMajority(members: readonly CoordinatorProbeResult[], json: b
   )
 }
 
-function show(config: EnsembleConfig, seen: readonly CoordinatorProbeResult[], json: boolean): void {
+function show(
+  config: EnsembleConfig,
+  nodes: readonly ClusterNode[],
+  seen: readonly CoordinatorProbeResult[],
+  json: boolean,
+): void {
   const stateOf = (address: string) => seen.find(({ client }) => client === address)?.state ?? 'was not asked'
-  if (!json) return printToStdout(formatEnsembleConfig(config, stateOf))
+  const nameOf = (address: string) => nodeNameOfCoordinator(nodes, address)
+  if (!json) return printToStdout(formatEnsembleConfig(config, stateOf, nameOf))
   const { version, members } = ensembleConfigToJson(config)
   printJson({
     version,
     majority: true,
-    members: members.map((one) => ({ ...one, state: stateOf(one.client) })),
+    members: members.map((one) => ({ ...one, node: nameOf(one.client), state: stateOf(one.client) })),
   })
 }

@@ -16,8 +16,12 @@ const STATES: Readonly<Record<ProcessState, string>> = {
   silent: 'does not answer',
 }
 
-/** Shortens `coordinator-1` to `Z1`, as in the chapter on ZooKeeper. `c1` is the name of a chain. */
-export const abbreviateIfCoordinatorName = (name: string): string => name.replace('coordinator-', 'Z')
+/**
+ * Shortens `coordinator-1` to `Z1`, as in the chapter on ZooKeeper. `c1` is the name of a chain. The
+ * coordinator of a node shows that node's name.
+ */
+export const abbreviateIfCoordinatorName = (name: string): string =>
+  name.replace('coordinator-', 'Z').replace('coordinator ', '')
 
 /** Says in words what is wrong with a process. */
 export function ProcessFaultNote({ node }: { readonly node: ProcessView }) {
