@@ -42,6 +42,8 @@ import { type CoordinatorStatus, whyCoordinatorNotReady } from './status.ts'
 interface CoordinatorProcessOptions {
   readonly id: string
   readonly members: readonly EnsembleMember[]
+  /** Whether the addresses in `members` are newer than those in the log. Default: false. */
+  readonly haveMembersMoved?: boolean
   readonly dataPath: string
   readonly httpHost: string
   readonly httpPort: number
@@ -105,6 +107,7 @@ export async function startCoordinatorProcess(
   const member = await startCoordinator({
     id,
     members,
+    haveMembersMoved: options.haveMembersMoved ?? false,
     binding,
     clusterName: options.clusterName,
     data,

@@ -17,11 +17,11 @@ import { nodeTimers } from '../../transport/node-timers.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
 import type { RaftMemberId } from '../raft/ids.ts'
 import { asRaftMemberId } from '../raft/ids.ts'
-import { newestMembership } from '../raft/membership.ts'
+import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { DEFAULT_OUTSIDE_CONNECTION_BOUNDS } from '../zookeeper/connection-slots.ts'
 import { ZookeeperSocketServer } from '../zookeeper/listener.ts'
 import { CoordinatorMember } from './member.ts'
-import { parseMemberAddresses } from './member-addresses.ts'
+import { initialRaftMember, parseMemberAddresses } from './member-addresses.ts'
 import type { CoordinatorMemberEnvironment, CoordinatorMessageSender } from './member-environment.ts'
 import { type CoordinatorOptions, checkEnsemblePortsAreNonZero, findOwnMember } from './options.ts'
 import { CoordinatorPeerLinks } from './peer-links.ts'
@@ -94,6 +94,8 @@ class MemberHost implements Coordinator {
   #peerAddress: Address | null = null
   /** The snapshot that is being written. */
   #snapshotting: Promise<void> | null = null
+  /** The members as the log had them at the start, if the options have newer addresses. */
+  #outdated: readonly RaftMember[] = []
   #failed = false
   #stopped = false
 
@@ -120,8 +122,16 @@ class MemberHost implements Coordinator {
     // For this coordinator itself, use the address that it was started with. The address in the log may
     // differ, and the manager in this process must be able to connect.
     return members.flatMap((member) =>
-      member.id === this.#options.id ? this.clientAddress : (parseMemberAddresses(member)?.client ?? []),
+      member.id === this.#options.id ? this.clientAddress : (this.#addressesOf(member)?.client ?? []),
     )
+  }
+
+  #addressesOf(member: RaftMember): ReturnType<typeof parseMemberAddresses> {
+    const isOutdated = this.#outdated.some(
+      ({ id, address }) => id === member.id && address === member.address,
+    )
+    const given = this.#options.members.find(({ id }) => id === member.id)
+    return parseMemberAddresses(isOutdated && given !== undefined ? initialRaftMember(given) : member)
   }
 
   get operationTimes(): ReadonlyMap<string, LatencyHistogram> {
@@ -139,7 +149,9 @@ class MemberHost implements Coordinator {
     const own = findOwnMember(this.#options)
     const member = this.#options.data.read(() => this.#recover())
     this.#member = member
-    checkEnsemblePortsAreNonZero(this.#options, newestMembership(member.raft.memberships).members.length)
+    const stored = newestMembership(member.raft.memberships).members
+    checkEnsemblePortsAreNonZero(this.#options, stored.length)
+    if (this.#options.haveMembersMoved) this.#outdated = stored
     await this.#openPeers(member)
     const listener = new ZookeeperSocketServer(member.listener, logger, tls)
     this.#listener = listener
@@ -250,7 +262,7 @@ class MemberHost implements Coordinator {
   readonly #peers: CoordinatorMessageSender = {
     learn: (members) => {
       for (const member of members) {
-        const addresses = parseMemberAddresses(member)
+        const addresses = this.#addressesOf(member)
         if (addresses !== null && member.id !== this.#options.id)
           this.#transport?.setAddress(member.id, addresses.peer)
       }

@@ -129,6 +129,11 @@ export interface CoordinatorOptions extends CoordinatorMemberSettings {
   readonly data: DataDirectory
   /** Where this member listens. Default: at its host and ports in `members`. Port 0 picks a free port. */
   readonly binding?: Binding
+  /**
+   * Whether members have moved. Each is then dialled at its address in `members`, until the log changes its
+   * address. Raft's safety does not depend on addresses, because every link checks the peer's id.
+   */
+  readonly haveMembersMoved?: boolean
   /** Returns the port of this process's http listener, which `envi` reports. Default: none is reported. */
   readonly httpPort?: () => number
   /** `tcp`, or `nats://host:port`. Default: `tcp`. */

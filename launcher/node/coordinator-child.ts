@@ -128,6 +128,8 @@ export class CoordinatorChildProcess {
     const words = Object.entries(options).flatMap(([name, value]) =>
       value === null || value === undefined ? [] : `--${name}=${value}`,
     )
-    return ['coordinator', ...words, ...(tls?.mutual ? ['--tls-mutual'] : [])]
+    if (tls?.mutual) words.push('--tls-mutual')
+    if (state.movedCoordinators.length > 0) words.push('--moved')
+    return ['coordinator', ...words]
   }
 }

@@ -21,9 +21,14 @@ import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 import type { CoordinatorChildProcess } from './coordinator-child.ts'
-import { chooseEnsembleReconcileAction, type EnsembleReconcileAction } from './ensemble-step.ts'
+import {
+  chooseEnsembleReconcileAction,
+  coordinatorsToRemember,
+  type EnsembleReconcileAction,
+  isSameCoordinator,
+} from './ensemble-step.ts'
 import type { NodeDirectory } from './node-directory.ts'
-import { addToRoster, type NodeRoster, readEnsembleAndRoster } from './roster.ts'
+import { addToRoster, type NodeRoster, OutdatedCopyError, readEnsembleAndRoster } from './roster.ts'
 import { withTemporarySession } from './sessions.ts'
 
 interface KeeperParts {
@@ -36,6 +41,8 @@ interface KeeperParts {
   readonly say: (text: string) => void
   /** Called once, when the roster says that an operator has removed this node. */
   readonly onRemoved: () => void
+  /** Called once, when the roster says that the node has moved on with another copy of its directory. */
+  readonly onClone: (message: string) => void
 }
 
 const RETRY_MS = 500
@@ -69,8 +76,9 @@ export class EnsembleReconciler {
   }
 
   #remember(rows: readonly EnsembleConfigLine[]): void {
+    const { directory, number } = this.#parts
     try {
-      this.#parts.directory.update({ coordinators: rows.map(configLineToEnsembleMember) })
+      directory.update({ coordinators: coordinatorsToRemember(rows, { ...directory.state, number }) })
     } catch (error) {
       this.#complain(error) // the next round tries again
     }
@@ -91,7 +99,13 @@ export class EnsembleReconciler {
   /** Takes one step. Returns true if there was none to take. */
   async #round(): Promise<boolean> {
     const { client, directory, number } = this.#parts
-    await addToRoster(client, directory.state)
+    try {
+      await addToRoster(client, directory.state)
+    } catch (error) {
+      if (!(error instanceof OutdatedCopyError) || this.#isStopped) throw error
+      this.stop()
+      this.#parts.onClone(error.message)
+    }
     const { config, roster } = await readEnsembleAndRoster(client)
     if (this.#isStopped) return true
     if (roster.some(({ id, isRemoved }) => id === directory.state.id && isRemoved)) {
@@ -101,7 +115,13 @@ export class EnsembleReconciler {
       return true
     }
     this.seen = { rows: config.rows, roster }
-    directory.update({ coordinators: config.rows.map(configLineToEnsembleMember) })
+    const members = config.rows.map(configLineToEnsembleMember)
+    directory.update({
+      coordinators: coordinatorsToRemember(config.rows, { ...directory.state, number }),
+      movedCoordinators: directory.state.movedCoordinators.filter(({ from }) =>
+        members.some((member) => isSameCoordinator(from, member)),
+      ),
+    })
     const step = chooseEnsembleReconcileAction(config.rows, roster, { ...directory.state, number })
     if (step !== null) await this.#take(step, config.version)
     return step === null
@@ -112,6 +132,10 @@ export class EnsembleReconciler {
     switch (step.type) {
       case 'add':
         return void (await client.reconfig({ joining: formatEnsembleConfigLine(this.#learnerRow), version }))
+      case 'move': {
+        const joining = formatEnsembleConfigLine({ ...this.#learnerRow, role: step.role })
+        return void (await client.reconfig({ joining, version }))
+      }
       case 'start':
         directory.update({ coordinator: 'member' })
         return child.start()

@@ -38,10 +38,13 @@ export const DEFAULT_NODE_PORTS: NodePorts = {
 }
 export const NODE_PORT_OPTION_NAMES = v.keyof(portsSchema).options
 
-export const coordinatorListSchema = v.pipe(
-  v.array(v.object({ id: v.string(), host: v.string(), peerPort: portSchema, clientPort: portSchema })),
-  v.minLength(1),
-)
+const coordinatorSchema = v.object({
+  id: v.string(),
+  host: v.string(),
+  peerPort: portSchema,
+  clientPort: portSchema,
+})
+export const coordinatorListSchema = v.pipe(v.array(coordinatorSchema), v.minLength(1))
 
 /** The content of `node.json`. */
 export type PersistedNodeState = SchemaOutput<typeof stateSchema>
@@ -65,6 +68,12 @@ const stateSchema = v.object({
   coordinator: v.picklist(['none', 'founding', 'member', 'removed']),
   /** The ensemble, as last seen. A restart needs no other address. */
   coordinators: coordinatorListSchema,
+  /** The coordinators that have moved, while the ensemble still has their former addresses. */
+  movedCoordinators: v.optional(v.array(v.object({ from: coordinatorSchema, to: coordinatorSchema })), []),
+  /** A random id for each move of this node, the oldest first. The roster has the last that it has accepted. */
+  moveIds: v.optional(v.array(v.string()), []),
+  /** Where clients reached this node before it moved. Null once the roster has accepted the move. */
+  movedFrom: v.optional(v.nullable(v.object({ host: v.string(), port: portSchema })), null),
   /** Whether the node has never been ready, and so has not yet printed what to do next. */
   isNew: v.boolean(),
   /** Whether an operator has removed the node from its cluster. */

@@ -14,15 +14,16 @@ import { DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format
 import { findFreePorts } from '../free-ports.ts'
 import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
 import { checkNodeReachesItself, classifyHost, type NodeListeners, withPortsListening } from './dial-back.ts'
-import { hasPortConflictWithNode } from './ensemble-step.ts'
+import { coordinatorOfNode, hasPortConflictWithNode } from './ensemble-step.ts'
 import {
   DEFAULT_NODE_PORTS,
   NODE_PORT_OPTION_NAMES,
   type NodeDirectory,
   type NodePorts,
+  type PersistedNodeState,
   readTrimmedFile,
 } from './node-directory.ts'
-import { coordinatorIdForNode, readEnsembleAndRoster, serverIdForNode } from './roster.ts'
+import { readEnsembleAndRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses, withTemporarySession } from './sessions.ts'
 import { CLUSTER_ID_BYTES, type JoinToken, parseJoinToken } from './token.ts'
 
@@ -135,11 +136,19 @@ function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string): void 
 export const removedNodeText = ({ state, path }: NodeDirectory): string =>
   `Node ${serverIdForNode(state.number ?? 0)} was removed from its cluster. To use this machine again, delete ${path}, and join with a new token`
 
-function reopen(
+/** Returns the ports of the last start, with those that the options change. */
+export function portsAfterRestart(state: PersistedNodeState, options: NodeAddressOptions): NodePorts {
+  const ports = { ...state.ports }
+  for (const name of NODE_PORT_OPTION_NAMES) ports[name] = options.ports[name] || ports[name]
+  checkBoundPorts(options.binding, Object.values(ports))
+  return ports
+}
+
+async function reopen(
   directory: NodeDirectory,
   options: NodeSetupOptions,
   tls: ProcessTlsCertificates | null,
-): void {
+): Promise<void> {
   const { state, path } = directory
   if (state.isRemoved) throw new Error(removedNodeText(directory))
   const token = options.join && tokenOf(options.join)
@@ -148,9 +157,7 @@ function reopen(
       `${path} belongs to a node of another cluster than the token. Start it without the token, or name another directory`,
     )
   checkTokenFile(options, state.cluster)
-  const ports = { ...state.ports }
-  for (const name of NODE_PORT_OPTION_NAMES) ports[name] = options.ports[name] || ports[name]
-  checkBoundPorts(options.binding, Object.values(ports))
+  const ports = portsAfterRestart(state, options)
   // The ensemble's log has these three, and the other coordinators dial them.
   const fixed = [
     ['host', state.host, options.host],
@@ -160,21 +167,22 @@ function reopen(
   for (const [name, before, now] of fixed)
     if (before !== now)
       throw new Error(
-        `${path} belongs to a node with --${name} ${before}, which cannot be changed to ${now}. Start it as before, or join as a new node in another directory`,
+        `${path} belongs to a node with --${name} ${before}, not ${now}. If the node has moved, run \`catenary node move\` once, with the new options. A new node needs an empty directory`,
       )
   readSecretFile(directory.secretFile)
   directory.lock()
+  if (state.movedFrom !== null) await checkNodeReachesItself({ ...options, ports, tls })
   if (state.usesTls && tls === null) options.say('This node has used TLS before, and now runs without it.')
   directory.update({ ports, usesTls: tls !== null })
 }
 
-async function checkHost(host: string): Promise<void> {
+export async function checkHost(host: string, option = '--host'): Promise<void> {
   const kind = /^([\w.-]+|[\dA-Fa-f:.]+)$/.test(host) ? await classifyHost(host) : 'unknown'
   if (kind === 'loopback' || kind === 'network') return
   const problem =
     kind === 'wildcard' ? 'cannot be dialled' : 'is no address, and no name that this machine knows'
   throw new Error(
-    `--host ${JSON.stringify(host)} ${problem}. Give the address under which the other nodes reach this machine`,
+    `${option} ${JSON.stringify(host)} ${problem}. Give the address under which the other nodes reach the machine`,
   )
 }
 
@@ -195,19 +203,16 @@ const newState = ({ host, ports, tls }: NodeListeners) =>
     usesTls: tls !== null,
     isNew: true,
     isRemoved: false,
-  }) as const
+    movedCoordinators: [],
+    moveIds: [],
+    movedFrom: null,
+  }) satisfies Partial<PersistedNodeState>
 
 async function found(directory: NodeDirectory, listening: NodeListeners): Promise<void> {
   const { host, ports } = listening
   await checkNodeReachesItself(listening)
   const kept = readTrimmedFile(directory.secretFile)
   if (kept !== null) readSecretFile(directory.secretFile)
-  const own = {
-    id: coordinatorIdForNode(1),
-    host,
-    peerPort: ports['peer-port'],
-    clientPort: ports['coordinator-port'],
-  }
   const cluster = randomBytes(CLUSTER_ID_BYTES).toString('hex')
   directory.create(
     {
@@ -216,7 +221,7 @@ async function found(directory: NodeDirectory, listening: NodeListeners): Promis
       clusterId: null,
       number: 1,
       coordinator: 'founding',
-      coordinators: [own],
+      coordinators: [coordinatorOfNode({ number: 1, host, ports })],
     },
     {
       secret: kept ?? randomBytes(32).toString('base64url'),

@@ -18,12 +18,29 @@ const rosterSchema = v.array(
     id: v.string(),
     host: v.string(),
     isRemoved: v.optional(v.boolean()),
+    /** The id of the node's last move. A directory that does not know it is an outdated copy. */
+    moveId: v.optional(v.string()),
   }),
 )
 
 export const serverIdForNode = (number: number): string => `n${number}`
 /** A node has one name, which both of its processes use. */
 export const coordinatorIdForNode = serverIdForNode
+
+/** The node has moved on with another copy of this directory. */
+export class OutdatedCopyError extends Error {}
+
+/** @throws {OutdatedCopyError} */
+export function checkIsNewestCopy(
+  roster: NodeRoster,
+  { id, moveIds }: Pick<PersistedNodeState, 'id' | 'moveIds'>,
+): void {
+  const known = roster.find((node) => node.id === id)
+  if (known?.moveId === undefined || moveIds.includes(known.moveId)) return
+  throw new OutdatedCopyError(
+    `${serverIdForNode(known.number)} has moved to ${known.host}, and this is an outdated copy of its data directory. To add this machine to the cluster, start it with an empty directory`,
+  )
+}
 
 const decoder = new TextDecoder()
 
@@ -49,23 +66,31 @@ export async function readEnsembleAndRoster(
 /**
  * Adds a node to the roster by compare-and-set, unless it is there, and returns its number. The call may be
  * repeated after any failure. A node that has a number keeps it, also in a tree that has lost the roster.
+ * The record of a node that has moved gets its new host.
+ *
+ * @throws {OutdatedCopyError}
  */
 export async function addToRoster(
   client: CoordinatorClient,
-  { id, host, number: own }: Pick<PersistedNodeState, 'id' | 'host' | 'number'>,
+  { id, host, number: own, moveIds }: Pick<PersistedNodeState, 'id' | 'host' | 'number' | 'moveIds'>,
 ): Promise<number> {
+  const moveId = moveIds.at(-1)
   for (;;) {
     const { config, roster, rosterVersion } = await readEnsembleAndRoster(client)
+    checkIsNewestCopy(roster, { id, moveIds })
     const known = roster.find((node) => node.id === id)
-    if (known !== undefined) return known.number
+    if (known !== undefined && known.moveId === moveId) return known.number
     // Skip the names of coordinators and servers that were started by their own commands.
     const servers = await client.getChildren(CLUSTER_ZNODE_PATHS.servers)
     const isTaken = (n: number) =>
       config.rows.some((row) => row.number === n) || servers.includes(serverIdForNode(n))
     let next = Math.max(0, ...roster.map((node) => node.number)) + 1
     while (isTaken(next)) next += 1
-    const number = own ?? next
-    const data = JSON.stringify([...roster, { number, id, host }])
+    const number = known?.number ?? own ?? next
+    const record = { ...known, number, id, host, moveId }
+    const data = JSON.stringify(
+      known ? roster.map((node) => (node === known ? record : node)) : [...roster, record],
+    )
     try {
       if (rosterVersion === null) await client.create(CLUSTER_ZNODE_PATHS.nodes, data)
       else await client.setData(CLUSTER_ZNODE_PATHS.nodes, data, rosterVersion)

@@ -25,7 +25,7 @@ import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_HTTP_PATH } from './join-messages.ts'
 import { NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { type NodeSetupOptions, prepareNodeDirectory, removedNodeText } from './prepare.ts'
-import { refuseIfClone } from './refuse-clone.ts'
+import { refuseIfClone, refuseIfClusterHasOtherCopy } from './refuse-clone.ts'
 import { INITIAL_ADMIN_USER_NAME, NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
 import { addToRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
@@ -52,7 +52,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
   const tls = ProcessTlsCertificates.of(options.tls, logger)
   const directory = new NodeDirectory(options.dataPath)
-  await refuseIfClone(directory, options.host, tls)
+  await refuseIfClone(directory, { host }, tls)
   await prepareNodeDirectory(directory, options, tls)
 
   const isLoopback = (await classifyHost(host)) === 'loopback'
@@ -71,8 +71,8 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     { servers: source.addresses, renewExpired: true, ...access },
     source.refusalOf,
   )
-  const waits = `Not ready yet: waiting for the coordinators ${source.addresses().join(', ')}.`
-  const patience = setTimeout(() => say(waits), NOT_READY_REPORT_DELAY_MS)
+  const patience = setTimeout(() => say(waitingText(directory)), NOT_READY_REPORT_DELAY_MS)
+  if (directory.state.movedFrom !== null) await finishMove(client, directory)
   if (role === 'founding') await finishFounding(client, directory)
   const number =
     directory.state.number ??
@@ -83,7 +83,17 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     say(`${removedNodeText(directory)}.`)
     options.requestStop()
   }
-  const keeper = new EnsembleReconciler({ number, client, access, directory, child, logger, say, onRemoved })
+  const keeper = new EnsembleReconciler({
+    number,
+    client,
+    access,
+    directory,
+    child,
+    logger,
+    say,
+    onRemoved,
+    onClone: options.onClone,
+  })
 
   const { ports } = directory.state
   const admission = joinRequestRoute({
@@ -149,6 +159,25 @@ function coordinatorSourceOf(directory: NodeDirectory, { logger }: NodeOptions):
       return refusal
     },
   }
+}
+
+function waitingText({ state }: NodeDirectory): string {
+  const text = `Not ready yet: waiting for the coordinators ${coordinatorClientAddresses(state.coordinators).join(', ')}.`
+  if (state.movedFrom === null) return text
+  return `${text} If several nodes have moved, or the others are no majority, every node needs \`catenary node move --nodes\`.`
+}
+
+/**
+ * Enters the node's new address into the roster, once no other copy of its directory runs. Only then does
+ * the node give that address to the ensemble, and start its server.
+ */
+async function finishMove(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
+  if (directory.state.coordinator !== 'founding')
+    await retryOnSessionLossOrMissingZnode(async () => {
+      await refuseIfClusterHasOtherCopy(client, directory, directory.state.host)
+      await addToRoster(client, directory.state)
+    })
+  directory.update({ movedFrom: null })
 }
 
 /** Creates the roster and the first user. A start that was interrupted here does it again. */

@@ -87,7 +87,7 @@ test('a node that is refused changes nothing, on either side', async () => {
   await refused(node('new', { join: token, port: directory('a').state.ports.port }), 'is in use')
   await refused(node('new', { join: token, ...directory('b').state.ports }), 'is the address of n2')
   await refused(node('other', { join: token }), 'another cluster')
-  await refused(node('b', { host: 'localhost' }), 'cannot be changed')
+  await refused(node('b', { host: 'localhost' }), 'catenary node move')
   await refused(node('a'), 'is in use by process')
   await refused(node('new'), 'no token was given')
   await refused(init('b'), 'has a node already')

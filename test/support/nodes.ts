@@ -85,6 +85,8 @@ export const node = (name: string, more: Options = {}, setup?: string): Run =>
 export const init = (name: string, more: Options = {}, setup?: string): Run =>
   new Run(['node', 'init', ...flagsOf(name, more)], setup)
 
+export const move = (name: string, more: Options): Run => new Run(['node', 'move', ...flagsOf(name, more)])
+
 /** Founds a cluster, and starts its first node. Resolves when that is ready. */
 export async function found(name: string, more: Options = {}): Promise<Run> {
   expect(await init(name, more).status).toBe(0)

@@ -15,6 +15,7 @@ import { bindOptions, parseBindOptions } from '../../options/bind-options.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
 import { allowInsecureBindOption, refuseInsecureBind } from '../../options/open-binds.ts'
 import {
+  flagOption,
   flagOptionDefaultOn,
   numberOption,
   numberOptionWithDefault,
@@ -49,6 +50,8 @@ const options = {
   join: stringOption(
     'Client addresses of an existing ensemble. This member waits until `catenary coordinator add` adds it',
   ),
+  // A node passes this to its coordinator after `catenary node move`.
+  moved: { ...flagOption('The addresses in --members are newer than those in the log'), hidden: true },
   'http-port': numberOptionWithDefault(
     9001,
     'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one',
@@ -133,6 +136,7 @@ export const runCoordinatorCommand = defineCommand({
       const settings = {
         id: args.id,
         members,
+        haveMembersMoved: args.moved,
         dataPath: args.data,
         binding,
         httpHost: host,

@@ -1,0 +1,71 @@
+import { pino } from 'pino'
+import { type MovedNode, moveNode } from '../../../launcher/node/move-node.ts'
+import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
+import { coordinatorIdForNode, serverIdForNode } from '../../../launcher/node/roster.ts'
+import { unbracketedHost } from '../../../protocol/address.ts'
+import { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
+import { defineCommand } from '../../command.ts'
+import { requireIntegerInRange } from '../../options/number-ranges.ts'
+import { requiredStringOption, stringOption } from '../../options/option-kinds.ts'
+import { UsageError } from '../../options/parse-values.ts'
+import { splitCommaList } from '../../options/shared-options.ts'
+import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
+import { printToStdout } from '../../output/print.ts'
+import { nodeAddressOptions, parseNodeAddressOptions } from './address-options.ts'
+
+export const moveNodeCommand = defineCommand({
+  command: 'move',
+  describe: 'Give a stopped node a new address; it keeps its name and its data',
+  options: {
+    ...nodeAddressOptions,
+    data: requiredStringOption('Data directory of the stopped node'),
+    nodes: stringOption(
+      'If several nodes move: their new addresses, as name=host or name=host:peerPort:coordinatorPort, comma-separated',
+    ),
+    ...serverTlsOptions,
+  },
+  examples: {
+    '$0 node move --data ./data --host 10.1.0.3': 'one node, while the others run',
+    '$0 node move --data ./data --host 10.1.0.1 --nodes n1=10.1.0.1,n2=10.1.0.2,n3=10.1.0.3':
+      'several: stop all nodes, and run this on each, with its own --host',
+  },
+  epilogue: 'Ports that are not given stay as they are. To correct a mistake, repeat the command.',
+  handler: async (args) => {
+    const address = parseNodeAddressOptions(args)
+    const nodes = parseMovedNodes(args.nodes ?? '')
+    const tls = ProcessTlsCertificates.of(parseServerTlsOptions(args), pino({ level: 'silent' }))
+    const directory = new NodeDirectory(args.data)
+    await moveNode(directory, { ...address, nodes }, tls)
+    directory.close()
+    const { number: own, coordinators } = directory.state
+    for (const { number } of nodes)
+      if (number !== own && !coordinators.some(({ id }) => id === coordinatorIdForNode(number)))
+        printToStdout(
+          `This node knows no coordinator on ${serverIdForNode(number)}, so it does not need that address.`,
+        )
+    printToStdout(
+      `${own === null ? 'This node' : serverIdForNode(own)} now has the address ${address.host}. Start it with that --host.`,
+    )
+  },
+})
+
+/** @throws {UsageError} */
+function parseMovedNodes(text: string): MovedNode[] {
+  const nodes = splitCommaList(text).map((part): MovedNode => {
+    const [, number, host, peer, client] = /^n(\d+)=(\[.+\]|[^:]+)(?::(\d+):(\d+))?$/.exec(part) ?? []
+    if (host === undefined)
+      throw new UsageError(
+        `--nodes: "${part}" is not like n1=10.1.0.1, n1=[fd00::1] or n1=10.1.0.1:2881:2181`,
+      )
+    const port = (word = '') =>
+      requireIntegerInRange(Number(word), `--nodes: a port of n${number}`, 1, 65_535)
+    return {
+      number: Number(number),
+      host: unbracketedHost(host),
+      ...(peer !== undefined && { ports: { peerPort: port(peer), clientPort: port(client) } }),
+    }
+  })
+  if (new Set(nodes.map(({ number }) => number)).size < nodes.length)
+    throw new UsageError('--nodes: a node is named twice')
+  return nodes
+}

@@ -1,0 +1,87 @@
+/**
+ * Gives a stopped node new addresses (docs/architecture/nodes.md). That is one atomic write of `node.json`.
+ * The cluster learns of the move when the node starts.
+ */
+import { randomUUID } from 'node:crypto'
+import type { EnsembleMember } from '../../coordinator/process/options.ts'
+import { formatAddress } from '../../protocol/address.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
+import { coordinatorOfNode, isSameCoordinator } from './ensemble-step.ts'
+import type { NodeDirectory, PersistedNodeState } from './node-directory.ts'
+import { checkHost, type NodeAddressOptions, portsAfterRestart, removedNodeText } from './prepare.ts'
+import { refuseIfClone } from './refuse-clone.ts'
+import { coordinatorIdForNode, serverIdForNode } from './roster.ts'
+
+/** The new address of a node's coordinator. Its ports stay as they are, unless they are given. */
+export interface MovedNode {
+  readonly number: number
+  readonly host: string
+  readonly ports?: Pick<EnsembleMember, 'peerPort' | 'clientPort'>
+}
+
+/**
+ * @param options.nodes - the nodes that move at the same time. This one may be among them.
+ * @throws if the node runs, here or with another copy of the directory, or if the addresses conflict.
+ */
+export async function moveNode(
+  directory: NodeDirectory,
+  options: NodeAddressOptions & { readonly nodes: readonly MovedNode[] },
+  tls: ProcessTlsCertificates | null,
+): Promise<void> {
+  const { host, nodes } = options
+  if (directory.state.isRemoved) throw new Error(removedNodeText(directory))
+  if (directory.state.usesTls && tls === null)
+    throw new Error('this node uses TLS: give --tls-cert, --tls-key and --tls-ca, as for its start')
+  for (const one of [options, ...nodes]) await checkHost(one.host, one === options ? '--host' : '--nodes')
+  stateAfterMove(directory.state, options) // report a mistake before the checks that take seconds
+  await refuseIfClone(directory, { host, isMoving: true }, tls)
+  directory.lock()
+  directory.update(stateAfterMove(directory.state, options))
+}
+
+function stateAfterMove(
+  state: PersistedNodeState,
+  options: Parameters<typeof moveNode>[1],
+): Partial<PersistedNodeState> {
+  const { host, nodes } = options
+  const number = state.number ?? 0
+  const ports = portsAfterRestart(state, options)
+  const own = coordinatorOfNode({ number, host, ports })
+  const listed = (member: EnsembleMember): EnsembleMember => {
+    const moved = nodes.find((node) => coordinatorIdForNode(node.number) === member.id)
+    return moved === undefined ? member : { ...member, host: moved.host, ...moved.ports }
+  }
+  if (!isSameCoordinator(listed(own), own))
+    throw new Error(
+      `this directory belongs to ${serverIdForNode(number)}, for which --nodes has another address than --host and the ports`,
+    )
+  const moves = state.coordinators.map((member) => ({
+    // If the command is repeated, the ensemble still has the address from before the first time.
+    from: state.movedCoordinators.find(({ from }) => from.id === member.id)?.from ?? member,
+    to: member.id === own.id ? own : listed(member),
+  }))
+  const coordinators = moves.map(({ to }) => to)
+  checkAddressesDiffer([own, ...coordinators.filter(({ id }) => id !== own.id)])
+  const staysInPlace = isSameCoordinator(own, coordinatorOfNode({ ...state, number }))
+  return {
+    host,
+    ports,
+    coordinators,
+    movedCoordinators: moves.filter(({ from, to }) => !isSameCoordinator(from, to)),
+    ...(!staysInPlace && {
+      moveIds: [...state.moveIds, randomUUID()],
+      movedFrom: state.movedFrom ?? { host: state.host, port: state.ports.port },
+    }),
+  }
+}
+
+function checkAddressesDiffer(members: readonly EnsembleMember[]): void {
+  const addresses = members.flatMap(({ host, peerPort, clientPort }) =>
+    [peerPort, clientPort].map((port) => formatAddress({ host, port })),
+  )
+  const shared = addresses.find((address, i) => addresses.indexOf(address) !== i)
+  if (shared !== undefined)
+    throw new Error(
+      `two nodes would have the address ${shared}. If the other one moves, too, name it in --nodes`,
+    )
+}

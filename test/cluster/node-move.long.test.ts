@@ -1,0 +1,193 @@
+/** Nodes get new addresses by `catenary node move`, and keep their data. */
+import { cpSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { findFreePorts } from '../../launcher/free-ports.ts'
+import { CertificateAuthority } from '../support/certificates.ts'
+import {
+  clientOf,
+  command,
+  directory,
+  found,
+  move,
+  node,
+  REDUNDANT,
+  type Run,
+  refused,
+  root,
+  useNodes,
+} from '../support/nodes.ts'
+
+useNodes()
+
+const NAMES = ['a', 'b', 'c'] as const
+const before = (name: string) => `127.0.0.${'abc'.indexOf(name) + 1}`
+const after = (name: string) => `127.0.1.${'abc'.indexOf(name) + 1}`
+const ALL = NAMES.map((name, i) => `n${i + 1}=${after(name)}`).join(',')
+
+async function threeNodes(): Promise<[Run, Run, Run]> {
+  const a = await found('a')
+  const b = node('b', { join: directory('a').token(), host: before('b') })
+  await b.says('is ready')
+  const c = node('c', { join: directory('a').token(), host: before('c') })
+  await c.says(REDUNDANT)
+  return [a, b, c]
+}
+
+async function moved(name: string, options: Parameters<typeof move>[1]): Promise<void> {
+  const run = move(name, options)
+  expect([await run.status, run.output]).toEqual([0, expect.stringContaining('now has the address')])
+}
+
+/** Copies a directory as it would be on another machine, where its locks mean nothing. */
+const copy = (from: string, to: string) =>
+  cpSync(join(root, from), join(root, to), { recursive: true, filter: (file) => !/\/lock$/.test(file) })
+
+const untilHealthy = (through: string) =>
+  expect.poll(async () => (await command('health', [through])).output).toContain('all is well')
+
+/** Waits until the roster, the ensemble and every directory have these hosts, and nothing is pending. */
+async function untilSettled(names: readonly string[], hosts: readonly string[]): Promise<void> {
+  for (const name of names)
+    await expect
+      .poll(() => directory(name).state)
+      .toMatchObject({
+        coordinators: hosts.map((host) => ({ host })),
+        movedCoordinators: [],
+        movedFrom: null,
+      })
+  await untilHealthy(names[0] ?? '')
+  const listed = JSON.parse((await command('node list --json', names)).output)
+  expect(listed).toMatchObject(hosts.map((host) => ({ host, data: 'serves c0' })))
+}
+
+/** Writes until the returned function is called, which checks that every write is there. */
+async function startWriter(through: string): Promise<(reader: string) => Promise<void>> {
+  const writer = await clientOf([through])
+  const keys: string[] = []
+  let isWriting = true
+  const writing = (async () => {
+    for (; isWriting; await sleep(20)) {
+      await writer.put(`k${keys.length}`, 'v')
+      keys.push(`k${keys.length}`)
+    }
+  })()
+  return async (reader) => {
+    isWriting = false
+    await writing
+    expect(keys.length).toBeGreaterThan(10)
+    expect(await (await clientOf([reader])).getMany(keys)).not.toContain(null)
+  }
+}
+
+test('each node moves in turn beside a writer, and its outdated copy does not come back', async () => {
+  const [a, b, c] = await threeNodes()
+  const checkWrites = await startWriter('a')
+  await refused(move('a', { host: after('a') }), 'is in use by process')
+  await a.end('SIGTERM')
+  await refused(node('a', { host: after('a') }), 'run `catenary node move`')
+  await refused(move('a', { host: before('b'), ...directory('b').state.ports }), 'two nodes would have')
+
+  // A wrong address is noticed before the cluster gets it.
+  await moved('a', { host: '192.0.2.1' })
+  await refused(node('a', { host: '192.0.2.1' }), 'is not an address of this machine')
+  await moved('a', { host: after('a') })
+  await node('a', { host: after('a') }).says(REDUNDANT)
+  await untilSettled(NAMES, [after('a'), before('b'), before('c')])
+
+  // The directory of a killed node goes to another machine, while the node is still registered.
+  await b.end('SIGKILL')
+  await expect.poll(async () => (await command('node list', ['a'])).output).toMatch(/n2 .* down\W*$/m)
+  copy('b', 'b2')
+  const [peerPort = 0] = await findFreePorts(1)
+  await moved('b2', { host: after('b'), 'peer-port': peerPort })
+  const b2 = node('b2', { host: after('b') })
+  await b2.says(REDUNDANT)
+  await untilSettled(['a', 'b2', 'c'], [after('a'), after('b'), before('c')])
+  await b2.end('SIGTERM')
+  await refused(node('b', { host: before('b') }), `n2 has moved to ${after('b')}`)
+  await refused(move('b', { host: '127.0.1.9' }), `n2 has moved to ${after('b')}`)
+  await node('b2', { host: after('b') }).says(REDUNDANT)
+
+  // The two coordinators that have moved are the majority now.
+  await c.end('SIGTERM')
+  await moved('c', { host: after('c') })
+  await node('c', { host: after('c') }).says(REDUNDANT)
+  await untilSettled(['a', 'b2', 'c'], NAMES.map(after))
+  await checkWrites('c')
+})
+
+test('all nodes move at once after a kill, although one comes late and the others crash meanwhile', async () => {
+  const runs = await threeNodes()
+  await (await clientOf(['a'])).put('first', '1')
+  await Promise.all(runs.map((run) => run.end('SIGKILL')))
+  await refused(move('a', { host: after('b'), nodes: ALL }), 'this directory belongs to n1')
+  await Promise.all(NAMES.map((name) => moved(name, { host: after(name), nodes: ALL })))
+  const start = (name: string) => node(name, { host: after(name) })
+
+  // The ensemble has two new addresses when these nodes are killed, and the third node knows none of that.
+  const two = [start('a'), start('b')]
+  await Promise.all(two.map((run) => run.says('is ready')))
+  await (await clientOf(['a'])).put('second', '2')
+  await expect.poll(() => directory('a').state.movedCoordinators).toHaveLength(1)
+  await Promise.all(two.map((run) => run.end('SIGKILL')))
+  const again = [start('a'), start('c')]
+  await expect.poll(() => directory('a').state.movedCoordinators).toEqual([])
+  again.push(start('b'))
+  await untilSettled(NAMES, NAMES.map(after))
+
+  await Promise.all(again.map((run) => run.end('SIGKILL')))
+  await Promise.all(NAMES.map((name) => start(name).says(REDUNDANT)))
+  const values = await (await clientOf(['c'])).getMany(['first', 'second'])
+  expect(values.map((value) => value?.text())).toEqual(['1', '2'])
+})
+
+test('the only voter of two nodes with TLS moves, and the learner stays where it is', async () => {
+  const authority = new CertificateAuthority()
+  const { cert, key } = authority.sign('/CN=node')
+  const tls = { 'tls-cert': cert, 'tls-key': key, 'tls-ca': authority.cert }
+  const a = await found('a', tls)
+  const b = node('b', { ...tls, join: directory('a').token() })
+  await b.says('2 of 3 copies')
+  await (await clientOf(['a'], { ca: authority.pem })).put('key', 'value')
+  await b.end('SIGTERM')
+  await a.end('SIGTERM')
+  const [peer = 0, client = 0] = await findFreePorts(2)
+  const nodes = `n1=localhost:${peer}:${client}`
+  await refused(move('b', { nodes }), 'this node uses TLS')
+  await moved('a', { ...tls, host: 'localhost', 'peer-port': peer, 'coordinator-port': client, nodes })
+  await moved('b', { ...tls, nodes })
+  node('a', { ...tls, host: 'localhost' })
+  await node('b', tls).says('2 of 3 copies')
+  await node('c', { ...tls, join: directory('a').token() }).says(REDUNDANT)
+  expect((await (await clientOf(['c'], { ca: authority.pem })).get('key'))?.text()).toBe('value')
+  authority.remove()
+})
+
+test('a copy that is given a new address while its original runs is refused for good, and harms nothing', async () => {
+  const [a, b, c] = await threeNodes()
+  await a.end('SIGTERM')
+  for (const name of ['early', 'late', 'alone', 'last']) copy('a', name)
+  await moved('early', { host: after('a') })
+  await moved('last', { host: after('a'), nodes: ALL })
+  const original = node('a')
+  await original.says(REDUNDANT)
+  const checkWrites = await startWriter('b')
+  await refused(move('late', { host: after('a') }), 'this is a clone of n1')
+  await refused(node('early', { host: after('a') }), 'this is a clone of n1')
+
+  // A service manager starts the clone again while the original restarts.
+  await original.end('SIGTERM')
+  await refused(node('early', { host: after('a') }), 'this is a clone of n1')
+  await node('a').says(REDUNDANT)
+  await checkWrites('a')
+  expect(directory('b').state.coordinators.map(({ host }) => host)).toEqual(NAMES.map(before))
+  expect((await command('node list', ['b'])).output).toMatch(/n1 .* 127.0.0.1 .* serves c0/)
+
+  // The original was not stopped with the others. No coordinator can tell that it runs.
+  await b.end('SIGTERM')
+  await c.end('SIGTERM')
+  await refused(move('alone', { host: after('a'), nodes: ALL }), 'this is a clone of n1')
+  await refused(node('last', { host: after('a') }), 'this is a clone of n1')
+})
