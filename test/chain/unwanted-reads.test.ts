@@ -10,7 +10,7 @@ test('reads whose clients have given up no longer wait for a silent tail', () =>
   for (const server of world.servers) world.tellConfig(server)
   for (let i = 0; i < 30; i++) for (const link of world.busyLinks()) link.to.iterate(world.take(link, 99))
   const head = world.servers[0]?.replica
-  if (head === undefined) throw new Error('the world has no head')
+  if (!head) throw new Error('the world has no head')
   const ignore = () => {}
   const out: ReplicaOutbox = {
     ...{ persist: ignore, send: ignore, reply: ignore, report: ignore, flushStore: ignore, note: ignore },
