@@ -42,7 +42,9 @@ function buildTypes() {
     // `#private` would make the compiler take the copies of a class for different types. An application
     // could then not pass a `Client` of `catenary/testing` to code that imports `catenary-client`.
     const types = readFileSync(`${module}.d.ts`, 'utf8').replace(/^ *#private;\n/gm, '')
-    writeFileSync(`${module}.d.cts`, types.replace(RELATIVE_IMPORT, '$1$2.cjs'))
+    // Tabs, as in the code, keep the package smaller than the compiler's four spaces.
+    const indented = types.replace(/^(?: {4})+/gm, (spaces) => '\t'.repeat(spaces.length / 4))
+    writeFileSync(`${module}.d.cts`, indented.replace(RELATIVE_IMPORT, '$1$2.cjs'))
     for (const [, , imported] of types.matchAll(RELATIVE_IMPORT)) modules.add(join(dirname(module), imported))
   }
 }
