@@ -35,8 +35,8 @@ export interface RaftLimits {
   readonly retainedBytesMax: number
   readonly snapshotChunkBytesMax: number
   /**
-   * If a follower does not answer a snapshot chunk within this many ticks, the leader reads and sends the
-   * chunk again.
+   * If a follower does not answer a snapshot chunk within this many ticks, but answers a later heartbeat,
+   * the leader reads and sends the chunk again.
    */
   readonly snapshotRetryTicks: number
   /** Limit on the reads that wait for an answer, on the leader and on each follower. */

@@ -14,6 +14,8 @@ export interface SnapshotTransfer {
   reading: boolean
   /** The number that the reply to the current chunk repeats, or 0 until that chunk has been sent. */
   serial: number
+  /** The heartbeat round in which the current chunk was last sent. */
+  round: number
   ticks: number
 }
 
@@ -63,7 +65,7 @@ export function becomePipelining(progress: FollowerProgress): void {
 }
 
 export function becomeSnapshotting(progress: FollowerProgress): SnapshotTransfer {
-  const transfer: SnapshotTransfer = { meta: null, offset: 0, reading: true, serial: 0, ticks: 0 }
+  const transfer: SnapshotTransfer = { meta: null, offset: 0, reading: true, serial: 0, round: 0, ticks: 0 }
   progress.mode = { type: 'snapshot', transfer }
   return transfer
 }

@@ -60,7 +60,9 @@ export function onSnapshotResendTick(raft: RaftNodeState, leader: LeaderState, o
     if (progress.mode.type !== 'snapshot') continue
     const { transfer } = progress.mode
     transfer.ticks += 1
-    if (transfer.ticks >= raft.limits.snapshotRetryTicks) readChunk(raft, to, transfer, out)
+    // On a narrow link the chunk may still be on its way, unless a heartbeat behind it has been answered.
+    const isOvertaken = transfer.reading || progress.round > transfer.round
+    if (isOvertaken && transfer.ticks >= raft.limits.snapshotRetryTicks) readChunk(raft, to, transfer, out)
   }
 }
 
@@ -101,6 +103,7 @@ export function onSnapshotChunkRead(
     offset: part.offset,
     reading: false,
     serial,
+    round: raft.role.round,
     ticks: 0,
   })
   const { meta, offset, bytes, done } = part

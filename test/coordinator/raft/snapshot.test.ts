@@ -43,11 +43,11 @@ function compactedLeader(): Member {
 }
 
 /** `b` reports that its log is empty. */
-const emptyLog = (leader: Member) =>
+const emptyLog = (leader: Member, round = 1) =>
   leader.receive(B, {
     type: 'append-reply',
     term: asTerm(3),
-    round: 1,
+    round,
     outcome: { type: 'conflict', prevIndex: asLogIndex(4), xTerm: null, xIndex: null, xLen: asLogIndex(0) },
   })
 const read = (leader: Member, of: SnapshotChunkFromDisk) =>
@@ -135,11 +135,12 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     expect(baseAfterRetaining()).toBe(7)
   })
 
-  test('a chunk without an answer is read and sent again', () => {
+  test('a chunk without an answer is sent again only when a later heartbeat has been answered', () => {
     const leader = compactedLeader()
     emptyLog(leader)
     read(leader, part(metaOf(4, 2), 0))
-    expect(leader.tick(3).of('read-snapshot')).toEqual([])
+    expect(leader.tick(6).of('read-snapshot')).toEqual([])
+    emptyLog(leader, 3)
     expect(leader.tick(1).of('read-snapshot')).toMatchObject([{ offset: 0, meta: metaOf(4, 2) }])
   })
 
@@ -148,7 +149,9 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     emptyLog(leader)
     read(leader, part(metaOf(4, 2), 0))
     leader.tick(4)
-    read(leader, part(metaOf(4, 2), 0))
+    emptyLog(leader, 3)
+    leader.tick(1)
+    expect(read(leader, part(metaOf(4, 2), 0))).toHaveLength(1)
     expect(leader.receive(B, reply(1, 6)).of('read-snapshot')).toMatchObject([{ offset: 6 }])
   })
 
