@@ -11,6 +11,7 @@ import { reconnectUpstream } from './link-upstream.ts'
 import { cancelQueriesOfOldEpoch, failAllWaitingReads } from './read-path.ts'
 import { hasCorruptLog } from './recovery/decode-failures.ts'
 import { logFirstEntryOfRestorer, serveOrStandBy } from './recovery/second-member.ts'
+import { neighbourSilenceMs } from './round-trip.ts'
 import {
   downstreamServer,
   isHead,
@@ -161,12 +162,13 @@ function updateLinks(replica: Replica, out: ReplicaOutbox): void {
  * that is stuck although both servers answer probes (docs/PROTOCOL.md, trap 15). The manager acts on it only
  * if no health report explains the stall.
  */
-export function suspectSilentNeighbours(replica: Replica): void {
-  const { upstream, downstream, limits, nowMs } = replica
-  const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
+export function suspectSilentNeighbours(replica: Replica, out: ReplicaOutbox): void {
+  const { upstream, downstream, limits } = replica
+  const above =
+    upstream !== null && neighbourSilenceMs(replica, upstream, out) >= limits.stallMs ? upstream.server : null
   const expected = replica.serving || replica.standsBy ? downstreamServer(replica) : null
   const below =
-    downstream !== null && expected !== null && nowMs - downstream.heardAt >= limits.stallMs
+    downstream !== null && expected !== null && neighbourSilenceMs(replica, downstream, out) >= limits.stallMs
       ? downstream.server
       : null
   replica.suspects = below ?? above

@@ -263,6 +263,11 @@ export interface ReplicaOutbox {
    */
   maySend?(to: ServerId): boolean
   /**
+   * Returns the time up to which the messages to and from a server have arrived, if later ones may be waiting
+   * behind data that is still moving. Default: null, nothing is known to move.
+   */
+  deliveredUntilMs?(server: ServerId): number | null
+  /**
    * Whether a step of background work may begin now. There may be no time left, because other chains share
    * the event loop. After a false result, a `flush` event follows in the next iteration. Default: true.
    */

@@ -7,6 +7,7 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type Entry, entryBytes } from '../protocol/entry.ts'
 import { asMillis, asSeq, type LogPosition, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
+import { BATCH_PART_BYTES } from '../protocol/message-bytes.ts'
 import { learnCommitPoint } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
@@ -64,7 +65,7 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
     const entries: Entry[] = []
     let bytes = 0
     let next = asSeq(downstream.sent + 1)
-    while (bytes < appendBytesMax && next <= last) {
+    while (bytes < Math.min(appendBytesMax, BATCH_PART_BYTES) && next <= last) {
       const entry = log.entryAt(next)
       if (entry === null) break
       entries.push(entry)

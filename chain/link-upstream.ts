@@ -22,7 +22,7 @@ import {
   storeSnapshotPage,
 } from './recovery/snapshot-incoming.ts'
 import { NEW_SNAPSHOT, NEW_SNAPSHOT_AFTER_RECOUNT } from './recovery/snapshot-state.ts'
-import { roundTripToTailMs, timeoutWithRoundTripMs } from './round-trip.ts'
+import { neighbourSilenceMs, roundTripToTailMs, timeoutWithRoundTripMs } from './round-trip.ts'
 import { isJoiner, isTail, localDurableSeq, ownMemberRecord, type Replica, upstreamServer } from './state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
@@ -361,11 +361,13 @@ export function retryUpstreamHandshake(replica: Replica, out: ReplicaOutbox): vo
     if (nowMs - upstream.requestedAt >= limits.retryMs) requestUpstreamLink(replica, out)
     return
   }
-  const silent = nowMs - upstream.heardAt >= timeoutWithRoundTripMs(replica, limits.retryMs * 4)
+  const silent =
+    neighbourSilenceMs(replica, upstream, out) >= timeoutWithRoundTripMs(replica, limits.retryMs * 4)
   const stuck =
     incoming !== null &&
     incoming.upTo === null &&
-    nowMs - incoming.progressAt >= timeoutWithRoundTripMs(replica, limits.retryMs * 8)
+    neighbourSilenceMs(replica, { server: upstream.server, heardAt: incoming.progressAt }, out) >=
+      timeoutWithRoundTripMs(replica, limits.retryMs * 8)
   if (stuck) incoming.progressAt = nowMs
   if (silent || stuck) reconnectUpstream(replica, out)
 }

@@ -7,6 +7,8 @@
  * Each replica measures the round trip to its successor. Appends carry the sum of these times down the chain,
  * and acks carry it up, so every replica knows the round trip between the head and the tail.
  */
+import type { ServerId } from '../protocol/ids.ts'
+import type { ReplicaOutbox } from './events.ts'
 import type { Replica } from './state.ts'
 
 /** Returns the round trip between the head and this replica, in ms. */
@@ -26,3 +28,13 @@ export const timeoutWithRoundTripMs = (replica: Replica, nearMs: number): number
   nearMs +
   ROUND_TRIPS_WAITED *
     Math.min(replica.limits.stallMs, roundTripToHeadMs(replica) + roundTripToTailMs(replica))
+
+/**
+ * Returns for how long a neighbour has been silent. Narrow is not silent: the time in which its messages may
+ * have waited behind a large value, or behind the entries of other chains, does not count.
+ */
+export const neighbourSilenceMs = (
+  { nowMs }: Replica,
+  { server, heardAt }: { readonly server: ServerId; readonly heardAt: number },
+  out: ReplicaOutbox,
+): number => (out.deliveredUntilMs?.(server) ?? nowMs) - heardAt

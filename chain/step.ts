@@ -177,7 +177,7 @@ function onTick(replica: Replica, out: ReplicaOutbox): void {
   }
   expireDecodeFailure(replica)
   runUnlessDamaged(replica, out, continueRecounts)
-  suspectSilentNeighbours(replica)
+  suspectSilentNeighbours(replica, out)
   replica.hooks.afterTick(replica, out)
 }
 

@@ -3,7 +3,7 @@
  * item of a list counts as some bytes, because receivers also limit the number of items.
  */
 
-import type { ServerToClientMessage } from './client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from './client-messages.ts'
 import { clusterMapToJson } from './codec/cluster-map.ts'
 import type {
   ChangefeedCommand,
@@ -123,3 +123,31 @@ function bytesOfTransaction({ compares, reads, writes }: WriteCommand & { type: 
   for (const write of writes) bytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
   return bytes
 }
+
+/**
+ * A batch is cut into parts of about this size. A receiver can use only a whole payload, so on narrow links
+ * one large batch would keep all hops but one idle.
+ */
+export const BATCH_PART_BYTES = 64 * 1024
+
+/** Cuts a batch after each message with which a part reaches `BATCH_PART_BYTES`. */
+export function splitBatch<Message>(
+  messages: readonly Message[],
+  bytesOf: (message: Message) => number,
+): (readonly Message[])[] {
+  const parts: (readonly Message[])[] = []
+  let start = 0
+  let bytes = 0
+  for (let end = 1; end < messages.length; end++) {
+    bytes += bytesOf(messages[end - 1] as Message)
+    if (bytes < BATCH_PART_BYTES) continue
+    parts.push(messages.slice(start, end))
+    start = end
+    bytes = 0
+  }
+  parts.push(start === 0 ? messages : messages.slice(start))
+  return parts
+}
+
+export const splitClientBatch = (messages: readonly ClientToServerMessage[]) =>
+  splitBatch(messages, (message) => (message.type === 'write' ? bytesOfCommand(message.command) : 0))

@@ -194,6 +194,11 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.server.outgoing.toServer(to, this.chain, this.#messages.pack(message))
   }
 
+  // Mutant: relinks-behind-data
+  deliveredUntilMs(server: ServerId): number | null {
+    return this.server.health.deliveredUntilMs(server)
+  }
+
   /** Appends to the write-ahead log. A `durable` event follows. */
   persist(record: WriteAheadLogRecord): void {
     const bytes = estimateRecordBytes(record)

@@ -77,7 +77,7 @@ export class HermesHost extends RegisterHost<HermesMessage> implements HermesOut
       receivingSnapshot: state.phase === 'copying',
       isLeaseValid: hasLease(state),
       leaseMs: Math.max(0, Math.round(state.leaseUntil - state.nowMs)),
-      suspects: stalledPeer(state),
+      suspects: stalledPeer(state, this),
     }
   }
 }

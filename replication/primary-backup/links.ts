@@ -7,6 +7,7 @@ import type { ReplicaOutbox } from '../../chain/events.ts'
 import { onLinkRequest, sendEntriesDownstream, updateLinkFromAck } from '../../chain/link-downstream.ts'
 import { isStoreDistrusted } from '../../chain/recovery/damage.ts'
 import { onSnapshotAck, sendSnapshotPages } from '../../chain/recovery/snapshot-outgoing.ts'
+import { neighbourSilenceMs } from '../../chain/round-trip.ts'
 import { setOtherSpaceLimits } from '../../chain/space/space-limits.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -152,8 +153,9 @@ export function sendEntriesToBackups(state: PrimaryBackupState, out: ReplicaOutb
 }
 
 /** Returns a backup that has been silent for `stallMs` or longer, or null if there is none. */
-export function stalledBackup({ links, replica }: PrimaryBackupState): ServerId | null {
+export function stalledBackup({ links, replica }: PrimaryBackupState, out: ReplicaOutbox): ServerId | null {
   for (const [server, { downstream }] of links)
-    if (downstream !== null && replica.nowMs - downstream.heardAt >= replica.limits.stallMs) return server
+    if (downstream !== null && neighbourSilenceMs(replica, downstream, out) >= replica.limits.stallMs)
+      return server
   return null
 }

@@ -28,6 +28,7 @@ import { runUnlessDamaged } from '../../chain/recovery/damage.ts'
 import { continueRecounts } from '../../chain/recovery/recount.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { sendReplicaReportIfChanged } from '../../chain/report.ts'
+import { neighbourSilenceMs } from '../../chain/round-trip.ts'
 import { onScrubMessage, onScrubTick, runScrub } from '../../chain/scrub/scrub.ts'
 import {
   abandonJoinWithoutSpace,
@@ -268,8 +269,9 @@ function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
   resendBarrier(state, out)
   const { upstream, query, limits, nowMs } = replica
   if (query !== null && nowMs - query.requestedAt >= limits.retryMs) transmitPendingVersionQuery(replica, out)
-  const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
-  replica.suspects = stalledBackup(state) ?? above
+  const above =
+    upstream !== null && neighbourSilenceMs(replica, upstream, out) >= limits.stallMs ? upstream.server : null
+  replica.suspects = stalledBackup(state, out) ?? above
   dropReadsOfDisconnectedClients(replica, out)
   resetBackgroundStepLimits(replica)
   runUnlessDamaged(replica, out, continueRecounts)

@@ -1,4 +1,5 @@
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../coordinator/raft/limits.ts'
+import { BATCH_PART_BYTES } from '../../protocol/message-bytes.ts'
 
 /**
  * Clock rates of two machines are assumed to differ by less than this, as for the chain's leases
@@ -16,6 +17,7 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
   ...DEFAULT_RAFT_LIMITS,
   // A transaction may contain 8 MiB of values, and a thousand keys of 4 KiB.
   commandBytesMax: 16 * MiB,
+  batchBytesMax: BATCH_PART_BYTES,
   uncommittedEntriesMax: 65_536,
   uncommittedBytesMax: 256 * MiB,
   // This is so high that the limit on bytes applies first even to small values, as in a chain.

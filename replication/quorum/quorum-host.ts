@@ -23,7 +23,7 @@ import { answerReadIndexUnderLease } from '../../coordinator/raft/read-index.ts'
 import { trimRaftLogToBytes } from '../../coordinator/raft/snapshot.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { Failure } from '../../protocol/commands.ts'
+import type { Failure, WriteResult } from '../../protocol/commands.ts'
 import {
   asEpoch,
   asMillis,
@@ -50,6 +50,7 @@ import {
   QUORUM_RAFT_LIMITS,
   RAFT_TIMING_PARAMETERS,
 } from './limits.ts'
+import { type PendingWrite, PendingWrites } from './pending-writes.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { RaftTicker } from './raft-ticker.ts'
 import { QuorumReadHandler } from './reads.ts'
@@ -65,10 +66,8 @@ interface QuorumOptions extends ReplicaHostOptions {
 }
 
 /** A command that this leader has proposed, or will propose at the end of this iteration. */
-interface OwnProposal extends RaftProposal {
-  /** The command before it was encoded, so that the leader need not decode it. */
-  readonly decoded: QuorumCommand
-  /** The request to answer. It is null for the leader's cleanup commands, such as the expiry of keys. */
+interface OwnProposal extends RaftProposal, PendingWrite {
+  /** The request to answer. It is null for cleanup commands, and for the entries of earlier leaders. */
   readonly asker: RequestId | null
   /** The term of its entry, or 0 until it has one. */
   term: number
@@ -107,6 +106,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #proposalCount = 0
   /** The proposals that are in the log and not applied yet, by index. */
   readonly #waiters = new ShortLivedEntryMap<number, OwnProposal>()
+  readonly #pending = new PendingWrites()
   #writes = 0
 
   constructor(options: QuorumOptions) {
@@ -419,22 +419,52 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const refusal = validateWriteFields(command, this.limits)
     if (refusal !== null) return this.reply(request, refusal)
     if (this.committed.count >= this.limits.dirtyEntriesMax) return this.reply(request, this.#overloaded())
-    const isOwn = identity !== null && this.store.results(identity.session)?.owner === owner
-    if (isOwn) this.#housekeeping.heard(identity.session, this.#nowMs)
-    this.#propose({ type: 'write', wallMs: this.wallMs, owner, identity, command }, request)
+    const results = identity === null ? null : this.store.results(identity.session)
+    if (identity !== null && results?.owner === owner) {
+      this.#housekeeping.heard(identity.session, this.#nowMs)
+      const result = results.result(identity.requestNumber)
+      if (result !== null) return this.reply(request, result)
+    }
+    const decoded = { type: 'write', wallMs: this.wallMs, owner, identity, command } as const
+    // Mutant: replicates-repeats
+    const first = this.#pending.firstOf(decoded)
+    if (first === null) return this.#propose(decoded, request)
+    first.repeats ??= []
+    first.repeats.push(request)
+  }
+
+  /** Answers the request of a proposal, and its repeats. */
+  #answer(proposal: OwnProposal, answer: WriteResult | Failure): void {
+    this.#pending.delete(proposal)
+    if (proposal.asker !== null) this.reply(proposal.asker, answer)
+    if (proposal.repeats !== null) for (const request of proposal.repeats) this.reply(request, answer)
+  }
+
+  /** Notes the entries of earlier leaders that are not applied yet, because their clients will repeat them. */
+  #inheritWrites({ log }: RaftNodeState): void {
+    const applied = Math.max(this.store.meta.applied.seq, log.base.lastIndex)
+    for (const { index, term, command } of log.slice(asLogIndex(applied + 1), log.last)) {
+      if (command === null) continue
+      const decoded = decodeQuorumCommand(command)
+      const proposal = { id: asProposalId(0), command, decoded, asker: null, repeats: null, term }
+      this.#waiters.set(index, proposal)
+      this.#pending.add(proposal)
+    }
   }
 
   #propose(decoded: QuorumCommand, asker: RequestId | null): void {
     const id = asProposalId(this.#proposals.length)
     this.#proposalCount++
     this.#proposedAtMs = this.#nowMs
-    this.#proposals.push({ id, command: encodeQuorumCommand(decoded), decoded, asker, term: 0 })
+    const proposal = { id, command: encodeQuorumCommand(decoded), decoded, asker, repeats: null, term: 0 }
+    this.#proposals.push(proposal)
+    this.#pending.add(proposal)
   }
 
   #reject(id: ProposalId, answer: Failure): void {
-    const asker = this.#proposals[id]?.asker ?? null
-    if (asker === null) this.#housekeeping.done()
-    else this.reply(asker, answer)
+    const proposal = this.#proposals[id]
+    if (proposal === undefined || proposal.asker === null) this.#housekeeping.done()
+    else this.#answer(proposal, answer)
   }
 
   #onRejected(id: ProposalId, reason: ProposalRejectReason): void {
@@ -475,8 +505,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const waiters = [...this.#waiters.values()]
     this.#waiters.clear()
     const message = `${this.#self} ${reason}; the write may have happened`
-    for (const { asker } of waiters)
-      if (asker !== null) this.reply(asker, newFailure('CONNECTION_LOST', message))
+    for (const waiter of waiters) this.#answer(waiter, newFailure('CONNECTION_LOST', message))
   }
 
   #onCommit(entries: readonly LogEntry[]): void {
@@ -513,9 +542,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const waiter = this.#waiterAt(at)
     if (waiter === null) return
     this.#waiters.delete(at.seq)
-    if (waiter.asker === null) return
-    this.#writes++
-    if (answer !== null) this.reply(waiter.asker, answer)
+    if (waiter.asker !== null) this.#writes++
+    if (answer !== null) this.#answer(waiter, answer)
   }
 
   // Effects that the Raft core requests.
@@ -552,7 +580,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       this.#abandonWrites('leads no more')
       this.#housekeeping.forget()
       this.#snapshots.drop()
-    }
+    } else if (this.raft !== null) this.#inheritWrites(this.raft)
     if (leader !== null && this.#group !== null)
       this.#config = configWithLeader(this.#group, leader, termToEpoch(term))
   }

@@ -23,6 +23,10 @@ interface Link {
   /** The transport's count of the bytes from that server, as of the last tick. */
   receivedBytes: number
   clock: ClockSample | null
+  /** The last tick at which that count had grown. */
+  receivedAtMs: number
+  /** When the newest probe that has been answered was sent. */
+  answeredProbeMs: number
 }
 
 export class HealthMonitor {
@@ -95,7 +99,10 @@ export class HealthMonitor {
     for (const [server, link] of this.#links) {
       // A part of a large payload is a sign of life, too.
       const receivedBytes = outgoing.carrier.receivedBytes?.(server) ?? 0
-      if (receivedBytes > link.receivedBytes) link.sensor.onHeard()
+      if (receivedBytes > link.receivedBytes) {
+        link.sensor.onHeard()
+        link.receivedAtMs = nowMs
+      }
       link.receivedBytes = receivedBytes
       if (link.sensor.onTick({ stepMs, silenceMs, isNeeded: link.isNeeded })) this.#probe(server, link)
     }
@@ -245,6 +252,8 @@ export class HealthMonitor {
           isNeeded,
           receivedBytes: 0,
           clock: null,
+          receivedAtMs: Number.NEGATIVE_INFINITY,
+          answeredProbeMs: this.#nowMs,
         })
     }
   }
@@ -296,6 +305,19 @@ export class HealthMonitor {
     link.sensor.onAnswer(sentAt, nowMs, wasQueued)
     if (clock !== undefined && nowMs - sentAt <= HEALTH_SENSOR_PARAMETERS.clockRoundTripMsMax)
       link.clock = toClockSample(clock, nowMs)
+    link.answeredProbeMs = Math.max(link.answeredProbeMs, sentAt)
+  }
+
+  /**
+   * Returns the time up to which everything between this server and another one has arrived, while their link
+   * makes progress. A probe and its answer wait behind the same data as other messages. Returns null if the
+   * link makes no progress.
+   */
+  deliveredUntilMs(server: ServerId): number | null {
+    const link = this.#links.get(server)
+    if (link === undefined || link.sensor.health?.state === 'silent') return null
+    const isMoving = this.#nowMs - link.receivedAtMs < HEALTH_SENSOR_PARAMETERS.progressMs
+    return isMoving ? link.answeredProbeMs : null
   }
 
   /** Handles a broken link. @param isRefused - whether nobody listens at the server's address. */

@@ -20,6 +20,8 @@ export const HEALTH_SENSOR_PARAMETERS = {
   pauseMs: 100,
   /** For this long after a pause, the server does not pass on that others cannot hear it. */
   afterPauseMs: 1000,
+  /** A link makes progress if bytes have arrived within this time. */
+  progressMs: 1000,
   /** A link is saturated if more bytes than this wait for it. A round trip then shows its queue. */
   saturatedBytes: 64 * 1024,
   /**

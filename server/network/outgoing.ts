@@ -7,7 +7,12 @@ import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { encodePeerPayloads, type PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
 import { encodeServerToClientPayloads } from '../../protocol/codec/client-codec.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
-import { peerMessageBytes, serverToClientMessageBytes } from '../../protocol/message-bytes.ts'
+import {
+  BATCH_PART_BYTES,
+  peerMessageBytes,
+  serverToClientMessageBytes,
+  splitBatch,
+} from '../../protocol/message-bytes.ts'
 import type { PeerMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS, type Transport } from '../../protocol/transport.ts'
 import type { MessageSender, TrafficAndSyncCounters } from '../environment.ts'
@@ -104,7 +109,10 @@ export class OutgoingMessageBatcher {
   }
 
   #sendServer(batch: Batch<ServerId, PeerMessageWithChainId>): void {
-    if (batch.items.length > 0) this.carrier.toServer(batch.to, batch.items)
+    if (batch.bytes > BATCH_PART_BYTES)
+      for (const part of splitBatch(batch.items, ({ message }) => peerMessageBytes(message)))
+        this.carrier.toServer(batch.to, part)
+    else if (batch.items.length > 0) this.carrier.toServer(batch.to, batch.items)
     batch.items = []
     batch.bytes = 0
   }

@@ -6,6 +6,7 @@
  * answered before its *echo*. A slow link thus never carries a value twice.
  */
 import { NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
+import { BATCH_PART_BYTES } from '../../../protocol/message-bytes.ts'
 import { REQUEST_OVERHEAD_BYTES } from './limits.ts'
 import type { Invalidation } from './messages.ts'
 import {
@@ -59,7 +60,7 @@ export function sendInvalidation(
   const batch = outgoingBatchForPeer(peer)
   batch.invs.push(inv)
   batch.bytes += invalidationBytes(inv)
-  if (batch.bytes < state.limits.appendBytesMax) return
+  if (batch.bytes < Math.min(state.limits.appendBytesMax, BATCH_PART_BYTES)) return
   sendBatch(state, peer.server, batch, out)
   peer.next = null
 }

@@ -120,7 +120,7 @@ export function sendReportToManager(state: HermesState, out: HermesOutbox): void
   const { config, lastReport, self, incarnation } = state
   const said = reportedState(state)
   if (config === null || said === null) return
-  const suspects = stalledPeer(state)
+  const suspects = stalledPeer(state, out)
   if (lastReport?.epoch === config.epoch && lastReport.state === said && lastReport.suspects === suspects)
     return
   state.lastReport = { server: self, incarnation, epoch: config.epoch, state: said, suspects }

@@ -62,7 +62,9 @@ export function restartRoundsInNewEpoch(state: HermesState): void {
     if (!busy.isValid && busy.round === null) openInvalidationRound(state, busy, [])
 }
 
-/** Returns a peer that has not echoed a probe for some seconds, or null. */
-export function stalledPeer({ peers, nowMs, limits }: HermesState): ServerId | null {
-  return peers.find(({ owesSinceMs }) => nowMs - (owesSinceMs ?? nowMs) >= limits.stallMs)?.server ?? null
+/** Returns a peer that has not echoed a probe for some seconds, or null. Time behind data does not count. */
+export function stalledPeer({ peers, nowMs, limits }: HermesState, out: HermesOutbox): ServerId | null {
+  const isStalled = ({ server, owesSinceMs }: HermesPeer) =>
+    owesSinceMs !== null && (out.deliveredUntilMs?.(server) ?? nowMs) - owesSinceMs >= limits.stallMs
+  return peers.find(isStalled)?.server ?? null
 }

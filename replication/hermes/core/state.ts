@@ -31,6 +31,8 @@ export interface HermesOutbox {
   report(report: ReplicaReport): void
   /** Writes one line to the operator's log. */
   note(text: string): void
+  /** Has the same meaning as in a chain's `ReplicaOutbox`. */
+  deliveredUntilMs?(server: ServerId): number | null
 }
 
 /** A client's write that has no answer yet. */
