@@ -251,6 +251,7 @@ export async function startClientEngine(
     zone,
     site: options.site,
     exactlyOnce,
+    mayLoseMessages: kind !== 'tcp',
     limits: toClientLimits(limits),
     clusterId: options.clusterId,
     cache: toCacheLimits(options.cache ?? false),

@@ -13,6 +13,7 @@ import {
   type RequestId,
   type ServerId,
 } from '../protocol/ids.ts'
+import { splitClientBatch } from '../protocol/message-bytes.ts'
 import { ShortLivedEntryMap } from '../protocol/short-lived-map.ts'
 import { slotOfKey } from '../protocol/slots.ts'
 import { SuspendDetector } from '../protocol/suspend-detector.ts'
@@ -276,8 +277,9 @@ export class ClientEngine implements ClientOutbox {
   }
 
   #sendBatch(peer: string, batch: ClientToServerMessage[]): void {
-    for (const payload of encodeClientPayloads(batch.splice(0), this.clusterId ?? ''))
-      if (this.#transport?.send(peer, payload) === false) this.#refused.push(peer)
+    for (const part of splitClientBatch(batch.splice(0)))
+      for (const payload of encodeClientPayloads(part, this.clusterId ?? ''))
+        if (this.#transport?.send(peer, payload) === false) this.#refused.push(peer)
   }
 
   #onPayload(from: string, payload: Uint8Array): void {

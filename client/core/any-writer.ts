@@ -11,6 +11,8 @@ import type { ClientOutbox } from './events.ts'
 import type { ChainRoute } from './routing.ts'
 import type { ClientState, PendingRequest } from './state.ts'
 
+const LARGE_WRITE_BYTES = 4096
+
 /** Returns the member that gets the write, or null if the write must wait until one answers. */
 export function chooseMemberForWrite(
   state: ClientState,
@@ -22,7 +24,8 @@ export function chooseMemberForWrite(
   const { operation } = request
   const policy = ('policy' in operation ? operation.policy : null) ?? 'spread'
   const refuser = request.lastFailure === null ? null : request.server
-  routing.nextRead(state)
+  // Large writes gain nothing from sharing a message. Each goes to the next member, so that all links are used.
+  routing.nextRead(operation.bytes < LARGE_WRITE_BYTES ? state : { nowMs: state.nowMs, outstandingCount: 0 })
   const preferred = routing.reader(route, policy, health, refuser)
   if (preferred !== null && health.contact(preferred) === 'good') return preferred
   for (const server of route.allReaders) {

@@ -36,6 +36,11 @@ import {
 /** The id of the client's internal requests, which no caller waits for. */
 const NOBODY = 0 as RequestId
 
+const TOO_MANY_WRITES = {
+  code: 'OVERLOADED',
+  message: 'more writes wait than the chain can take within their timeout',
+} as const
+
 /**
  * Sends a request to the server that the newest map names. If that is not possible yet, the request waits.
  */
@@ -160,12 +165,15 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
     else releaseRequestNumber(state, request)
   }
 
-  // 2. Take a number, after the earlier writes have taken theirs.
+  // 2. Take a number and room in the send window, after the earlier writes have taken theirs.
   if (needsNumber(state, request, session)) {
     if (!isTrueOfDirectlyPrecedingWrites(request, willHaveLowerRequestNumber))
       return holdBehindEarlierWrite(state, request)
-    if (session.mustQueue) return queueForNumber(state, request, session, chain, out)
-    assignNumber(request, session)
+    if (session.mustQueue) return enqueue(state, request, session, chain, out)
+    admit(state, request, session)
+  } else if (!usesWriteSessions(state) && !request.isInWindow) {
+    if (session.queue.length > 0 || session.window.isFull) return enqueue(state, request, session, chain, out)
+    admit(state, request, session)
   }
 
   // 3. Wait until the earlier writes are in flight, or the head would refuse this one.
@@ -221,13 +229,21 @@ const onlyReads = ({ operation }: PendingRequest): boolean =>
   operation.command.type === 'transaction' &&
   operation.command.writes.length === 0
 
-function assignNumber(request: PendingRequest, session: ChainWriteSession<PendingRequest>): void {
+/** Gives a write its room in the send window, and its request number if writes have any. */
+function admit(
+  state: ClientState,
+  request: PendingRequest,
+  session: ChainWriteSession<PendingRequest>,
+): void {
+  request.isInWindow = true
+  session.window.usedBytes += request.operation.bytes
+  if (!usesWriteSessions(state)) return
   request.sessionId = session.id
   request.requestNumber = session.takeNumber()
 }
 
-/** Lets a write wait until `drainQueue` gives it a request number. Opens the session if it is not open. */
-function queueForNumber(
+/** Lets a write wait until `drainQueue` admits it. Opens the session if it is needed and not open. */
+function enqueue(
   state: ClientState,
   request: PendingRequest,
   session: ChainWriteSession<PendingRequest>,
@@ -238,7 +254,8 @@ function queueForNumber(
   request.phase = 'queued'
   state.waiting.add(request)
   session.queue.push(request)
-  if (session.id === null) openSession(state, { session, chain, deadlineMs: request.deadlineMs }, out)
+  if (session.id === null && usesWriteSessions(state))
+    openSession(state, { session, chain, deadlineMs: request.deadlineMs }, out)
 }
 
 /**
@@ -287,14 +304,20 @@ export function dispatchUnblockedWrites(state: ClientState, out: ClientOutbox): 
 }
 
 /**
- * Gives request numbers to the session's queued writes and sends them, for as long as the session has free
- * numbers.
+ * Admits the session's queued writes and sends them, for as long as the session has room. A write that has
+ * waited too long to be answered in time gives way to a newer one.
  */
 function drainQueue(state: ClientState, session: ChainWriteSession<PendingRequest>, out: ClientOutbox): void {
-  while (session.id !== null && session.queue.length > 0 && session.hasRoom) {
+  const isLate = ({ deadlineMs, operation }: PendingRequest) =>
+    deadlineMs - state.nowMs < session.window.neededMs(operation.timeoutMs)
+  while ((session.id !== null || !usesWriteSessions(state)) && session.queue.length > 0 && session.hasRoom) {
     const request = session.queue.shift()
     if (request === undefined || !state.waiting.has(request)) continue // the write has failed meanwhile
-    assignNumber(request, session)
+    if (session.window.isNeeded && isLate(request) && !isLate(session.queue.at(-1) ?? request)) {
+      failRequest(state, request, TOO_MANY_WRITES, out)
+      continue
+    }
+    admit(state, request, session)
     dispatchRequest(state, request, out)
   }
 }
@@ -400,11 +423,15 @@ export function restartAsNewWrite(state: ClientState, request: PendingRequest, o
   dispatchRequest(state, request, out)
 }
 
+/** Frees a write's room in the send window, and its request number. */
 export function releaseRequestNumber(state: ClientState, request: PendingRequest): void {
   const { session, sessionId, requestNumber } = request
-  if (session === null || sessionId === null || requestNumber === null) return
-  session.retire(sessionId, requestNumber)
+  if (session === null || !request.isInWindow) return
+  request.isInWindow = false
+  session.window.usedBytes -= request.operation.bytes
   if (session.queue.length > 0) state.draining.push(session)
+  if (sessionId === null || requestNumber === null) return
+  session.retire(sessionId, requestNumber)
   unblockNextWrites(state, request)
   request.sessionId = null
   request.requestNumber = null

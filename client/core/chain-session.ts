@@ -7,6 +7,7 @@ import {
   type SessionId,
   type SessionRequestNumber,
 } from '../../protocol/ids.ts'
+import { SendWindow } from './send-window.ts'
 
 /**
  * This client's state for one chain. It has two parts:
@@ -29,9 +30,13 @@ export class ChainWriteSession<Request> {
   opening: Request | null = null
   /**
    * Writes that wait for a request number, oldest first. They wait while the session is not open, or while it
-   * has no free number. It may use only `#windowMax` numbers above that of its oldest unanswered write.
+   * has no free number. It may use only `#windowMax` numbers above that of its oldest unanswered write. All
+   * writes, also those without a session, wait here while `window` is full.
    */
   readonly queue: Request[] = []
+  readonly window = new SendWindow()
+  /** The newest attempt that was answered, when the last wait began, and the repeats since (`resends.ts`). */
+  readonly progress = { call: 0, atMs: Number.NEGATIVE_INFINITY, repeats: 0 }
   readonly #windowMax: number
   #next = 1
   /** Every request number below this one has been answered. */
@@ -54,12 +59,12 @@ export class ChainWriteSession<Request> {
   }
 
   get hasRoom(): boolean {
-    return this.#next - this.#answeredBelow < this.#windowMax
+    return this.#next - this.#answeredBelow < this.#windowMax && !this.window.isFull
   }
 
   /**
    * Whether a write that asks for a request number now must wait in `queue`: the session is not open, other
-   * writes wait already, or no number is free.
+   * writes wait already, or there is no room.
    */
   get mustQueue(): boolean {
     return this.id === null || this.queue.length > 0 || !this.hasRoom

@@ -19,6 +19,8 @@ interface Peer {
   deviationMs: number
   /** When the peer last replied to a request. */
   heardAtMs: number
+  /** The newest attempt that the peer has answered. */
+  answeredCall: number
   /** When the peer last got a hedged read. */
   hedgedToAtMs: number
   suspectUntilMs: number
@@ -58,6 +60,10 @@ export class ServerHealthTracker {
 
   heardAtMs(peer: string): number {
     return this.#peers.get(peer)?.heardAtMs ?? Number.NEGATIVE_INFINITY
+  }
+
+  answeredCall(peer: string): number {
+    return this.#peers.get(peer)?.answeredCall ?? 0
   }
 
   isSuspect(peer: string): boolean {
@@ -119,8 +125,9 @@ export class ServerHealthTracker {
   }
 
   /** Notes an answer to a read, `latencyMs` after the read was sent. */
-  answered(name: string, latencyMs: number): void {
+  answered(name: string, latencyMs: number, call = 0): void {
     const peer = this.#peer(name)
+    if (call > peer.answeredCall) peer.answeredCall = call
     peer.suspectUntilMs = 0
     peer.contact = 'good'
     peer.heardAtMs = this.#nowMs
@@ -130,8 +137,9 @@ export class ServerHealthTracker {
   }
 
   /** Records that the peer is alive, because it sent some reply. */
-  heard(name: string): void {
+  heard(name: string, call = 0): void {
     const peer = this.#peer(name)
+    if (call > peer.answeredCall) peer.answeredCall = call
     peer.suspectUntilMs = 0
     peer.contact = 'good'
     peer.heardAtMs = this.#nowMs
@@ -149,6 +157,7 @@ export class ServerHealthTracker {
         latencyMs: 0,
         deviationMs: 0,
         heardAtMs: Number.NEGATIVE_INFINITY,
+        answeredCall: 0,
         hedgedToAtMs: Number.NEGATIVE_INFINITY,
         suspectUntilMs: 0,
         slowUntilMs: 0,

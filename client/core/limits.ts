@@ -9,7 +9,8 @@ export interface ClientLimits {
   readonly outstandingBytesMax: number
   /**
    * An attempt that gets no answer for this long is retried, at another server if possible. It waits longer
-   * if the server's reads are that slow. A late answer still counts.
+   * if the server's reads are that slow, or while earlier requests are being answered. Over TCP, a write is
+   * repeated only if its connection breaks or the head changes. A late answer still counts.
    */
   readonly tryTimeoutMs: number
   /**

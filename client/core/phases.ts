@@ -11,8 +11,8 @@
  */
 export type RequestPhase =
   /**
-   * The write waits for a request number. Either the client's session with the chain is not open yet, or too
-   * many numbers are in use.
+   * The write waits for its turn. The client's session with the chain is not open yet, too many request
+   * numbers are in use, or the send window is full.
    */
   | 'queued'
   /**

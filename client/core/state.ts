@@ -64,6 +64,8 @@ export interface PendingRequest {
   session: ChainWriteSession<PendingRequest> | null
   sessionId: SessionId | null
   requestNumber: SessionRequestNumber | null
+  /** Whether the write counts against the send window of `session`. */
+  isInWindow: boolean
   /**
    * The write's position in each of its lanes (queues of writes that must be applied in order). Empty for a
    * request that is not ordered, such as a read.
@@ -94,6 +96,8 @@ export interface ClientState {
    * a retry is safe.
    */
   readonly exactlyOnce: boolean
+  /** Whether a message can be lost without a `down` event, as over NATS. */
+  readonly mayLoseMessages: boolean
   /**
    * The servers that were given to `connect`. They are asked for the cluster map while no other server is
    * known, or no known server answers.
@@ -161,6 +165,8 @@ interface ClientOptions {
   readonly zone: string | null
   readonly site?: string | undefined
   readonly exactlyOnce: boolean
+  /** Default: true. */
+  readonly mayLoseMessages?: boolean
   readonly limits: ClientLimits
   /** The only cluster that this client may read and write. Default: that of the first map. */
   readonly clusterId?: string | undefined
@@ -175,6 +181,7 @@ export function createClientState(options: ClientOptions): ClientState {
     limits,
     rng,
     exactlyOnce,
+    mayLoseMessages: options.mayLoseMessages ?? true,
     bootstrap,
     routing: new RequestRouter({ zone, site, rng, clusterId: options.clusterId ?? null }),
     health: new ServerHealthTracker(limits.suspectMs),
@@ -237,6 +244,7 @@ export const createPendingRequest = (
   session: null,
   sessionId: null,
   requestNumber: null,
+  isInWindow: false,
   positions: NO_POSITIONS,
   lastFailure: null,
   opens,

@@ -47,6 +47,7 @@ import {
   sendClusterMapRequest,
 } from './map-refresh.ts'
 import { REQUEST_PHASE_TRANSITIONS } from './phases.ts'
+import { keepsWaiting, noteWriteProgress } from './resends.ts'
 import { countReadCandidates } from './routing.ts'
 import {
   type ClientState,
@@ -229,7 +230,7 @@ function onResult(
   //   that.
   // - It is late: its request has timed out, or another attempt was answered first.
   if (request === undefined) {
-    state.health.heard(from)
+    state.health.heard(from, call)
     return onDelegationsRefreshed(state, from, call, result)
   }
   const { operation } = request
@@ -239,8 +240,9 @@ function onResult(
   // Do not measure the latency of a watch's `changes` request, because the replica holds that request until a
   // key changes.
   const timed = kind === 'read' && result.type !== 'changes' && call === request.call
-  if (timed) state.health.answered(from, state.nowMs - request.sentAtMs)
-  else state.health.heard(from)
+  if (timed) state.health.answered(from, state.nowMs - request.sentAtMs, call)
+  else state.health.heard(from, call)
+  if (kind === 'write') noteWriteProgress(state, request, call)
   if (request.hedged.length > 0) recordHedgedReadWinner(state, request, call)
   if (result.type === 'refused' && result.code === 'WRONG_CHAIN')
     return restartAsNewWrite(state, request, out)
@@ -495,7 +497,8 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
   const next = REQUEST_PHASE_TRANSITIONS[request.phase].woken
   if (next === 'send') return dispatchRequest(state, request, out)
   if (next === 'stay') return
-  if (nowMs < request.tryUntilMs) return checkUnansweredAttempt(state, request, out)
+  if (nowMs < request.tryUntilMs || keepsWaiting(state, request, out))
+    return checkUnansweredAttempt(state, request, out)
   const { server, session, operation } = request
   if (server !== null) state.health.suspect(server)
   if (operation.type === 'read') session?.forgetUncommitted()
@@ -516,7 +519,8 @@ function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutb
   const { lastFailure, phase, server } =
     (request.phase === 'queued' ? request.session?.opening : null) ?? request
   const limit = request.opens === null ? ` in ${request.operation.timeoutMs} ms` : ''
-  if (phase === 'held' && lastFailure === null)
+  if (request.isInWindow) request.session?.window.adapt(request.operation, request.operation.timeoutMs)
+  if ((phase === 'held' || phase === 'queued') && lastFailure === null)
     return failRequest(
       state,
       request,

@@ -35,7 +35,8 @@ export function checkUnansweredAttempt(state: ClientState, request: PendingReque
   ) {
     if (isLate) hedge(state, request, { operation, route, server }, out)
   } else if (route.isLeaderless) {
-    if (isLate) health.suspect(server)
+    // On narrow links every member is silent for about as long as a write takes.
+    if (isLate && silentMs >= 2 * (request.session?.window.latencyMs ?? 0)) health.suspect(server)
   } else if (silentMs >= limits.hedgeMinMs * WRITE_SILENCE_FACTOR) askOtherMembers(state, route, server, out)
 }
 

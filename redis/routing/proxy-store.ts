@@ -273,6 +273,7 @@ export class ProxyingRedisStore implements RedisStore {
       zone: null,
       site,
       exactlyOnce: true,
+      mayLoseMessages: address === null,
       limits: DEFAULT_CLIENT_LIMITS,
       clusterId: this.view.map.clusterId,
     })

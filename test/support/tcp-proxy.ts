@@ -10,7 +10,8 @@ export interface TcpProxy {
   close(): Promise<void>
 }
 
-export async function startTcpProxy(targetPort: number): Promise<TcpProxy> {
+/** @param bytesPerSecond - the most that a connection carries to the target. Default: no limit. */
+export async function startTcpProxy(targetPort: number, bytesPerSecond?: number): Promise<TcpProxy> {
   const sockets = new Set<Socket>()
   /** Clients that connected while the link was cut. */
   const held = new Set<Socket>()
@@ -30,6 +31,11 @@ export async function startTcpProxy(targetPort: number): Promise<TcpProxy> {
         if (!isCut) other.destroy()
       })
     }
+    if (bytesPerSecond !== undefined)
+      near.on('data', ({ length }) => {
+        near.pause()
+        setTimeout(() => isCut || near.resume(), (1000 * length) / bytesPerSecond)
+      })
     near.resume()
   }
   const server = createServer({ noDelay: true, pauseOnConnect: true }, (near) => {

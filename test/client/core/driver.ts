@@ -28,12 +28,15 @@ export class Driver implements ClientOutbox {
   released: string[] = []
   readonly results = new Map<number, OperationResult>()
   readonly errors = new Map<number, StoreError>()
+  /** The size that each write declares. */
+  writeBytes = 10
   #nextId = 1
 
   constructor(
     options: {
       limits?: Partial<ClientLimits>
       exactlyOnce?: boolean
+      mayLoseMessages?: boolean
       zone?: string
       site?: string
       draw?: () => number
@@ -47,6 +50,7 @@ export class Driver implements ClientOutbox {
       zone,
       site: options.site,
       exactlyOnce,
+      mayLoseMessages: options.mayLoseMessages ?? true,
       limits: { ...DEFAULT_CLIENT_LIMITS, ...limits },
       cache,
     })
@@ -89,7 +93,7 @@ export class Driver implements ClientOutbox {
   write(command: WriteCommand, timeoutMs = 10_000, lanes?: readonly number[]): number {
     const key = 'key' in command ? command.key : asKey('k')
     const destination = { type: 'slot', slot: slotOfKey(key) } as const
-    const write = { destination, command, timeoutMs, bytes: 10, ...(lanes && { lanes }) }
+    const write = { destination, command, timeoutMs, bytes: this.writeBytes, ...(lanes && { lanes }) }
     return this.#submit((id) => ({ type: 'write', id, ...write }))
   }
 

@@ -1,0 +1,48 @@
+/**
+ * Decides whether an attempt that has timed out is repeated. On a narrow link it may only be waiting behind
+ * earlier requests, and a repeat would take the link away from the others.
+ */
+import type { ClientOutbox } from './events.ts'
+import { requestClusterMapIfDue } from './map-refresh.ts'
+import type { ClientState, PendingRequest } from './state.ts'
+
+/** The pause between repeats that bring no answer doubles, up to this multiple of `tryTimeoutMs`. */
+const PAUSE_FACTOR_MAX = 8
+
+/** Whether an attempt that has timed out goes on waiting. */
+// Mutant: resends-while-waiting
+export function keepsWaiting(state: ClientState, request: PendingRequest, out: ClientOutbox): boolean {
+  const { operation, server, session, call } = request
+  const { nowMs, limits, health } = state
+  if (server === null || session === null) return false
+  // A read tries another replica, unless its server is still answering earlier requests.
+  if (operation.type === 'read')
+    return health.answeredCall(server) < call && nowMs - health.heardAtMs(server) < limits.tryTimeoutMs
+
+  const { progress } = session
+  // The head answers writes in order. So this one, or its answer, is lost if a later one was answered.
+  if (state.mayLoseMessages && progress.call > call) return false
+  if (nowMs - progress.atMs < limits.tryTimeoutMs * 2 ** progress.repeats) return true
+  progress.atMs = nowMs
+  if (state.mayLoseMessages) {
+    // Repeat only one write. If that repeat is answered, and not the first attempt, the others follow.
+    if (2 ** progress.repeats < PAUSE_FACTOR_MAX) progress.repeats++
+    return false
+  }
+  // A connection loses nothing unless it breaks. Send something small, so that the transport notices if it
+  // has gone silent, and find out whether the chain has another head.
+  out.send(server, { type: 'map-request', call: state.nextCall++ })
+  requestClusterMapIfDue(state, out)
+  return true
+}
+
+/** Notes that an attempt of a write was answered. */
+export function noteWriteProgress(state: ClientState, request: PendingRequest, call: number): void {
+  const { session, operation } = request
+  if (session === null) return
+  const { progress, window } = session
+  progress.call = Math.max(progress.call, call)
+  progress.atMs = state.nowMs
+  progress.repeats = 0
+  window.adapt(operation, state.nowMs - request.sentAtMs)
+}

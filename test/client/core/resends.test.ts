@@ -1,0 +1,93 @@
+import { describe, expect, test } from 'vitest'
+import { asSeq } from '../../../protocol/ids.ts'
+import { fakeChain, fakeMap } from '../../support/fake-server.ts'
+import { Driver, identityOf, type Sent } from './driver.ts'
+
+const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])
+
+function answer(driver: Driver, sent: Sent | undefined): void {
+  const result = { type: 'written', version: asSeq(200), number: null } as const
+  driver.reply('n1', { type: 'write-reply', call: sent?.message.call ?? 0, result })
+}
+
+/** Lets time pass. @returns the request numbers of the writes that were sent meanwhile. */
+function sentWithin(driver: Driver, ms: number) {
+  for (let passed = 0; passed < ms; passed += 20) driver.after(20)
+  return driver.takeRequests().map((sent) => identityOf(sent)?.[1])
+}
+
+/** Returns a client whose writes 2, 3 and 4 are in flight. */
+function writing(mayLoseMessages: boolean) {
+  const driver = Driver.inSession(map, 100, { mayLoseMessages })
+  for (const key of ['a', 'b', 'c']) driver.put(key)
+  return { driver, sent: driver.take() }
+}
+
+test('over TCP, the head is probed, and writes are repeated only when the connection breaks', () => {
+  const { driver } = writing(false)
+  for (let seconds = 0; seconds < 5; seconds++) {
+    driver.after(1000)
+    const toHead = driver.take().filter(({ to }) => to === 'n1')
+    expect(new Set(toHead.map(({ message }) => message.type))).toEqual(new Set(['map-request']))
+  }
+  driver.down('n1')
+  expect(sentWithin(driver, 100)).toEqual([2, 3, 4])
+})
+
+describe('where messages may be lost', () => {
+  test('a write waits while earlier ones are answered', () => {
+    const { driver, sent } = writing(true)
+    for (const one of sent) {
+      expect(sentWithin(driver, 900)).toEqual([])
+      answer(driver, one)
+    }
+  })
+
+  test('a write that a later one has overtaken is repeated', () => {
+    const { driver, sent } = writing(true)
+    sentWithin(driver, 900)
+    answer(driver, sent[1])
+    expect(sentWithin(driver, 200)).toEqual([2])
+  })
+
+  test('without any answer one write is repeated, and the others when that repeat is answered', () => {
+    const { driver } = writing(true)
+    for (let ticks = 0; ticks < 60; ticks++) driver.after(20)
+    const repeats = driver.takeRequests()
+    expect(repeats.map((sent) => identityOf(sent)?.[1])).toEqual([2])
+    answer(driver, repeats[0])
+    expect(sentWithin(driver, 100)).toEqual([3, 4])
+  })
+})
+
+test('a read waits while its server answers earlier ones', () => {
+  const driver = Driver.knowing(map)
+  for (let i = 0; i < 3; i++) driver.get({ policy: 'tail' })
+  const [first, second] = driver.take() as [Sent, Sent]
+  for (const sent of [first, second]) {
+    expect(sentWithin(driver, 900)).toEqual([])
+    driver.answerRead(sent)
+  }
+  expect(sentWithin(driver, 1100)).toHaveLength(1)
+})
+
+test.each([true, false])(
+  'a write that has waited too long gives way to a newer one (sessions: %s)',
+  (exactlyOnce) => {
+    const driver = exactlyOnce
+      ? Driver.inSession(map)
+      : Driver.knowing(map, { exactlyOnce, mayLoseMessages: false })
+    driver.writeBytes = 600_000
+    driver.put('a', 60_000)
+    driver.put('b', 60_000)
+    const late = driver.put('c')
+    const sent = driver.take()
+    expect(sent).toHaveLength(2)
+    driver.nowMs += 8000
+    driver.put('d', 60_000)
+    expect(driver.take()).toEqual([])
+    answer(driver, sent[0])
+    expect(driver.ending(late)).toBe('OVERLOADED definite')
+    expect(driver.takeOne().message).toMatchObject({ command: { key: 'd' } })
+  },
+)
