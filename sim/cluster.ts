@@ -386,6 +386,7 @@ export class SimCluster extends SimWorld {
       servers: this.servers.map(({ name }) => name),
       exactlyOnce: index >= plainClients * clients || this.#pipelines(index),
       ...(this.#pipelines(index) && { limits: { sessionWindowMax: 2 * SESSION_RESULTS_FEW } }),
+      mayLoseMessages: index % 3 === 2,
       caches: this.#caches(index),
       lostRecalls,
       codec,

@@ -2,9 +2,7 @@
  * Charges the costs of an experiment to a simulated cluster, and sends its messages over the narrow links.
  */
 import type { MessageBatch } from '../../protocol/codec/batch.ts'
-import { encodePeerPayloads } from '../../protocol/codec/chain-codec.ts'
-import { encodeClientPayloads, encodeServerToClientPayloads } from '../../protocol/codec/client-codec.ts'
-import { FRAME_HEADER_BYTES } from '../../protocol/frame.ts'
+import { wireBytesOf } from '../../sim/faults/narrow-links.ts'
 import type { TransmissionCostModel } from '../../sim/kernel/network-model.ts'
 import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
@@ -86,7 +84,7 @@ export class SimulatedHardwareCostModel implements TransmissionCostModel {
     const { from, to, delayUs, narrow } = path
     const { messageUs, kilobyteUs, latencyUs } = this.#costs
     const batch = message.payload as MessageBatch
-    const bytes = bytesOf(batch)
+    const bytes = wireBytesOf(batch)
     const bytesUs = (kilobyteUs * bytes) / 1000
     const onPassed = () => {
       const leftUs = this.#scheduler.nowUs
@@ -140,15 +138,4 @@ export class SimulatedHardwareCostModel implements TransmissionCostModel {
     const { readUs, writeUs } = this.#costs
     return batch.messages.reduce((us, { type }) => us + (type === 'write' ? writeUs : readUs), 0)
   }
-}
-
-/** Returns the size of a batch on a real connection. */
-function bytesOf(batch: MessageBatch): number {
-  const payloads =
-    batch.type === 'server'
-      ? encodeServerToClientPayloads(batch.messages)
-      : batch.type === 'client'
-        ? encodeClientPayloads(batch.messages, batch.cluster)
-        : encodePeerPayloads(batch.items, batch.cluster)
-  return payloads.reduce((bytes, { length }) => bytes + FRAME_HEADER_BYTES + length, 0)
 }

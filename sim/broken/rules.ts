@@ -10,6 +10,7 @@ import { BREAKABLE_WRITE_ORDER_RULES } from './order-rules.ts'
 import { BREAKABLE_PRIMARY_BACKUP_RULES } from './primary-backup-rules.ts'
 import { BREAKABLE_RAFT_RULES } from './raft-rules.ts'
 import { BREAKABLE_REDIS_RULES } from './redis-rules.ts'
+import { BREAKABLE_RESEND_RULES } from './resend-rules.ts'
 import { BREAKABLE_RESTORE_RULES } from './restore-rules.ts'
 import { BREAKABLE_SCRUB_RULES } from './scrub-rules.ts'
 import { BREAKABLE_SLOT_MOVE_RULES } from './slot-rules.ts'
@@ -25,6 +26,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_WRITE_ORDER_RULES,
   ...BREAKABLE_CLIENT_CACHE_RULES,
   ...BREAKABLE_KEY_EXPIRY_RULES,
+  ...BREAKABLE_RESEND_RULES,
   ...BREAKABLE_SCRUB_RULES,
   ...BREAKABLE_REDIS_RULES,
   ...BREAKABLE_MACHINE_SUSPEND_RULES,

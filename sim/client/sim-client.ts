@@ -7,6 +7,7 @@ import { decodeMessageBatch, type MessageBatch } from '../../protocol/codec/batc
 import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
 import type { StoreError } from '../../protocol/errors.ts'
 import { asMillis, asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
+import { splitClientBatch } from '../../protocol/message-bytes.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
@@ -14,6 +15,7 @@ import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
+import { RepeatedWriteChecker } from '../rules/repeats.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
 
 interface SimClientOptions {
@@ -26,6 +28,8 @@ interface SimClientOptions {
    * write ends with an unknown outcome.
    */
   readonly exactlyOnce: boolean
+  /** Whether the client expects that messages are lost, as over NATS. Default: false. */
+  readonly mayLoseMessages?: boolean
   /** The limits that differ from `DEFAULT_CLIENT_LIMITS`. */
   readonly limits?: Partial<ClientLimits>
   /** The zone whose replicas the read policy `nearest` prefers. Default: none. */
@@ -74,6 +78,7 @@ export class SimClient implements ClientOutbox {
    * reentrant.
    */
   #answers: (() => void)[] = []
+  #repeats = new RepeatedWriteChecker()
   #nextId = 1
   #ticker: TimerHandle | null = null
 
@@ -94,6 +99,7 @@ export class SimClient implements ClientOutbox {
         rng: process.rng.fork(`core ${process.incarnation}`),
         zone: this.#options.zone ?? null,
         exactlyOnce,
+        mayLoseMessages: this.#options.mayLoseMessages ?? false,
         limits: { ...DEFAULT_CLIENT_LIMITS, ...this.#options.limits },
         cache: caches ? SMALL_CACHE : null,
       })
@@ -118,6 +124,7 @@ export class SimClient implements ClientOutbox {
     this.#waiters = new Map()
     this.#batches = new Map()
     this.#answers = []
+    this.#repeats = new RepeatedWriteChecker()
     this.#ticker = null
   }
 
@@ -143,6 +150,7 @@ export class SimClient implements ClientOutbox {
   }
 
   send(to: string, message: ClientToServerMessage): void {
+    if (this.#state?.mayLoseMessages === false) this.#repeats.onSend(this.#state, to, message)
     const batch = this.#batches.get(to)
     if (batch !== undefined) batch.push(message)
     else this.#batches.set(to, [message])
@@ -167,6 +175,8 @@ export class SimClient implements ClientOutbox {
 
   #step(event: Parameters<typeof step>[1]): void {
     if (this.#state === null) return
+    if (event.type === 'down') this.#repeats.onDown(event.peer)
+    if (event.type === 'message') this.#repeats.onAnswer(event.from, event.message.call)
     step(this.#state, event, this)
     for (let tell = this.#answers.shift(); tell !== undefined; tell = this.#answers.shift()) tell()
   }
@@ -190,13 +200,14 @@ export class SimClient implements ClientOutbox {
   readonly #endIteration = (): void => {
     const batches = this.#batches
     this.#batches = new Map()
-    for (const [to, messages] of batches) {
-      const cluster = this.#state?.routing.clusterId ?? undefined
-      const payloads = this.#options.codec
-        ? encodeClientPayloads(messages, cluster)
-        : [{ type: 'client', cluster, messages }]
-      for (const payload of payloads) this.#transport?.send(to, payload)
-    }
+    const cluster = this.#state?.routing.clusterId ?? undefined
+    for (const [to, batch] of batches)
+      for (const messages of splitClientBatch(batch)) {
+        const payloads = this.#options.codec
+          ? encodeClientPayloads(messages, cluster)
+          : [{ type: 'client', cluster, messages }]
+        for (const payload of payloads) this.#transport?.send(to, payload)
+      }
   }
 
   #startTicking(): void {

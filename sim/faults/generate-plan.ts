@@ -122,6 +122,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'dead-name': [10_000, 90_000],
   'link-break': [1_000, 20_000],
   'slow-link': [3_000, 30_000],
+  'narrow-link': [4_000, 40_000],
   'slow-process': [5_000, 40_000],
   'slow-disk': [4_000, 40_000],
   throttle: [8_000, 60_000],
@@ -358,6 +359,13 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     type: 'slow-link',
     factor: context.rng.scale(3, 1_000),
     forMs: forMs(context, 100, 20_000),
+  }),
+  'narrow-link': (context) => ({
+    type: 'narrow-link',
+    from: context.rng.chance(0.5) ? anyClient(context) : inChain(context),
+    to: inChain(context),
+    bytesPerSecond: context.rng.scale(500, 50_000),
+    forMs: forMs(context, 1_000, 20_000),
   }),
   'slow-process': (context) => ({
     type: 'slow-process',

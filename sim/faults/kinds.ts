@@ -19,6 +19,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'dead-name': 'lookups of the name of a process hang: only those who have its last good address can dial it',
   'link-break': 'all connections of a pair break; new ones can be made at once',
   'slow-link': 'one direction of a link takes many times as long',
+  'narrow-link': 'one direction of a link to a data server carries only 0.5 to 50 kB a second',
   distance: 'the round trips of a data server to the others take 20 to 400 ms longer',
   'slow-process': 'a process needs much CPU time for everything that it does, as if it were overloaded',
   throttle: 'a process runs for only a small part of the time, such as 10 ms of every 200',

@@ -6,6 +6,7 @@ import { DamagedRows } from './damaged-rows.ts'
 import { FAULTS_ALLOWED_AFTER_OLD_RESTORE } from './kinds.ts'
 import { LinkFaultTracker } from './link-faults.ts'
 import { type CopyOfFiles, loseFiles } from './lost-files.ts'
+import { NarrowLinks } from './narrow-links.ts'
 import { type OldTermLeaderFault, OldTermLeaderScenario } from './old-leader.ts'
 import {
   describeScheduledFault,
@@ -56,6 +57,7 @@ export class NemesisFaultInjector {
   readonly #cluster: FaultInjectorClusterAccess
   readonly #plan: FaultPlan
   readonly #links: LinkFaultTracker
+  readonly #narrow: NarrowLinks
   readonly #rows: DamagedRows
   readonly #timers = new Set<TimerHandle>()
   /** Processes that a fault has stopped, with the time at which they may start again. */
@@ -89,6 +91,7 @@ export class NemesisFaultInjector {
     this.#cluster = cluster
     this.#plan = plan
     this.#links = new LinkFaultTracker(cluster.network)
+    this.#narrow = new NarrowLinks(cluster.scheduler)
     this.#rows = new DamagedRows(cluster)
   }
 
@@ -143,6 +146,7 @@ export class NemesisFaultInjector {
     this.#rows.isHealing = true
     this.#cancelTimers()
     this.#links.end()
+    this.#narrow.widenAll()
     this.#cluster.harshRaft(null)
     this.#cluster.giveAddressesAway(false)
     // Cancel the drain (removal from the chains) of every server, not only the active drains. Coordinators
@@ -230,6 +234,7 @@ export class NemesisFaultInjector {
         return this.#forgetConnections(fault.of)
       case 'link-break':
       case 'slow-link':
+      case 'narrow-link':
         return this.#oneLink(fault)
       case 'harsh-raft':
         return this.#harshRaft(fault)
@@ -549,14 +554,20 @@ export class NemesisFaultInjector {
     return this.#cluster.view.servers.map((server) => server.name).filter((other) => other !== name)
   }
 
-  #oneLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' }>): void {
+  #oneLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' | 'narrow-link' }>): void {
     const [a, b] =
       fault.type === 'link-break'
         ? [this.#who(fault.a), this.#who(fault.b)]
         : [this.#who(fault.from), this.#who(fault.to)]
     if (a === null || b === null || a === b) return
     if (fault.type === 'link-break') return this.#cluster.network.break(a, b)
-    this.#links.slow(a, b, fault.factor)
+    if (fault.type === 'narrow-link') {
+      this.#cluster.network.transit = this.#narrow
+      if (!this.#narrow.narrow(a, b, fault.bytesPerSecond)) return
+      this.#after(fault.forMs, () => this.#narrow.widen(a, b))
+    }
+    // A narrow link has more latency, too. So the checks do not count it as healthy.
+    this.#links.slow(a, b, fault.type === 'slow-link' ? fault.factor : 2)
     this.#after(fault.forMs, () => this.#links.endSlow(a, b))
   }
 

@@ -119,6 +119,13 @@ const fault = v.variant('type', [
     factor: positiveNumberSchema,
     forMs: nonNegativeSchema,
   }),
+  v.object({
+    type: v.literal('narrow-link'),
+    from: target,
+    to: target,
+    bytesPerSecond: positiveNumberSchema,
+    forMs: nonNegativeSchema,
+  }),
   v.object({ type: v.literal('slow-process'), target, costUs: nonNegativeSchema, forMs: nonNegativeSchema }),
   v.object({ type: v.literal('slow-disk'), target, factor: positiveNumberSchema, forMs: nonNegativeSchema }),
   v.object({

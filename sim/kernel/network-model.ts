@@ -19,7 +19,7 @@ export interface NetworkTimingModel {
   readonly distanceUs?: (a: string, b: string) => number
 }
 
-/** Decides what a message costs besides its latency. Only simulations of performance have one. */
+/** Decides what a message costs besides its latency. Simulations of performance and narrow links have one. */
 export interface TransmissionCostModel {
   /**
    * Takes a message from its sender, and calls `leave` when its latency begins. Messages between the same two

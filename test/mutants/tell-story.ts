@@ -1,5 +1,4 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
-
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { SLOW_DISK_STORIES } from '../coordinator/raft/slow-disk-stories.ts'
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
@@ -10,6 +9,7 @@ import { QUORUM_STORIES } from '../replication/quorum/lease-stories.ts'
 import { LEASE_STORIES } from '../sim/control/lease-stories.ts'
 import { CARRIER_STORIES } from '../sim/failures/carrier-stories.ts'
 import { HEALTH_STORIES, PROBATION_STORIES } from '../sim/failures/health-stories.ts'
+import { NARROW_LINK_STORIES } from '../sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../sim/failures/network-stories.ts'
 import { restoreStories } from '../sim/failures/restore-stories.ts'
 
@@ -19,6 +19,7 @@ const stories = [
   CARRIER_STORIES,
   PROBATION_STORIES,
   HEALTH_STORIES,
+  NARROW_LINK_STORIES,
   NETWORK_STORIES,
   restoreStories('craq'),
   DAMAGE_STORIES,
