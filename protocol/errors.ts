@@ -37,7 +37,7 @@ export const ERRORS = {
   /** A row that the request needs is damaged, and no other server has a whole copy. */
   DAMAGED: { outcome: 'definite', retry: 'never' },
   POSITION_LOST: { outcome: 'definite', retry: 'never' },
-  /** A watch's position belongs to another log. The client library reports this as `POSITION_LOST`. */
+  // A watch's position belongs to another log. The client library reports this as `POSITION_LOST`.
   LOG_SET_BACK: { outcome: 'definite', retry: 'never' },
   /** The server belongs to another cluster than the one that the client first connected to. */
   OTHER_CLUSTER: { outcome: 'definite', retry: 'never' },
