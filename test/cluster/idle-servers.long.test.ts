@@ -13,20 +13,19 @@ const untilIdle = (cluster: LocalCluster) =>
 test('a watch from beyond the log of an idle replica ends with POSITION_LOST, also if the log grows', () =>
   withCluster({ coordinators: 1 }, async ({ cluster, connect }) => {
     const client = await connect()
-    await client.put('first', 'value')
-    for (const writeCount of [0, 400]) {
+    const { version } = await client.put('first', 'value')
+    for (const writeCount of [0, 4]) {
       await untilIdle(cluster)
       // The paused coordinator gives no lease, and the log grows past the position meanwhile.
       if (writeCount > 0) cluster.process('coordinator-1').signal('SIGSTOP')
       const outcome = client
-        .watch('', { fromSeq: 300 })
+        .watch('', { fromSeq: version + 3 })
         .next()
         .catch((error: unknown) => error)
-      await Promise.all(
-        Array.from({ length: 4 }, async (_, writer) => {
-          for (let i = 0; i < writeCount / 4; i++) await client.put(`k${writer}-${i}`, 'value')
-        }),
-      )
+      // The watch must arrive first. These reads follow it over the same connections.
+      for (const readPolicy of ['head', 'spread', 'spread', 'spread', 'tail'] as const)
+        await client.get('first', { consistency: 'eventual', readPolicy })
+      await Promise.all(Array.from({ length: writeCount }, (_, i) => client.put(`k${i}`, 'value')))
       expect(await outcome).toMatchObject({ code: 'POSITION_LOST' })
     }
   }))
