@@ -13,13 +13,14 @@ const untilIdle = (cluster: LocalCluster) =>
 test('a watch from beyond the log of an idle replica ends with POSITION_LOST, also if the log grows', () =>
   withCluster({ coordinators: 1 }, async ({ cluster, connect }) => {
     const client = await connect()
-    const { version } = await client.put('first', 'value')
+    const first = await client.put('first', 'value')
+    if (!first.applied) throw new Error('the first write was refused')
     for (const writeCount of [0, 4]) {
       await untilIdle(cluster)
       // The paused coordinator gives no lease, and the log grows past the position meanwhile.
       if (writeCount > 0) cluster.process('coordinator-1').signal('SIGSTOP')
       const outcome = client
-        .watch('', { fromSeq: version + 3 })
+        .watch('', { fromSeq: first.version + 3 })
         .next()
         .catch((error: unknown) => error)
       // The watch must arrive first. These reads follow it over the same connections.
