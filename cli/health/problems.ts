@@ -189,6 +189,12 @@ function coordinatorProblems(
           `the coordinators are not redundant: that takes ${VOTERS_MIN} with a vote, not ${voters}. Add a node or a coordinator`,
         ]
       : []),
+    ...(coordinators.some(({ serves }) => serves) ? coordinators : [])
+      .filter(({ answers, serves }) => answers && !serves)
+      .map(
+        ({ client }) =>
+          `${coordinatorText(nodes, client)} does not follow the leader: see its log and its network`,
+      ),
     ...silent.map(
       ({ client, state }) =>
         `${coordinatorText(nodes, client)} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``,

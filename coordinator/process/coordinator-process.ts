@@ -37,7 +37,7 @@ import {
   findOwnMember,
   type ZookeeperListenerSettings,
 } from './options.ts'
-import { type CoordinatorStatus, whyCoordinatorNotReady } from './status.ts'
+import { type CoordinatorStatus, whyCoordinatorNotReady, whyCoordinatorNotSynced } from './status.ts'
 
 interface CoordinatorProcessOptions {
   readonly id: string
@@ -207,6 +207,7 @@ function httpAnswers(parts: {
     status,
     unhealthy: () => member.status().failure,
     unready: () => whyCoordinatorNotReady(member.status()),
+    unsynced: () => whyCoordinatorNotSynced(member.status()),
     metrics: async () => {
       const { createCoordinatorMetricsPage } = await import('./metrics.ts')
       return createCoordinatorMetricsPage(() => ({

@@ -16,6 +16,8 @@ import type { CoordinatorStateMachine } from './state-machine.ts'
 
 const CONTAINER_CHECK_MS = 60_000
 const RECONFIG_PATIENCE_MS = 30_000
+/** A follower that lacks the newest configuration is told the leader's address every so many ticks. */
+const ADDRESS_TICKS = 10
 
 interface LeaderParts {
   readonly settings: CoordinatorMemberSettings
@@ -30,6 +32,7 @@ export class LeaderBackgroundTasks {
   readonly #parts: LeaderParts
   readonly #reconfigurer: EnsembleReconfigurer
   #reapedMs = 0
+  #ticks = 0
   /** Whether a tick has passed since the last check for expired sessions. */
   #expiryDue = false
   /**
@@ -55,6 +58,7 @@ export class LeaderBackgroundTasks {
 
   onTick(nowMs: number): void {
     this.#expiryDue = true
+    if (++this.#ticks % ADDRESS_TICKS === 0) this.#tellAddress()
     const { settings, ports, machine, forwarder, raftHost } = this.#parts
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings
     if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedMs < containerCheckMs) return
@@ -62,6 +66,21 @@ export class LeaderBackgroundTasks {
     forwarder.reap(
       expiredZnodePaths(machine.tree, ports.wallMs(), TREE_AND_CONNECTION_LIMITS.reapedPerCheckMax),
     )
+  }
+
+  /**
+   * A follower that was down while this member joined or moved does not have its address. It could never
+   * answer, and so would never get the configuration that has the address.
+   */
+  #tellAddress(): void {
+    const { role, memberships, self } = this.#parts.raftHost.raft
+    if (role.type !== 'leader') return
+    const { index, members } = newestMembership(memberships)
+    // A leader that removes itself is only in the configuration before.
+    const own = [...members, ...(memberships.at(-2)?.members ?? [])].find(({ id }) => id === self)
+    for (const [follower, { match }] of role.progress)
+      if (own !== undefined && match < index)
+        this.#parts.ports.peers.send(follower, { type: 'address', address: own.address })
   }
 
   /**

@@ -205,7 +205,8 @@ export class CoordinatorMember {
     const mayKnowMore = own === '' ? this.#settings.joins === true : ensembleId === own
     if (!isMember && !mayKnowMore) throw new FrameError('it is no member of this ensemble')
     for (const message of messages)
-      if (isMember || message.type === 'raft') this.#onPeerMessage(from, message)
+      if (isMember || message.type === 'raft' || message.type === 'address')
+        this.#onPeerMessage(from, message)
     if (from === this.#leader) this.#redials = 0
     this.#touched()
   }
@@ -227,6 +228,11 @@ export class CoordinatorMember {
         break
       case 'heard':
         for (const session of message.sessions) this.#sessions.heard(session, this.#nowMs)
+        break
+      case 'address':
+        // Only a leader is believed. A clone of a member cannot become one, because no vote reaches its address.
+        if (from === this.raft.leader)
+          this.#ports.peers.learn?.([{ id: from, voter: true, address: message.address }])
         break
       default:
         unreachable(message)

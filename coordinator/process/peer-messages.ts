@@ -18,6 +18,8 @@ export type CoordinatorMessage =
   | { readonly type: 'rejected'; readonly connection: number }
   /** Tells the leader which sessions were active since the last such message. */
   | { readonly type: 'heard'; readonly sessions: readonly bigint[] }
+  /** Tells a follower the leader's address, as the leader's newest configuration has it. */
+  | { readonly type: 'address'; readonly address: string }
 
 /** Message codes. Raft's own messages have lower codes. */
 const CODES = { forward: 100, rejected: 101, heard: 102 } as const
@@ -35,6 +37,9 @@ export function coordinatorMessageToArray(message: CoordinatorMessage): unknown[
       return [CODES.rejected, message.connection]
     case 'heard':
       return [CODES.heard, new Uint8Array(BigInt64Array.from(message.sessions).buffer)]
+    case 'address':
+      // An older build takes this for a `heard` without sessions, which has no effect.
+      return [CODES.heard, new Uint8Array(0), message.address]
   }
 }
 
@@ -71,7 +76,8 @@ export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorM
 }
 
 function fromWireArray(array: unknown): CoordinatorMessage {
-  const [code, value] = Array.isArray(array) ? array : []
+  const [code, value, address] = Array.isArray(array) ? array : []
+  if (code === CODES.heard && typeof address === 'string') return { type: 'address', address }
   if (code === CODES.forward && value instanceof Uint8Array) return { type: 'forward', command: value }
   if (code === CODES.rejected && Number.isSafeInteger(value)) return { type: 'rejected', connection: value }
   if (code === CODES.heard && value instanceof Uint8Array && value.length % 8 === 0) {

@@ -73,3 +73,10 @@ export const coordinatorStatusSchema = v.object({
 /** @returns null if the coordinator is ready, else the reason that `/readyz` gives. */
 export const whyCoordinatorNotReady = ({ failure, leader }: CoordinatorMemberStatus): string | null =>
   failure ?? (leader === null ? 'no leader of the coordinators is known' : null)
+
+/** @returns null if the coordinator has caught up with its leader, else the reason that `/syncedz` gives. */
+export function whyCoordinatorNotSynced(status: CoordinatorMemberStatus): string | null {
+  const hasEntryOfLeader = status.recentTerms.at(-1)?.term === status.term
+  const isCaughtUp = hasEntryOfLeader || (status.recentTerms.length === 0 && status.snapshotIndex > 0)
+  return whyCoordinatorNotReady(status) ?? (isCaughtUp ? null : 'it has not caught up with the leader')
+}

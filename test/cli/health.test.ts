@@ -93,6 +93,17 @@ test.each<[string, CollectedClusterState, RegExp]>([
     /no leader: start most of them/,
   ],
   [
+    'a coordinator that does not follow the leader',
+    seen(three, {
+      coordinators: [
+        coordinator(),
+        coordinator({ client: 'b:1' }),
+        coordinator({ client: 'c:1', serves: false }),
+      ],
+    }),
+    /^coordinator c:1 does not follow the leader/,
+  ],
+  [
     'a full disk of a coordinator',
     seen(three, { coordinators: [coordinator({ freeMiB: 3 })] }),
     /3 MiB free/,

@@ -60,6 +60,7 @@ export class PeerPayloadMaker {
     return rng.pick<() => CoordinatorMessage>([
       () => ({ type: 'forward', command }),
       () => ({ type: 'rejected', connection: number() }),
+      () => ({ type: 'address', address: `${number()}:${number()}` }),
       () => ({ type: 'heard', sessions: [BigInt(number()), -1n] }),
       () => ({ type: 'raft', message: { type: 'timeout-now', term } }),
       () => ({ type: 'raft', message: { type: 'vote-reply', term, granted: true } }),

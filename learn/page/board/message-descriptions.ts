@@ -82,7 +82,8 @@ export class MessageDescriber {
   }
 
   #peerWords(subject: string, message: CoordinatorMessage): Words {
-    if (message.type === 'heard') return { kind: 'heard', label: 'heard', routine: true }
+    if (message.type === 'heard' || message.type === 'address')
+      return { kind: message.type, label: message.type, routine: true }
     if (message.type === 'forward') return words('forward', `forward ${describeRaftCommand(message.command)}`)
     if (message.type === 'rejected') return words('rejected', 'rejected')
     return this.#raftWords(subject, message.message)

@@ -2,6 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest'
 import type { Identification } from '../../../client/coordinator/api.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
+import { whyCoordinatorNotSynced } from '../../../coordinator/process/status.ts'
 import {
   formatEnsembleConfigLine,
   parseEnsembleConfig,
@@ -108,6 +109,29 @@ describe('reconfig', () => {
       const end = await code(client.create('/after', null))
       return end === 'done' || end === 'NODE_EXISTS'
     })
+  })
+
+  test('a member that was down while its leader joined can answer that leader', async () => {
+    const ensemble = await three(4)
+    const client = clientOf(ensemble)
+    await founded(client)
+    await eventually('3 has the first configuration', () => ensemble.at(3).memberAddresses.length === 3)
+    await ensemble.down(3)
+    await ensemble.up(4, { joins: true })
+    await eventually('4 replaces 2', async () => {
+      await code(client.reconfig({ joining: rowOf(ensemble, 4) }))
+      await code(client.reconfig({ leaving: '2' }))
+      return `${await configAt(client)}` === '1 participant,3 participant,4 participant'
+    })
+    await ensemble.down(2)
+    // Only 4 stands for election from now on.
+    const patient = { electionTicksMin: 100_000, electionTicksMax: 200_000 }
+    await ensemble.down(1)
+    await ensemble.up(1, { raftLimits: patient })
+    expect(await ensemble.leader()).toBe(4)
+    await ensemble.up(3, { members: ensemble.members.slice(0, 3), raftLimits: patient })
+    await eventually('3 catches up', () => whyCoordinatorNotSynced(ensemble.at(3).status()) === null)
+    expect(ensemble.at(3).memberAddresses).toEqual(ensemble.at(4).memberAddresses)
   })
 
   test('of a cluster with an identity only who shows it may ask, also at this machine', async () => {
