@@ -127,6 +127,8 @@ export interface DataServerOptions {
   readonly onHealth?: (report: HealthReport) => boolean
   /** Whether the coordinators are connected, and have stored the newest health report. Default: true. */
   readonly isHealthReported?: () => boolean
+  /** Whether the server refuses its clients while it is cut off. Default: true. */
+  readonly noticesCutOff?: boolean
   /**
    * Called at most once per replica and iteration, if the replica has readers that need the server's lease.
    * `isCaching` is true if one of them has asked for a delegation.

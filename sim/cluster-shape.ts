@@ -22,6 +22,8 @@ export interface SimClusterAndWorkloadSpec {
   readonly sessionTimeoutMs: number
   /** If set, servers keep a lease of this length also without readers. Absent: as in production. */
   readonly steadyLeaseMs?: number
+  /** If false, a server that is cut off goes on taking requests. Absent: as in production. */
+  readonly noticesCutOff?: boolean
   /** Range of a client's pause between an answer and its next request. */
   readonly thinkMs: readonly [number, number]
   /**

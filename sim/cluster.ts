@@ -319,6 +319,7 @@ export class SimCluster extends SimWorld {
       coordinators: this.coordinatorNames,
       sessionTimeoutMs,
       steadyLeaseMs: this.shape.steadyLeaseMs,
+      noticesCutOff: this.shape.noticesCutOff,
       durability,
       codec,
       ...(this.shape.sites && { site: datacenterOfProcess(this.shape.sites, process.name) }),

@@ -114,7 +114,7 @@ export class HealthMonitor {
     this.#watchLoop()
     this.#voteOnClock()
     this.#publish()
-    this.#watchCutOff(stepMs)
+    if (this.#server.options.noticesCutOff !== false) this.#watchCutOff(stepMs)
   }
 
   /** Fails the requests that wait while this server is cut off, so that their clients go elsewhere. */

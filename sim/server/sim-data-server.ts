@@ -68,6 +68,7 @@ interface SimDataServerOptions {
   readonly sessionTimeoutMs: number | null
   /** See `MembershipOptions.steadyLeaseMs`. */
   readonly steadyLeaseMs?: number | undefined
+  readonly noticesCutOff?: boolean | undefined
   /**
    * When the server syncs its log. Default: `sync`, before each acknowledgement. With other values, a crash
    * that loses unsynced writes may lose committed entries.
@@ -357,6 +358,7 @@ export class SimDataServer {
         onUnknownServer: (server) => this.#membership?.meet(server),
         onReport: (chain, report) => this.#membership?.report(chain, report),
         onHealth: (report) => this.#membership?.reportHealth(report) === true,
+        noticesCutOff: this.#options.noticesCutOff ?? true,
         isHealthReported: () => this.#membership?.isHealthReported === true,
         onStorageFailed: () => this.#membership?.abandon(),
       },

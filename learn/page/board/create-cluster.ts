@@ -79,6 +79,8 @@ function shapeOf(options: InteractiveSimulationOptions): Partial<SimClusterAndWo
     replication,
     sessionTimeoutMs,
     steadyLeaseMs: SLOW_MOTION_LEASE_MS,
+    // The page shows what keeps a removed server from answering. Its timeout for silence would hide that.
+    noticesCutOff: false,
     snapshotEntries,
     serversMax: servers + SPARES_MAX,
     thinkMs: [200, 1500],
