@@ -129,7 +129,17 @@ export class DamageTracker {
       found: this.#foundCount,
       repairs: this.#repairCount,
       lastRepair: this.#lastRepair,
-      aside: this.#server.ports.damage?.listAside() ?? [],
+      aside: this.#listAsideForStatus(),
+    }
+  }
+
+  /** A status must not end the server, for example while it has no file descriptor left. */
+  #listAsideForStatus(): DamageStatus['aside'] {
+    try {
+      return this.#server.ports.damage?.listAside() ?? []
+    } catch (error) {
+      if (!(error instanceof Error && 'syscall' in error)) throw error
+      return []
     }
   }
 
