@@ -86,6 +86,8 @@ export function answerCloneChallenges(
 export interface RefusedClone {
   readonly server: string
   readonly host: string
+  /** The `copyId` of the server that was running then. */
+  readonly original: string
   readonly atWallMs: number
 }
 
@@ -97,7 +99,7 @@ export async function readRefusedClones(client: CoordinatorClient): Promise<Refu
     const znode = await readIfThere(client, challengePath(server))
     const challenge = znode && challengeIn(znode.data)
     if (znode && challenge?.isAnswered)
-      clones.push({ server, host: challenge.host, atWallMs: znode.stat.mtime })
+      clones.push({ server, host: challenge.host, original: challenge.original, atWallMs: znode.stat.mtime })
   }
   return clones
 }

@@ -64,7 +64,10 @@ function rowsOf({ coordinators, servers, certificates, tree, nodes = [] }: Colle
   const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
     process: `coordinator ${nodeOf(client) ?? client}`,
-    state: nodeOf(client) === undefined ? state : state.replace(/: .*/, ''),
+    state:
+      nodeOf(client) === undefined
+        ? state
+        : state.replace(/: .*/, '').replace('observer', 'learner, no vote'),
     version,
     freeMiB,
     memoryMiB: null,

@@ -36,7 +36,12 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
     fetchEnsemble(target),
     findForeignAddresses(target),
   ])
-  const seen = await Promise.all(addresses.map((address) => lookAtCoordinator(address, tls)))
+  const seen = await Promise.all(
+    addresses.map(async (address, i) => ({
+      ...(await lookAtCoordinator(address, tls)),
+      isLearner: config?.rows[i]?.role === 'observer',
+    })),
+  )
   const coordinators = config === null ? seen : await discountForeignCoordinators(target, config, seen)
   const listeners = new Map([
     ...addresses.map((address) => [`coordinator ${formatAddress(address)}`, address] as const),

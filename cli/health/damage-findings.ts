@@ -47,7 +47,7 @@ export function describeRepairsAndScrubs({ chains, servers }: ReportedCluster): 
 }
 
 export function describeDamageMark(
-  { server, cluster }: DataServerStatus,
+  { server, cluster, storage }: DataServerStatus,
   { chain, reason }: DamageStatus['marks'][number],
   { chains, servers }: ReportedCluster,
 ): string {
@@ -62,6 +62,7 @@ export function describeDamageMark(
       members.some((member) => member.server === other && member.serving) &&
       !damage?.marks.some((mark) => mark.chain === chain),
   )
+  if (hasGoodMember && storage !== 'ok') return `${found}. Its disk has failed, so replace that server`
   return hasGoodMember
     ? `${found}. It is being rebuilt from another member: check its disk`
     : `${found}. No good member serves, so it cannot be rebuilt. Do not empty its directory: see ${GUIDE}`

@@ -20,6 +20,8 @@ export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
   /** The coordinator's version, or null if it does not report one. */
   readonly version: string | null
   readonly freeMiB: number | null
+  /** Whether the ensemble's configuration gives it no vote. A coordinator that is down cannot say that. */
+  readonly isLearner?: boolean
 }
 
 /** The collected state of all processes. */
@@ -39,7 +41,7 @@ export interface CollectedClusterState {
   /** The given addresses at which another cluster answers. Absent if there are none. */
   readonly foreignAddresses?: readonly string[]
   /** Settings and registrations. Absent if they could not be read from the coordinators. */
-  readonly tree?: Pick<ClusterMetadata, 'options' | 'servers'>
+  readonly tree?: Pick<ClusterMetadata, 'options' | 'servers' | 'drains'>
 }
 
 /**
@@ -61,14 +63,27 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...foreignAddresses,
     ...coordinators.flatMap(({ client, state }) => (state === FOREIGN_STATE ? client : [])),
   ]
-  // A node that is down is one problem. What follows from it is left out, unless only one copy remains.
+  const drained = drainedServersThatAreNeeded(findings)
+  // A node that is down or drained is one problem. What follows is left out, unless only one copy remains.
+  const absent = down.length + drained.length
   const isExplained = (chain: ReportedChain) =>
-    down.length > 0 && servingCount(chain) > 1 && servingCount(chain) + down.length >= (chain.wanted ?? 0)
+    absent > 0 && servingCount(chain) > 1 && servingCount(chain) + absent >= (chain.wanted ?? 0)
   const explained = new Set<string>(chains.filter(isExplained).map(({ chain }) => chain))
+  const cutOff = statusesOfAnsweringServers(servers).flatMap((status) => status.cutOff ?? [])
   return [
+    // Seen from a machine that is cut off, all others seem lost. A repair for that would split the cluster.
+    ...cutOff,
+    ...(cutOff.length > 0 && !coordinators.some(({ serves }) => serves)
+      ? ['the others may be well: check the network, and run `catenary health` on another machine']
+      : []),
     ...down.map(
       ({ name, host }) =>
-        `${name} at ${host} is down: start it. If it is lost for good: catenary node remove ${name}`,
+        `${name} at ${host} is down or cut off. If it is lost for good: catenary node remove ${name}`,
+    ),
+    ...drained.map((server) =>
+      findings.nodes?.some(({ name }) => name === server)
+        ? `${server} is drained: undo that by \`catenary chain add ${server}\`, or finish by \`catenary node remove ${server}\``
+        : `${server} is drained: undo that by \`catenary chain add ${server}\`, or start another server`,
     ),
     ...coordinatorProblems(findings, down),
     ...silentServers(findings, down),
@@ -80,7 +95,7 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ),
     ...cloneProblems(findings),
     ...clockProblems(findings),
-    ...listClusterAlarms(chains, servers),
+    ...listClusterAlarms(chains, servers).filter((alarm) => !cutOff.includes(alarm)),
     ...describeDamageProblems(findings, Date.now()),
     ...versionProblems(findings),
     ...chains.flatMap((chain) => chainProblems(chain, explained.has(chain.chain))),
@@ -104,16 +119,33 @@ function nodesThatAreDown({ nodes = [], servers, coordinators, tree }: Collected
   return nodes.filter((node) => !node.isRemoved && !answers(node))
 }
 
+/** Returns the running servers that only a drain keeps out of a chain that lacks members. */
+function drainedServersThatAreNeeded({ chains, tree, nodes = [] }: CollectedClusterState): string[] {
+  return (tree?.drains ?? []).filter(
+    (server) =>
+      tree?.servers.has(server) &&
+      !nodes.some(({ name, isRemoved }) => name === server && isRemoved) &&
+      chains.some((chain) => lacksMembers(chain) && !chain.members.some((one) => one.server === server)),
+  )
+}
+
 /** A refused clone has stopped, so nothing shows when it is gone. It is reported for this long. */
 const CLONE_REPORT_MS = 10 * 60_000
 
-const cloneProblems = ({ clones = [] }: CollectedClusterState): string[] =>
-  clones
-    .filter(({ atWallMs }) => Date.now() - atWallMs < CLONE_REPORT_MS)
+function cloneProblems({ clones = [], tree, nodes = [] }: CollectedClusterState): string[] {
+  // The server may since have moved to the clone's machine. The directory there is then the real one.
+  const hasMovedThere = ({ server, host, original }: RefusedClone) => {
+    const registered = tree?.servers.get(server)
+    const now = registered ?? nodes.find(({ name }) => name === server)
+    return now?.host === host && registered?.copyId !== original
+  }
+  return clones
+    .filter((clone) => Date.now() - clone.atWallMs < CLONE_REPORT_MS && !hasMovedThere(clone))
     .map(
       ({ server, host }) =>
         `a clone of ${server} at ${host} was refused in the last 10 minutes: empty its directory`,
     )
+}
 
 /** Reports the servers whose wall clock disagrees with most others. This machine's clock breaks a tie. */
 function clockProblems({ servers }: CollectedClusterState): string[] {
@@ -176,17 +208,23 @@ function coordinatorProblems(
   const silent = coordinators.filter(
     ({ answers, client }) => !answers && !down.some(({ coordinator }) => coordinator === client),
   )
-  const voters = coordinators.filter(({ state }) => state !== 'observer').length
+  const idle = nodes.filter((node) => !node.isRemoved && node.coordinator === null && !down.includes(node))
+  const voters = coordinators.filter(({ state, isLearner }) => !isLearner && state !== 'observer').length
   return [
     ...(coordinators.some(({ serves }) => serves)
       ? []
       : [
           'the coordinators have no leader: start most of them. If they are lost for good, `catenary coordinator recover --help`',
         ]),
-    // A single coordinator is not reported, because it is a choice, as for a trial.
-    ...(coordinators.length > 1 && voters < VOTERS_MIN
+    // A single coordinator is a choice, as for a trial, unless there are more nodes.
+    ...(coordinators.length + idle.length > 1 && voters < VOTERS_MIN
       ? [
           `the coordinators are not redundant: that takes ${VOTERS_MIN} with a vote, not ${voters}. Add a node or a coordinator`,
+          // A node whose coordinator was removed from the ensemble never runs one again.
+          ...(coordinators.length < VOTERS_MIN ? idle : []).map(
+            ({ name }) =>
+              `${name} runs no coordinator: if this lasts, remove that node, and join with an empty directory`,
+          ),
         ]
       : []),
     ...(coordinators.some(({ serves }) => serves) ? coordinators : [])
@@ -195,9 +233,10 @@ function coordinatorProblems(
         ({ client }) =>
           `${coordinatorText(nodes, client)} does not follow the leader: see its log and its network`,
       ),
-    ...silent.map(
-      ({ client, state }) =>
-        `${coordinatorText(nodes, client)} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``,
+    ...silent.map(({ client, state }) =>
+      nodeNameOfCoordinator(nodes, client) === undefined
+        ? `coordinator ${client} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``
+        : `${coordinatorText(nodes, client)} ${state.replace(/: .*/, '')}, although its node runs: see the node’s log, and restart it`,
     ),
     ...coordinators.flatMap(({ client, freeMiB }) =>
       freeMiB !== null && freeMiB < COORDINATOR_FREE_MIB_MIN

@@ -59,6 +59,13 @@ describe('health', () => {
   ])('names problem %#', (servers, text) => {
     expect(problemsOf(servers)[0]).toMatch(text)
   })
+
+  test('does not promise a rebuild on a disk that has failed', () => {
+    const servers = serversWith({}, { n2: MARKED }).map((one) =>
+      one.server === 'n2' && one.status ? { ...one, status: { ...one.status, storage: 'deleted' } } : one,
+    )
+    expect(problemsOf(servers)).toEqual([expect.stringContaining('replace that server')])
+  })
 })
 
 describe('catenary scrub', () => {

@@ -61,7 +61,7 @@ test('a server that was replaced is no problem', () => {
 
 test('the session timeout of each server is shown, and may differ from the setting', () => {
   const n2 = { server: 'n2', sessionTimeoutMs: 7000, followedTimeoutMs: 7000 } as ServerRegistration
-  const findings = seen(three, { tree: { options: CLUSTER, servers: new Map([['n2', n2]]) } })
+  const findings = seen(three, { tree: { options: CLUSTER, servers: new Map([['n2', n2]]), drains: [] } })
   expect(formatHealthReport(findings, [])).toMatch(/n2 .* 128 .* 7000/)
   expect(describeHealthProblems(findings)).toEqual([])
 })
@@ -86,6 +86,17 @@ test.each<[string, CollectedClusterState, RegExp]>([
     'a second coordinator that waits for the third',
     seen(three, { coordinators: [coordinator(), coordinator({ client: 'b:1', state: 'observer' })] }),
     /^the coordinators are not redundant: that takes 3 with a vote, not 1/,
+  ],
+  [
+    'a learner that is down',
+    seen(three, {
+      coordinators: [
+        coordinator(),
+        coordinator({ client: 'b:1', state: 'observer' }),
+        coordinator({ client: 'c:1', answers: false, serves: false, state: 'silent', isLearner: true }),
+      ],
+    }),
+    /takes 3 with a vote, not 1/,
   ],
   [
     'no leader',
@@ -164,9 +175,62 @@ test('a node that is down is one problem, in 100 columns', () => {
     },
   )
   const problems = describeHealthProblems(findings)
-  expect(problems).toEqual([expect.stringMatching(/^n3 at .* is down: .* catenary node remove n3$/)])
+  expect(problems).toEqual([expect.stringMatching(/^n3 at .* is down or cut off.* catenary node remove n3$/)])
   for (const line of formatHealthReport(findings, problems).split('\n'))
     expect(line.length).toBeLessThanOrEqual(100)
+})
+
+const treeWithN3 = (registration: object, drains: string[] = []) => ({
+  options: CLUSTER,
+  servers: new Map([['n3', registration as ServerRegistration]]),
+  drains,
+})
+const N3 = { name: 'n3', number: 3, host: 'old', coordinator: 'a:2181', isRemoved: false }
+
+test('a drained node is named as the cause of a short chain, and is otherwise no problem', () => {
+  const more = { tree: treeWithN3({}, ['n3']), nodes: [N3] }
+  const two = { epoch: 5, members: servingMembers('n1', 'n2') }
+  expect(describeHealthProblems(seen([answer('n1', {}, two), answer('n2', {}, two)], more))).toEqual([
+    'n3 is drained: undo that by `catenary chain add n3`, or finish by `catenary node remove n3`',
+  ])
+  const others = { epoch: 5, members: servingMembers('n1', 'n2', 'n4') }
+  expect(describeHealthProblems(seen([answer('n1', {}, others)], more))).toEqual([])
+})
+
+test('a single coordinator is a problem if other nodes run none', () => {
+  const nodes = [N3, { ...N3, name: 'n2', coordinator: null }]
+  expect(describeHealthProblems(seen(three, { nodes }))).toEqual([
+    expect.stringContaining('takes 3 with a vote, not 1'),
+    expect.stringMatching(/^n2 runs no coordinator/),
+  ])
+  expect(describeHealthProblems(seen(three, { nodes: [N3] }))).toEqual([])
+})
+
+test('the remedy for the silent coordinator of a running node is a restart of the node', () => {
+  const silent = coordinator({ answers: false, serves: false, state: 'does not answer: nothing in 2 s' })
+  const coordinators = [coordinator({ client: 'b:1' }), coordinator({ client: 'c:1' }), silent]
+  expect(describeHealthProblems(seen(three, { coordinators, nodes: [N3] }))).toEqual([
+    'coordinator n3 does not answer, although its node runs: see the node’s log, and restart it',
+  ])
+})
+
+test('on a machine that is cut off, that comes before any advice to recover', () => {
+  const cutOff = 'n1 is cut off: it hears nobody'
+  const problems = describeHealthProblems(
+    seen([answer('n1', { cutOff })], { coordinators: [coordinator({ serves: false })] }),
+  )
+  expect(problems.slice(0, 2)).toEqual([cutOff, expect.stringContaining('check the network')])
+  expect(problems.lastIndexOf(cutOff)).toBe(0)
+})
+
+test('a refused clone is not reported once the server has moved to its machine', () => {
+  const clones = [{ server: 'n3', host: 'new', original: 'first', atWallMs: Date.now() }]
+  const count = (more: Partial<CollectedClusterState>) =>
+    describeHealthProblems(seen(three, { clones, ...more })).length
+  expect(count({ tree: treeWithN3({ host: 'old', copyId: 'first' }) })).toBe(1)
+  expect(count({ tree: treeWithN3({ host: 'new', copyId: 'first' }) })).toBe(1) // both at one address
+  expect(count({ tree: treeWithN3({ host: 'new', copyId: 'second' }) })).toBe(0)
+  expect(count({ nodes: [{ ...N3, host: 'new' }] })).toBe(0) // while it restarts there
 })
 
 test('a clock that disagrees with the others is named, whatever the time is on this machine', () => {
