@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
+import type { ServerStatus } from '../../client/index.ts'
 import {
   clusterStatusToJson,
   collectReportedChains,
@@ -10,11 +11,15 @@ import {
   listClusterAlarms,
   newestChainStatusNotes,
 } from '../cluster/cluster-status.ts'
+import { readClusterNodes } from '../cluster/nodes.ts'
 import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption } from '../options/option-kinds.ts'
 import { printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
-import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 import { resolveClusterTarget } from '../target/target.ts'
 
@@ -71,7 +76,7 @@ async function watch(args: Arguments): Promise<void> {
 }
 
 async function statusText(args: Arguments, json: boolean): Promise<string> {
-  const servers = await fetchServerStatuses(resolveClusterTarget(args))
+  const servers = await withoutRemovedNodes(await fetchServerStatuses(resolveClusterTarget(args)), args)
   if (servers.every(({ error }) => error !== null)) process.exitCode = 1
   const chains = collectReportedChains(servers)
   if (json) return JSON.stringify(clusterStatusToJson(chains, servers))
@@ -82,4 +87,16 @@ async function statusText(args: Arguments, json: boolean): Promise<string> {
     ...servers.filter(({ error }) => error !== null).map(formatUnreachableServer),
     ...listClusterAlarms(chains, servers).map((alarm) => `! ${alarm}`),
   ].join('\n')
+}
+
+/** Servers remember every address until they restart. Only the coordinators know which nodes were removed. */
+async function withoutRemovedNodes(servers: readonly ServerStatus[], args: Arguments) {
+  const members = collectReportedChains(servers).flatMap((chain) => chain.members)
+  const mayBeRemoved = ({ server, error }: ServerStatus) =>
+    error !== null && !members.some((member) => member.server === server)
+  if (!servers.some(mayBeRemoved) || !servers.some(({ status }) => status?.hearsCoordinators)) return servers
+  // A user who is no admin may not read the nodes.
+  const nodes = await withDiscoveredCoordinatorSession(args, readClusterNodes).catch(() => [])
+  const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
+  return servers.filter((one) => !(mayBeRemoved(one) && removed.includes(one.server)))
 }

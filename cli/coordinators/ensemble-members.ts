@@ -47,8 +47,12 @@ export function parseEnsembleMembers(text: string, what: string): EnsembleMember
 export function parseCoordinatorNumber(text: string): number {
   const number = Number(/^(?:[A-Za-z0-9_-]+-)?(\d{1,3})$/.exec(text)?.[1] ?? 0)
   if (number >= 1 && number <= 127) return number
+  if (/^n\d+$/.test(text))
+    throw new UsageError(
+      `"${text}" is a node: \`catenary node remove ${text}\` retires it. For only its coordinator, give the number ${text.slice(1)}`,
+    )
   throw new UsageError(
-    `"${text}" names no coordinator: give its id, as in coordinator-4, or its number alone. For a node, see \`catenary node --help\``,
+    `"${text}" names no coordinator: give its id, as in coordinator-4, or its number alone`,
   )
 }
 

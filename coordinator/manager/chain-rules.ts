@@ -211,7 +211,7 @@ function drainMember(chain: ChainPlanningContext): ChainConfigChange | null {
   if (replaced || !draining.serving || isForced(draining))
     return proposeMemberLeave(chain, draining, 'is being drained')
   chain.wait(
-    `${server} is to be drained, and serves ${config.chain} until ${wanted} others do; --force does not wait for that`,
+    `${server} is to be drained, and serves ${config.chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`,
   )
   return null
 }

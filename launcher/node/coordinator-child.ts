@@ -65,6 +65,12 @@ export class CoordinatorChildProcess {
 
   #spawn(): void {
     const { program, logger, log } = this.#options
+    const loss = this.#directory.describeLostCoordinator()
+    if (loss !== null) {
+      logger.error(loss)
+      this.#restart = setTimeout(() => this.#spawn(), PAUSE_MS_MAX)
+      return
+    }
     const startedMs = performance.now()
     const child = spawn(
       process.execPath,

@@ -20,6 +20,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
+import { createDirectoryDurably } from '../../runtime/storage/wal/segments.ts'
 import type { CoordinatorChildProcess } from './coordinator-child.ts'
 import {
   chooseEnsembleReconcileAction,
@@ -137,6 +138,8 @@ export class EnsembleReconciler {
         return void (await client.reconfig({ joining, version }))
       }
       case 'start':
+        // A member without this directory refuses to start, also after a crash at this point.
+        createDirectoryDurably(directory.coordinatorPath, 0o700)
         directory.update({ coordinator: 'member' })
         return child.start()
       case 'promote': {

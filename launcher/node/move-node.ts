@@ -55,6 +55,9 @@ function stateAfterMove(
     throw new Error(
       `this directory belongs to ${serverIdForNode(number)}, for which --nodes has another address than --host and the ports`,
     )
+  const known = new Set([own.id, ...state.coordinators.map(({ id }) => id)])
+  if (nodes.length > 0 && !nodes.some((node) => known.has(coordinatorIdForNode(node.number))))
+    throw new Error(`--nodes names none of the nodes that this one knows: ${[...known].sort().join(', ')}`)
   const moves = state.coordinators.map((member) => ({
     // If the command is repeated, the ensemble still has the address from before the first time.
     from: state.movedCoordinators.find(({ from }) => from.id === member.id)?.from ?? member,

@@ -2,6 +2,7 @@
  * The data directory of a node. `node.json` is written last, so a directory without it belongs to no node
  * yet. The data server and the coordinator have ordinary data directories inside.
  */
+import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
@@ -61,6 +62,10 @@ const stateSchema = v.object({
   host: v.string(),
   ports: portsSchema,
   usesTls: v.boolean(),
+  /** `--bind` and `--bind-ports` of the last start, only to notice a change. */
+  binding: v.optional(v.string()),
+  /** The hash of the secret at the last start. */
+  secretHash: v.optional(v.string()),
   /**
    * `founding`: the coordinator creates the ensemble. `member`: the ensemble has had this node's coordinator
    * in its configuration. `removed`: an operator has removed it, and this node never runs one again.
@@ -123,6 +128,21 @@ export class NodeDirectory {
     return createJoinToken(readSecretFile(this.secretFile), { cluster, usesTls, address }, ttlMs)
   }
 
+  /** Returns null unless the directory of a coordinator that has been a member is missing. */
+  describeLostCoordinator(): string | null {
+    if (this.state.coordinator !== 'member' || existsSync(this.coordinatorPath)) return null
+    return (
+      `${this.coordinatorPath} is missing, and an empty coordinator would have forgotten its votes. Put it back. ` +
+      'If it is lost, retire this node by `catenary node remove`, and then join with an empty directory'
+    )
+  }
+
+  hashSecret(): string {
+    return createHash('sha256')
+      .update(`${readTrimmedFile(this.secretFile)} in node.json`)
+      .digest('hex')
+  }
+
   /** @throws if the directory has files that a new node must not be mixed with. */
   checkEmpty(): void {
     const names = this.#attempt(() => (existsSync(this.path) ? readdirSync(this.path) : []))
@@ -148,7 +168,7 @@ export class NodeDirectory {
     restrictToOwner(this.path) // if this fails, the files still have mode 0600
     writeFileAtomically(this.secretFile, `${secret}\n`)
     if (password !== undefined) writeFileAtomically(this.passwordFile, `${password}\n`)
-    this.#write(state)
+    this.#write({ ...state, secretHash: this.hashSecret() })
   }
 
   /** Changes `node.json` durably. */

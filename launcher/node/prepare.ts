@@ -4,6 +4,7 @@
  */
 
 import { randomBytes, randomUUID } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
 import { type Binding, checkBoundPorts } from '../../runtime/binding.ts'
@@ -134,7 +135,24 @@ function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string): void 
 }
 
 export const removedNodeText = ({ state, path }: NodeDirectory): string =>
-  `Node ${serverIdForNode(state.number ?? 0)} was removed from its cluster. To use this machine again, delete ${path}, and join with a new token`
+  `Node ${serverIdForNode(state.number ?? 0)} was removed from its cluster. To use this machine again, delete ${path}, and join with a token from one of the other nodes`
+
+/**
+ * A node with a wrong secret would run, but no other process would talk to it.
+ * @throws if the secret is missing, or has changed although the operator has not announced that.
+ */
+export function checkSecret(
+  directory: NodeDirectory,
+  { isChanging }: { readonly isChanging: boolean },
+): void {
+  if (!directory.hasNode || directory.state.isRemoved) return
+  const { secretFile, state } = directory
+  if (!existsSync(secretFile)) throw new Error(`${secretFile} is missing. Copy it from another node`)
+  if (isChanging || state.secretHash === undefined || state.secretHash === directory.hashSecret()) return
+  throw new Error(
+    `${secretFile} is not the secret that this node has used so far. Copy it from another node. If you are changing the secret of all nodes, give --former-secret-file`,
+  )
+}
 
 /** Returns the ports of the last start, with those that the options change. */
 export function portsAfterRestart(state: PersistedNodeState, options: NodeAddressOptions): NodePorts {
@@ -170,11 +188,19 @@ async function reopen(
         `${path} belongs to a node with --${name} ${before}, not ${now}. If the node has moved, run \`catenary node move\` once, with the new options. A new node needs an empty directory`,
       )
   readSecretFile(directory.secretFile)
+  const loss = directory.describeLostCoordinator()
+  if (loss !== null) throw new Error(loss)
   directory.lock()
-  if (state.movedFrom !== null) await checkNodeReachesItself({ ...options, ports, tls })
+  const binding = bindingText(options.binding)
+  // An ordinary restart does not depend on this check, because the network may not be up yet.
+  if (state.movedFrom !== null || binding !== (state.binding ?? binding))
+    await checkNodeReachesItself({ ...options, ports, tls })
   if (state.usesTls && tls === null) options.say('This node has used TLS before, and now runs without it.')
-  directory.update({ ports, usesTls: tls !== null })
+  directory.update({ ports, usesTls: tls !== null, binding, secretHash: directory.hashSecret() })
 }
+
+const bindingText = ({ host, ports }: Binding): string =>
+  [host ?? [], ...[...ports].map((pair) => pair.join(':')).sort()].flat().join(' ')
 
 export async function checkHost(host: string, option = '--host'): Promise<void> {
   const kind = /^([\w.-]+|[\dA-Fa-f:.]+)$/.test(host) ? await classifyHost(host) : 'unknown'
@@ -194,13 +220,14 @@ async function newPorts({ ports: given }: NodeAddressOptions): Promise<NodePorts
   return ports
 }
 
-const newState = ({ host, ports, tls }: NodeListeners) =>
+const newState = ({ host, ports, binding, tls }: NodeListeners) =>
   ({
     format: DIRECTORY_FORMAT_VERSION,
     id: randomUUID(),
     host,
     ports,
     usesTls: tls !== null,
+    binding: bindingText(binding),
     isNew: true,
     isRemoved: false,
     movedCoordinators: [],

@@ -84,7 +84,7 @@ function waitsFor(status: DataServerStatus): string | null {
 }
 
 /** Counts only the copies and coordinators of nodes that are registered, because the others may be dead. */
-function redundancyText(
+export function redundancyText(
   { configurations, cluster }: DataServerStatus,
   { rows, roster }: NonNullable<EnsembleReconciler['seen']>,
   registered: readonly string[],
@@ -101,7 +101,11 @@ function redundancyText(
   const size = Math.max(ENSEMBLE_SIZE, voters.length)
   if (copies >= Math.max(2, wanted) && live.length === size)
     return `Cluster: ${copies} copies of the data, ${size} voting coordinators. Any one node may fail.`
-  return `Cluster: ${copies} of ${wanted} copies of the data, ${live.length} of ${size} voting coordinators. Not redundant: it needs three running nodes.`
+  const advice =
+    registered.length < ENSEMBLE_SIZE
+      ? 'it needs three running nodes'
+      : 'if this lasts, see `catenary health`'
+  return `Cluster: ${copies} of ${wanted} copies of the data, ${live.length} of ${size} voting coordinators. Not redundant: ${advice}.`
 }
 
 /** The text of a node's first start. Only the first node has the password, and shows it only here. */

@@ -24,7 +24,7 @@ import { classifyHost } from './dial-back.ts'
 import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_HTTP_PATH } from './join-messages.ts'
 import { NodeDirectory, readTrimmedFile } from './node-directory.ts'
-import { type NodeSetupOptions, prepareNodeDirectory, removedNodeText } from './prepare.ts'
+import { checkSecret, type NodeSetupOptions, prepareNodeDirectory, removedNodeText } from './prepare.ts'
 import { refuseIfClone, refuseIfClusterHasOtherCopy } from './refuse-clone.ts'
 import { INITIAL_ADMIN_USER_NAME, NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
 import { addToRoster, serverIdForNode } from './roster.ts'
@@ -52,6 +52,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
   const tls = ProcessTlsCertificates.of(options.tls, logger)
   const directory = new NodeDirectory(options.dataPath)
+  checkSecret(directory, { isChanging: options.formerSecretFile !== null })
   await refuseIfClone(directory, { host }, tls)
   await prepareNodeDirectory(directory, options, tls)
 
@@ -162,9 +163,11 @@ function coordinatorSourceOf(directory: NodeDirectory, { logger }: NodeOptions):
 }
 
 function waitingText({ state }: NodeDirectory): string {
-  const text = `Not ready yet: waiting for the coordinators ${coordinatorClientAddresses(state.coordinators).join(', ')}.`
+  const addresses = coordinatorClientAddresses(state.coordinators)
+  const names = state.coordinators.map(({ id }, i) => `${id} at ${addresses[i]}`)
+  const text = `Not ready yet: waiting for the coordinators ${names.join(', ')}.`
   if (state.movedFrom === null) return text
-  return `${text} If several nodes have moved, or the others are no majority, every node needs \`catenary node move --nodes\`.`
+  return `${text} If one of these addresses is outdated, stop all nodes, and run \`catenary node move\` on each, with all new addresses in --nodes.`
 }
 
 /**

@@ -145,7 +145,7 @@ test('what cannot be understood ends with status 2 and says what would be', asyn
     [['get', 'k', '--read-policy', 'random'], /Choices: "spread"/],
     [['get', 'a', 'b', '--raw'], /name one key/],
     [['scan', '--prefix', 'a', '--prefix', 'b'], /--prefix is given 2 times/],
-    [['coordinator', 'remove', 'n1'], /^"n1" names no coordinator/],
+    [['coordinator', 'remove', 'n1'], /^"n1" is a node: `catenary node remove n1`/],
     [['incr', 'k', 'help'], /"help": use a whole number/],
     [['znode'], /Which of ls, tree, get/],
     [['compare', '--list', '--rounds=2'], /--rounds does nothing beside --list/],

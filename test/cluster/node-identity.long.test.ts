@@ -1,13 +1,14 @@
 /** Machines are replaced and lose their disks, and their addresses change hands. */
 
-import { copyFileSync, cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
-import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 import {
   addressOf,
@@ -66,7 +67,7 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   await b.end('SIGKILL')
   await expect
     .poll(() => problemsAt('c'))
-    .toEqual(['! n2 at 127.0.0.2 is down: start it. If it is lost for good: catenary node remove n2'])
+    .toEqual(['! n2 at 127.0.0.2 is down or cut off. If it is lost for good: catenary node remove n2'])
   expect((await command('node remove n3', ['c'])).output).toContain('which is no majority')
   expect(await command('node remove n2', ['c'])).toMatchObject({ status: 0 })
   await joined('e', 'd', '127.0.0.5')
@@ -197,9 +198,75 @@ test('a spare without a coordinator is reported when it is dead, until it is rem
   await (await joined('d', 'a')).end('SIGKILL')
   await expect
     .poll(() => problemsAt('a'))
-    .toEqual(['! n4 at 127.0.0.1 is down: start it. If it is lost for good: catenary node remove n4'])
+    .toEqual(['! n4 at 127.0.0.1 is down or cut off. If it is lost for good: catenary node remove n4'])
+  expect((await command('status', ['a'])).output).toContain('n4 does not answer')
   expect(await command('node remove n4', ['a'])).toMatchObject({ status: 0 })
   await untilHealthy('a')
+  expect((await command('status', ['a'])).output).not.toContain('n4')
+  const undo = await command('chain add n4 --no-wait', ['a'])
+  expect(undo).toEqual({ status: 1, output: expect.stringContaining('n4 was removed for good') })
+  expect((await command('chain add n9', ['a'])).output).toContain('start it with catenary node;')
+})
+
+test('node remove leaves one copy only with --yes', async () => {
+  await found('a')
+  const b = await joined('b', 'a')
+  await b.says('2 of 3 copies')
+  await expect.poll(async () => (await command('health', ['a'])).output).toMatch(/n2 .* learner, no vote/)
+  const unconfirmed = await command('node remove n2', ['a'])
+  expect(unconfirmed).toEqual({ status: 1, output: expect.stringContaining('with --yes') })
+  expect(unconfirmed.output).not.toContain('drained')
+  const done = await command('node remove n2 --yes', ['a'])
+  expect(done).toEqual({ status: 0, output: expect.stringContaining('not redundant') })
+  await b.status
+  await refused(new Run(['node', 'token', '--data', directory('b').path]), 'n2 was removed')
+})
+
+test('node remove says that it is half done if it fails after the drain, and so does health', async () => {
+  await found('a')
+  await joined('b', 'a')
+  const c = await joined('c', 'a')
+  await c.says(REDUNDANT)
+  // A spare that is registered, but never takes over, makes the command wait.
+  await withTemporarySession(sessionAt('a'), async (client) => {
+    const { data } = await client.getData(serverRegistrationPath('n3'))
+    const spare = { ...JSON.parse(new TextDecoder().decode(data)), server: 's4', port: 1 }
+    await client.create(serverRegistrationPath('s4'), JSON.stringify(spare))
+  })
+  const removal = command('node remove n2', ['a'])
+  await expect.poll(async () => (await command('status', ['a'])).output).toContain('n2 is to be drained')
+  await c.end('SIGKILL')
+  await command('chain drain n2 --force', ['a'])
+  const output = expect.stringMatching(/no majority.*\nn2 is drained, but not removed yet/)
+  expect(await removal).toEqual({ status: 1, output })
+  await expect.poll(() => problemsAt('a')).toContainEqual(expect.stringContaining('! n2 is drained'))
+})
+
+test('a restart is refused without the coordinator’s directory, or with a wrong binding or secret', async () => {
+  await (await found('a')).end('SIGTERM')
+  const { coordinatorPath, state } = directory('a')
+  renameSync(coordinatorPath, `${coordinatorPath}.away`)
+  await refused(node('a'), 'would have forgotten its votes')
+  renameSync(`${coordinatorPath}.away`, coordinatorPath)
+  const [otherPort] = await findFreePorts(1)
+  await refused(node('a', { 'bind-ports': `${state.ports.port}:${otherPort}` }), 'cannot reach itself')
+
+  const [{ secretFile }, former] = [directory('a'), join(root, 'a', 'former.secret')]
+  renameSync(secretFile, former)
+  await refused(node('a'), 'is missing. Copy it from another node')
+  writeFileSync(secretFile, 'another secret, which is long enough to be one', { mode: 0o600 })
+  await refused(node('a'), 'is not the secret that this node has used')
+  const changing = node('a', { 'former-secret-file': former })
+  await changing.says('is ready')
+  await changing.end('SIGTERM')
+  const a = node('a')
+  await a.says('is ready')
+
+  // A running node does not start its coordinator empty either.
+  const { pid } = JSON.parse(readFileSync(join(coordinatorPath, 'lock'), 'utf8'))
+  renameSync(coordinatorPath, `${coordinatorPath}.away`)
+  process.kill(pid, 'SIGKILL')
+  await a.says('would have forgotten its votes')
 })
 
 test('a separately started server and manager skip a foreign coordinator while their own is down', async () => {

@@ -123,6 +123,11 @@ test('all nodes move at once after a kill, although one comes late and the other
   await (await clientOf(['a'])).put('first', '1')
   await Promise.all(runs.map((run) => run.end('SIGKILL')))
   await refused(move('a', { host: after('b'), nodes: ALL }), 'this directory belongs to n1')
+  await refused(move('a', { host: after('a'), nodes: 'n7=127.0.1.7' }), 'that this one knows: n1, n2, n3')
+  const incomplete = move('a', { host: after('a'), nodes: `n2=${after('b')}` })
+  expect(await incomplete.status).toBe(0)
+  expect(incomplete.output).toContain(`does not name n3, so this node still looks for it at ${before('c')}`)
+  expect(incomplete.output).toContain('delete the old one')
   await Promise.all(NAMES.map((name) => moved(name, { host: after(name), nodes: ALL })))
   const start = (name: string) => node(name, { host: after(name) })
 

@@ -1,5 +1,5 @@
 /** `catenary node` with real processes, on loopback and free ports. */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
@@ -15,6 +15,7 @@ import {
   init,
   node,
   REDUNDANT,
+  Run,
   refused,
   rolesAt,
   root,
@@ -98,6 +99,19 @@ test('a node that is refused changes nothing, on either side', async () => {
   // This is what a node finds that has crashed just after it has entered itself into the roster.
   directory('b').update({ number: null, coordinator: 'none' })
   await node('b', { join: expired }).says('Node n2 is ready')
+})
+
+test('the command of the systemd unit founds nothing in an empty directory', async () => {
+  const unit = readFileSync(join(import.meta.dirname, '../../deploy/systemd/catenary.service'), 'utf8')
+  const [start = '', ...others] = unit.match(/^Exec.*/gm) ?? []
+  expect(others).toEqual([])
+  const words = start.split('/dist/cli/main.js ')[1]?.split(' ') ?? []
+  const data = join(root, 'empty')
+  mkdirSync(data) // systemd creates the StateDirectory
+  const args = words.map((word) => (word === '/var/lib/catenary' ? data : word))
+  expect(args).toContain(data)
+  await refused(new Run(args, 'export CATENARY_HOST=127.0.0.1'), 'no token was given')
+  expect(files('empty')).toEqual([])
 })
 
 test('a learner gets no vote while another is dead, and a killed coordinator is started again', async () => {

@@ -13,6 +13,7 @@ import {
   underReplicatedChainNames,
 } from '../../cluster/cluster-tree.ts'
 import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
+import { readClusterNodes } from '../../cluster/nodes.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import { nullIfNoNode } from '../../coordinators/znodes.ts'
@@ -45,6 +46,12 @@ export const chainAddCommand = defineCommand({
     const { ids: servers, wait } = args
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
       const tree = await readClusterMetadata(client)
+      const nodes = await readClusterNodes(client).catch(() => []) // Apache ZooKeeper may list no members
+      const removed = nodes.find(({ name, isRemoved }) => isRemoved && servers.includes(name))
+      if (removed !== undefined)
+        throw new Error(
+          `${removed.name} was removed for good. To use its machine again, join with an empty directory and a new token`,
+        )
       const unknown: string[] = []
       for (const server of servers) {
         const wasDrained = (await nullIfNoNode(client.delete(drainOrderPath(server)))) !== null
@@ -59,8 +66,9 @@ export const chainAddCommand = defineCommand({
         if (!tree.servers.has(server) && !wasDrained && !isOnProbation) unknown.push(server)
       }
       if (unknown.length > 0) {
+        const how = nodes.length > 0 ? 'catenary node' : `catenary server --id ${unknown[0]} --data DIRECTORY`
         throw new Error(
-          `${unknown.join(', ')} not running (${describeRegisteredServers(tree)}): start it with catenary server --id ${unknown[0]} --data DIRECTORY; the manager then adds it by itself`,
+          `${unknown.join(', ')} not running (${describeRegisteredServers(tree)}): start it with ${how}; the manager then adds it by itself`,
         )
       }
       if (!wait) return

@@ -129,7 +129,7 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   const { member, left, znodes } = founded
   const client = parseMemberAddresses(member)?.client
   printToStdout(
-    `${id} is an ensemble of its own now, with ${znodes} znodes. Start it as before; \`catenary coordinator add\` lets it grow again${client ? `, by --coordinator ${formatAddress(client)}` : ''}`,
+    `${id} is an ensemble of its own now, with ${znodes} znodes. Start it as before. It grows again as nodes join, or by \`catenary coordinator add\`${client ? ` with --coordinator ${formatAddress(client)}` : ''}`,
   )
   if (left.length > 0)
     printToStdout(

@@ -37,10 +37,14 @@ export const listNodesCommand = defineCommand({
     }),
 })
 
-function describeServer(tree: ClusterMetadata, server: string): string {
-  if (!tree.servers.has(server)) return 'down'
+export function describeServer(tree: ClusterMetadata, server: string): string {
+  const incarnation = tree.servers.get(server)?.incarnation
+  if (incarnation === undefined) return 'down'
   const chains = chainsWithServer(tree, server)
   if (chains.length === 0) return tree.drains.includes(server) ? 'drained' : 'spare'
+  const memberships = chains.flatMap(({ members }) => members.filter((one) => one.server === server))
+  // A chain that is down still lists the member as it was before its restart.
+  if (memberships.some((one) => one.incarnation !== incarnation)) return 'restarted, not serving yet'
   const serves = chains.filter(({ members }) => members.some((one) => one.server === server && one.serving))
   const count = serves.length === 1 ? serves[0]?.chain : `${serves.length} chains`
   if (serves.length === chains.length) return `serves ${count}`

@@ -43,8 +43,15 @@ export const moveNodeCommand = defineCommand({
         printToStdout(
           `This node knows no coordinator on ${serverIdForNode(number)}, so it does not need that address.`,
         )
+    const named = [own ?? 0, ...nodes.map(({ number }) => number)].map(coordinatorIdForNode)
+    for (const { id, host } of nodes.length === 0 ? [] : coordinators)
+      if (!named.includes(id))
+        printToStdout(`--nodes does not name ${id}, so this node still looks for it at ${host}.`)
     printToStdout(
       `${own === null ? 'This node' : serverIdForNode(own)} now has the address ${address.host}. Start it with that --host.`,
+    )
+    printToStdout(
+      'If this directory is a copy, delete the old one: old directories can form a second cluster.',
     )
   },
 })

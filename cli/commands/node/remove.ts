@@ -1,4 +1,5 @@
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { ENSEMBLE_SIZE } from '../../../launcher/node/ensemble-step.ts'
 import { markRemovedInRoster } from '../../../launcher/node/roster.ts'
 import { retryOnSessionLossOrMissingZnode } from '../../../launcher/node/sessions.ts'
 import { lastMembersOf, servingMembers } from '../../../protocol/chain-config.ts'
@@ -10,8 +11,9 @@ import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import { ensembleClientAddresses, readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
 import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
-import { probeCoordinators } from '../../coordinators/member-states.ts'
+import { type CoordinatorProbeResult, probeCoordinators } from '../../coordinators/member-states.ts'
 import { requiredStringOption } from '../../options/option-kinds.ts'
+import { confirmWeakerDurabilityOption } from '../../options/weaker-durability.ts'
 import { printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
@@ -24,26 +26,42 @@ export const removeNodeCommand = defineCommand({
   command: 'remove <node>',
   describe: 'Retire a machine for good, dead or alive: its copy of the data, and its coordinator',
   positionals: { node: requiredStringOption('Name of the node, such as n1') },
-  options: coordinatorConnectionOptions,
+  options: { ...confirmWeakerDurabilityOption, ...coordinatorConnectionOptions },
   examples: { '$0 node remove n1': 'a running n1 then stops by itself' },
   epilogue: [
-    'It refuses to remove the last copy of any data, or to leave the coordinators without a majority.',
+    'It refuses to remove the last copy of any data, or to leave the coordinators without a majority. To leave only one copy, it needs --yes.',
     'If there is a spare, a running node stays until the spare has its data. If the command is interrupted, repeat it.',
   ].join(' '),
-  handler: (args) =>
-    withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client, target) => {
+  handler: async (args) => {
+    const removal: Removal = { name: args.node, yes: args.yes, hasBegun: false }
+    const remaining = await withDiscoveredCoordinatorSession({ ...args, endless: true }, (client, target) =>
       // The session may be at the coordinator that leaves. Every step can be repeated.
-      const remaining = await retryOnSessionLossOrMissingZnode(() => remove(client, args.node, target))
-      printToStdout(`${args.node} is removed. The cluster has the nodes ${remaining.join(', ')}.`)
-    }),
+      retryOnSessionLossOrMissingZnode(() => remove(client, removal, target)),
+    ).catch((cause: Error) => {
+      throw removal.hasBegun ? new Error(`${cause.message}\n${halfDoneText(args.node)}`, { cause }) : cause
+    })
+    printToStdout(`${args.node} is removed. The cluster has the nodes ${remaining.join(', ')}.`)
+    if (remaining.length < ENSEMBLE_SIZE) printToStdout('It is not redundant until it has three nodes.')
+  },
 })
+
+interface Removal {
+  readonly name: string
+  readonly yes: boolean
+  /** Whether the order to drain the node has been written. */
+  hasBegun: boolean
+}
+
+const halfDoneText = (name: string) =>
+  `${name} is drained, but not removed yet: repeat the command, or undo it by \`catenary chain add ${name}\``
 
 /** Returns the names of the nodes that remain. */
 async function remove(
   client: CoordinatorClient,
-  name: string,
+  removal: Removal,
   target: DiscoveredClusterTarget,
 ): Promise<string[]> {
+  const { name } = removal
   const nodes = await readClusterNodes(client)
   const remaining = nodes.flatMap((one) => (one.isRemoved || one.name === name ? [] : one.name))
   const node = nodes.find((one) => one.name === name)
@@ -51,12 +69,16 @@ async function remove(
   const tree = await readClusterMetadata(client)
   checkOtherCopies(tree, name)
   await checkRemainingMajority(client, node, target)
+  if (!removal.yes && leavesOneCopy(tree, name))
+    throw new Error(
+      `without ${name}, the data would have only one copy. Add a node first, or repeat the command with --yes`,
+    )
 
   // The order stays for ever. So the server joins no chain if it returns, before it has learnt of its
   // removal.
   await submitDrainOrder(client, name, hasReplacement(tree, name) ? 'once-replaced' : 'at-once')
-  const ifInterrupted = `${name} is not removed yet: repeat the command, or undo it by \`catenary chain add ${name}\``
-  await waitForClusterState(client, (now) => describeChainsLeftToDrain(now, name), ifInterrupted)
+  removal.hasBegun = true
+  await waitForClusterState(client, (now) => describeChainsLeftToDrain(now, name), halfDoneText(name))
 
   // The drain may have taken long, so look again.
   const drained = (await readClusterNodes(client)).find((one) => one.name === name) ?? node
@@ -77,7 +99,7 @@ function checkOtherCopies({ chains, servers }: ClusterMetadata, name: string): v
   }
 }
 
-/** @throws if too few of the other voters answer. */
+/** @throws if too few of the other voters work. */
 async function checkRemainingMajority(
   client: CoordinatorClient,
   { name, number, coordinator }: ClusterNode,
@@ -87,20 +109,34 @@ async function checkRemainingMajority(
   const config = await readEnsembleConfig(client)
   const rows = config.rows.filter((row) => row.role === 'participant' && row.number !== number)
   const seen = await probeCoordinators(ensembleClientAddresses({ ...config, rows }), target.tls)
-  const running = (await discountForeignCoordinators(target, config, seen)).filter(
-    ({ answers }) => answers,
-  ).length
-  if (running > rows.length / 2) return
+  requireMajority(name, await discountForeignCoordinators(target, config, seen))
+}
+
+/** @throws unless most of the other voters follow a leader. One that only answers cannot confirm anything. */
+export function requireMajority(name: string, others: readonly CoordinatorProbeResult[]): void {
+  const working = others.filter(({ serves }) => serves).length
+  if (working > others.length / 2) return
   const advice =
-    rows.length === 0 ? 'add nodes until there are three' : 'start or remove the nodes that are down'
+    others.length === 0
+      ? 'add nodes until there are three'
+      : 'repair or remove the nodes that `catenary health` names'
   throw new Error(
-    `without ${name}, ${running} of ${rows.length} voting coordinators would run, which is no majority. First ${advice}`,
+    `without ${name}, ${working} of ${others.length} voting coordinators would work, which is no majority. First ${advice}`,
   )
 }
 
+const otherUsableServers = ({ servers, drains }: ClusterMetadata, name: string): string[] =>
+  [...servers.keys()].filter((id) => id !== name && !drains.includes(id))
+
+/** Whether this server runs, and holds one of two copies that no other server can take over. */
+const leavesOneCopy = (tree: ClusterMetadata, name: string): boolean =>
+  tree.servers.has(name) &&
+  otherUsableServers(tree, name).length < 2 &&
+  chainsWithServer(tree, name).some(({ chain }) => desiredChainLength(tree.options, chain) > 1)
+
 /** Whether enough other servers run to give each of this server's chains all its members. */
 function hasReplacement(tree: ClusterMetadata, name: string): boolean {
-  const others = [...tree.servers.keys()].filter((id) => id !== name && !tree.drains.includes(id))
+  const others = otherUsableServers(tree, name)
   return chainsWithServer(tree, name).every(
     ({ chain }) => others.length >= desiredChainLength(tree.options, chain),
   )

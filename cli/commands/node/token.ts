@@ -1,4 +1,5 @@
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
+import { removedNodeText } from '../../../launcher/node/prepare.ts'
 import { defineCommand } from '../../command.ts'
 import { requiredStringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { parseDurationMs } from '../../options/parse-values.ts'
@@ -15,5 +16,10 @@ export const nodeTokenCommand = defineCommand({
     '$0 node token --data ./data': 'a token for any number of nodes, for an hour',
   },
   epilogue: 'Until it expires, whoever has the token can get the cluster’s secret. It cannot be revoked.',
-  handler: (args) => printToStdout(new NodeDirectory(args.data).token(parseDurationMs(args.ttl, '--ttl'))),
+  handler: (args) => {
+    const ttlMs = parseDurationMs(args.ttl, '--ttl')
+    const directory = new NodeDirectory(args.data)
+    if (directory.state.isRemoved) throw new Error(removedNodeText(directory))
+    printToStdout(directory.token(ttlMs))
+  },
 })

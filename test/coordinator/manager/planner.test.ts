@@ -376,7 +376,7 @@ describe('leaving', () => {
     const drains = ['n2']
     expect(next({ servers, drains, chain: config(5, 'n1 n2 n3') })).toBe('join: n1 n2 n3 +n4')
     expect(next({ servers, drains, chain: config(6, 'n1 n2 n3', 'n4') })).toMatch(
-      /n2 is to be drained, and serves c0 until 3 others do/,
+      /n2 is to be drained, and serves c0 until 3 others do; `catenary chain drain --force`/,
     )
     expect(next({ servers, drains, chain: config(8, 'n1 n2 n3 n4') })).toBe('leave: n1 n2- n3 n4')
     const leaving = config(9, 'n1 n2- n3 n4')

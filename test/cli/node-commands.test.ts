@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest'
+import type { ClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
+import { describeServer } from '../../cli/commands/node/list.ts'
+import { requireMajority } from '../../cli/commands/node/remove.ts'
+import { redundancyText } from '../../launcher/node/reporter.ts'
+import { CLUSTER } from '../support/cluster-options.ts'
+import { statusOfServer } from '../support/statuses.ts'
+
+test('node remove does not count a coordinator that answers, but follows no leader', () => {
+  const voter = (serves: boolean) => ({ client: 'a:1', answers: true, serves, state: '' })
+  expect(() => requireMajority('n3', [voter(true), voter(true)])).not.toThrow()
+  expect(() => requireMajority('n3', [voter(true), voter(false)])).toThrow('1 of 2 voting coordinators')
+})
+
+test('node list does not say that a restarted server serves a chain that has not taken it back', () => {
+  const config = { chain: 'c0', members: [{ server: 'n1', incarnation: 1, serving: true }], joining: null }
+  const treeWith = (incarnation: number) =>
+    ({ servers: new Map([['n1', { incarnation }]]), chains: [{ config }] }) as unknown as ClusterMetadata
+  expect(describeServer(treeWith(1), 'n1')).toBe('serves c0')
+  expect(describeServer(treeWith(2), 'n1')).toBe('restarted, not serving yet')
+})
+
+test('a node asks for three running nodes only if fewer run', () => {
+  const text = (...registered: string[]) =>
+    redundancyText(statusOfServer('n1', { cluster: CLUSTER }), { rows: [], roster: [] }, registered)
+  expect(text('n1', 'n2')).toContain('it needs three running nodes')
+  expect(text('n1', 'n2', 'n3')).toContain('see `catenary health`')
+})
