@@ -2,10 +2,12 @@
  * Gives a stopped node new addresses (docs/architecture/nodes.md). That is one atomic write of `node.json`.
  * The cluster learns of the move when the node starts.
  */
+
 import { randomUUID } from 'node:crypto'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
+import { classifyHost } from './dial-back.ts'
 import { coordinatorOfNode, isSameCoordinator } from './ensemble-step.ts'
 import type { NodeDirectory, PersistedNodeState } from './node-directory.ts'
 import { checkHost, type NodeAddressOptions, portsAfterRestart, removedNodeText } from './prepare.ts'
@@ -33,7 +35,13 @@ export async function moveNode(
   if (directory.state.usesTls && tls === null)
     throw new Error('this node uses TLS: give --tls-cert, --tls-key and --tls-ca, as for its start')
   for (const one of [options, ...nodes]) await checkHost(one.host, one === options ? '--host' : '--nodes')
-  stateAfterMove(directory.state, options) // report a mistake before the checks that take seconds
+  // Report a mistake before the checks that take seconds.
+  const { coordinators = [] } = stateAfterMove(directory.state, options)
+  const kinds = await Promise.all(coordinators.map((member) => classifyHost(member.host)))
+  if ((await classifyHost(host)) === 'loopback' && kinds.includes('network'))
+    throw new Error(
+      `--host ${host} is a loopback address, at which the other machines cannot reach this node. If they move, too, name them in --nodes`,
+    )
   await refuseIfClone(directory, { host, isMoving: true }, tls)
   directory.lock()
   directory.update(stateAfterMove(directory.state, options))

@@ -124,6 +124,7 @@ test('all nodes move at once after a kill, although one comes late and the other
   await Promise.all(runs.map((run) => run.end('SIGKILL')))
   await refused(move('a', { host: after('b'), nodes: ALL }), 'this directory belongs to n1')
   await refused(move('a', { host: after('a'), nodes: 'n7=127.0.1.7' }), 'that this one knows: n1, n2, n3')
+  await refused(move('a', { host: after('a'), nodes: 'n2=192.0.2.2' }), 'is a loopback address')
   const incomplete = move('a', { host: after('a'), nodes: `n2=${after('b')}` })
   expect(await incomplete.status).toBe(0)
   expect(incomplete.output).toContain(`does not name n3, so this node still looks for it at ${before('c')}`)
