@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
 import type { Client } from '../../client/index.ts'
+import { userZnodePath } from '../../runtime/cluster-znodes.ts'
 import { parseJsonBlock, type SavedZnode, savedZnodesSchema } from '../../server/backup/format.ts'
 import { countBackupKeys, readAndVerifyBackup } from '../backup/backup-file.ts'
 import { restoreBackup } from '../backup/restore-backup.ts'
@@ -75,8 +76,17 @@ async function restoreTree(args: Arguments): Promise<void> {
       if (block.type === 'znodes') znodes.push(...parseJsonBlock(savedZnodesSchema, block))
     },
   })
-  const restored = await withDiscoveredCoordinatorSession({ ...args, endless: true }, (client) =>
-    restoreZnodes(client, znodes, args.overwrite),
+  const restored = await withDiscoveredCoordinatorSession(
+    { ...args, endless: true },
+    (client, { ticket }) => {
+      // Replacing the user who is logged in would end this session, and may lock the operator out.
+      const others = znodes.filter(({ path }) => ticket === null || path !== userZnodePath(ticket.user))
+      if (args.overwrite && others.length < znodes.length)
+        printToStderr(
+          `the user ${ticket?.user} runs this command, and so keeps the present password and grants`,
+        )
+      return restoreZnodes(client, others, args.overwrite)
+    },
   )
   const { created, replaced, kept, refused } = restored
   printToStderr(

@@ -1,8 +1,12 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
+import { addressOf, command, directory, found, Run, root, useNodes } from '../support/nodes.ts'
+
+useNodes()
 
 const SHAPE = {
   coordinators: 1,
@@ -28,15 +32,15 @@ test(
         expect(ended, ended.stderr).toMatchObject({ status: 0 })
         return ended
       }
-      const directory = cluster.options.directory
-      const passwordFile = join(directory, 'ann.password')
-      const file = join(directory, 'monday.backup')
+      const folder = cluster.options.directory
+      const passwordFile = join(folder, 'ann.password')
+      const file = join(folder, 'monday.backup')
       writeFileSync(passwordFile, 'geheim\n', { mode: 0o600 })
       await run('user', 'add', 'ann', 'write:users/', '--password-file', passwordFile)
       await run('backup', 'take', file)
 
       await cluster.wipe('coordinator-1')
-      const lost = await run('backup', 'take', join(directory, 'lost.backup'))
+      const lost = await run('backup', 'take', join(folder, 'lost.backup'))
       expect(lost.stderr).toContain('users and znodes are left out')
       cluster.process('coordinator-1').start()
       await run('coordinator', 'recover', '--from-servers', cluster.clientServers.join(','))
@@ -52,3 +56,13 @@ test(
       })
     }),
 )
+
+test('a restore with --overwrite does not replace the user who runs it', async () => {
+  await Promise.all([found('old'), found('new')])
+  const file = join(root, 'old', 'monday.backup')
+  expect(await command(`backup take ${file}`, ['old'])).toMatchObject({ status: 0 })
+  const url = `catenary://admin:${readTrimmedFile(directory('new').passwordFile)}@${addressOf('new')}`
+  const restore = new Run(['restore', file, '--tree', '--overwrite', '--url', url])
+  expect([await restore.status, restore.output]).toEqual([0, expect.stringContaining('admin runs this')])
+  expect(await new Run(['user', 'list', '--url', url]).status).toBe(0)
+})
