@@ -1,6 +1,6 @@
 /** Runs `catenary node` as real processes, on loopback and free ports. */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect } from 'vitest'
@@ -26,13 +26,22 @@ export function useNodes(): void {
   afterEach(async () => {
     await Promise.all(clients.map((client) => client.close()))
     await Promise.all(runs.map((run) => run.end('SIGKILL')))
-    // A coordinator removes its lock when it has followed its node.
+    // A coordinator ends when it has noticed the end of its node.
     const locks = readdirSync(root).map((name) => join(root, name, 'coordinator', 'lock'))
-    await expect.poll(() => locks.filter(existsSync)).toEqual([])
+    await expect.poll(() => locks.filter(isHeld)).toEqual([])
     rmSync(root, { recursive: true })
     runs = []
     clients = []
   })
+}
+
+/** A process that is stopped while it starts leaves its lock behind. */
+function isHeld(lock: string): boolean {
+  try {
+    return process.kill(JSON.parse(readFileSync(lock, 'utf8')).pid, 0)
+  } catch {
+    return false
+  }
 }
 
 /** One run of the program. */
