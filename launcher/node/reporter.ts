@@ -101,11 +101,10 @@ export function redundancyText(
   const size = Math.max(ENSEMBLE_SIZE, voters.length)
   if (copies >= Math.max(2, wanted) && live.length === size)
     return `Cluster: ${copies} copies of the data, ${size} voting coordinators. Any one node may fail.`
-  const advice =
-    registered.length < ENSEMBLE_SIZE
-      ? 'it needs three running nodes'
-      : 'if this lasts, see `catenary health`'
-  return `Cluster: ${copies} of ${wanted} copies of the data, ${live.length} of ${size} voting coordinators. Not redundant: ${advice}.`
+  const numbers = `Cluster: ${copies} of ${wanted} copies of the data, ${live.length} of ${size} voting coordinators.`
+  if (wanted === 1) return `${numbers} Not redundant: the cluster is set to keep one copy.`
+  if (registered.length < ENSEMBLE_SIZE) return `${numbers} Not redundant: it needs three running nodes.`
+  return `${numbers} If this lasts, see \`catenary health\`.`
 }
 
 /** The text of a node's first start. Only the first node has the password, and shows it only here. */

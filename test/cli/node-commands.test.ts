@@ -25,4 +25,6 @@ test('a node asks for three running nodes only if fewer run', () => {
     redundancyText(statusOfServer('n1', { cluster: CLUSTER }), { rows: [], roster: [] }, registered)
   expect(text('n1', 'n2')).toContain('it needs three running nodes')
   expect(text('n1', 'n2', 'n3')).toContain('see `catenary health`')
+  const single = statusOfServer('n1', { cluster: { ...CLUSTER, replicationFactor: 1 } })
+  expect(redundancyText(single, { rows: [], roster: [] }, ['n1'])).toContain('is set to keep one copy')
 })
