@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
 import { describeServer } from '../../cli/commands/node/list.ts'
-import { requireMajority } from '../../cli/commands/node/remove.ts'
+import { checkOtherCopies, requireMajority } from '../../cli/commands/node/remove.ts'
 import { redundancyText } from '../../launcher/node/reporter.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { statusOfServer } from '../support/statuses.ts'
@@ -10,6 +10,17 @@ test('node remove does not count a coordinator that answers, but follows no lead
   const voter = (serves: boolean) => ({ client: 'a:1', answers: true, serves, state: '' })
   expect(() => requireMajority('n3', [voter(true), voter(true)])).not.toThrow()
   expect(() => requireMajority('n3', [voter(true), voter(false)])).toThrow('1 of 2 voting coordinators')
+})
+
+test('node remove does not advise to wait for a copy from a node that is down', () => {
+  const config = { chain: 'c0', members: [{ server: 'n1', incarnation: 1, serving: true }], joining: null }
+  const removeWith = (running: string) => () =>
+    checkOtherCopies(
+      { servers: new Map([[running, {}]]), chains: [{ chain: 'c0', config }] } as unknown as ClusterMetadata,
+      'n1',
+    )
+  expect(removeWith('n1')).toThrow('start another node')
+  expect(removeWith('n2')).toThrow('catenary chain reset')
 })
 
 test('node list does not say that a restarted server serves a chain that has not taken it back', () => {

@@ -89,13 +89,14 @@ async function remove(
 }
 
 /** @throws if the server may have data that no other running server has. */
-function checkOtherCopies({ chains, servers }: ClusterMetadata, name: string): void {
+export function checkOtherCopies({ chains, servers }: ClusterMetadata, name: string): void {
   for (const { chain, config } of chains) {
     if (config === null || !lastMembersOf(config).some((server) => server === name)) continue
     if (servingMembers(config).some(({ server }) => server !== name && servers.has(server))) continue
-    throw new Error(
-      `${name} may have the last copy of ${chain}, so it stays. First start another node, and wait until that one serves`,
-    )
+    const advice = servers.has(name)
+      ? 'First start another node, and wait until that one serves'
+      : `Start ${name}. If it is lost for good, first see \`catenary chain reset --help\`, or restore a backup`
+    throw new Error(`${name} may have the last copy of ${chain}, so it stays. ${advice}`)
   }
 }
 
