@@ -2,9 +2,11 @@
  * Tests what simulated servers report about themselves and each other. The manager is stopped, so that no
  * member leaves and the reports alone are tested.
  */
+
 import { expect, test, vi } from 'vitest'
 import type { HealthReport } from '../../protocol/health.ts'
 import { SimCluster } from '../../sim/cluster.ts'
+import { FAULT_FREE_ENVIRONMENT } from '../../sim/cluster-shape.ts'
 import { SimMembershipAgent } from '../../sim/control/sim-membership.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
@@ -14,7 +16,9 @@ const published = vi.spyOn(SimMembershipAgent.prototype, 'reportHealth')
 async function begin() {
   published.mockClear()
   const shape = { coordinators: 1, servers: 4, rests: true, sessionTimeoutMs: 30_000 }
-  const cluster = new SimCluster({ rng: new Rng(1), shape: { ...shape, thinkMs: [50, 150] } })
+  // A cut connection stays open. If it broke, each end would have to notice the silence by itself.
+  const environment = { ...FAULT_FREE_ENVIRONMENT, breakAfterUs: [5e6, 5e6] } as const
+  const cluster = new SimCluster({ rng: new Rng(1), environment, shape: { ...shape, thinkMs: [50, 150] } })
   expect(await cluster.begin()).toBe(true)
   await cluster.seconds(3)
   for (const name of cluster.managers.keys()) cluster.process(name)?.pause()
