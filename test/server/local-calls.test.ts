@@ -21,6 +21,7 @@ test('a caller who is sent elsewhere finds the new map, also if only the replica
   const calls = new InProcessRequests({
     replicas: new Map([[before.chain, { config: after, step } as ReplicaHost]]),
     view,
+    health: { cutOff: null },
     scheduler: handScheduler().scheduler,
   } as DataServerComponents)
   const maps: unknown[] = []
