@@ -7,6 +7,7 @@ import { advanceTimeUntilOrFail } from './finish.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 const SCRUB_WITHIN_S = 180
+const SCRUBS_MAX = 3
 
 /**
  * Orders a scrub as `catenary scrub` does. Waits until it has ended in every chain, and until the members that
@@ -54,9 +55,14 @@ export async function checkScrubRepairsRow(cluster: SimCluster): Promise<void> {
   const how = members.length > 2 && rng.chance(0.5) ? 'stale' : 'missing'
   victim.process.note('row', () => `${JSON.stringify(key)} of ${chain} is ${how}`)
   victim.stores.get(chain)?.tamperWithRow(key, how)
-  await scrubAllChains(cluster)
   const versions = () =>
     new Set(cluster.members(chain).map((one) => one.hosted(chain)?.store.get(key)?.version))
+  // While the manager reorders the chain, a scrub may meet only two members. It then reports, and cannot repair.
+  for (let tries = 0; tries < SCRUBS_MAX; tries++) {
+    const epoch = cluster.config(chain)?.epoch
+    await scrubAllChains(cluster)
+    if (cluster.failure !== null || versions().size === 1 || cluster.config(chain)?.epoch === epoch) break
+  }
   const what = `the scrub repairs the ${how} row ${JSON.stringify(key)} of ${chain} at ${victim.name}`
   await advanceTimeUntilOrFail(cluster, what, 10, () => versions().size === 1)
 }
