@@ -153,7 +153,8 @@ const SCENES: Readonly<Record<string, Scene>> = {
       for (const n of [1, 3, 4]) await reader.type(`systemctl start catenary-server@n${n}`, `10.0.0.${n}`)
       // The two former members have the write that n2 lacks.
       await untilHealthSays(reader, 'keeps writes', 2)
-      for (const n of [1, 3]) await reader.type(`rm -r n${n}/aside`, `10.0.0.${n}`)
+      // The spare has replaced n2, so any two of the three may have joined.
+      for (const n of [1, 3, 4]) await reader.type(`rm -rf n${n}/aside`, `10.0.0.${n}`)
     },
   },
   '## Apache ZooKeeper as the ensemble': { after: putGreeting },
