@@ -241,7 +241,8 @@ class SessionClient implements CoordinatorClient {
 
   multi(steps: readonly MultiStep[], options: CallOptions = {}): Promise<readonly MultiStepResult[]> {
     const ops = steps.map((step) => this.#multiOp(step))
-    const what = `multi of ${steps.map(({ type, path }) => `${type} ${path}`).join(', ')}`
+    const named = steps.slice(0, 8).map(({ type, path }) => `${type} ${path}`)
+    const what = `multi of ${named.join(', ')}${steps.length > 8 ? ' and more' : ''}`
     return this.#session.ask('multi', { ops }, callOf(what, options), ({ results }) => {
       throwFailure(results, what)
       return results.map((result) => this.#stepResult(result))
