@@ -38,6 +38,7 @@ export type CoordinatorConnectionArguments = ClusterTargetArguments & Coordinato
 type Work<Result> = (client: CoordinatorClient, target: DiscoveredClusterTarget) => Promise<Result>
 
 const SESSION_MS = 6_000
+const SESSION_MS_MAX = 30_000
 
 /** Finds the coordinators, opens a session, calls `work`, and closes the session in any case. */
 export const withDiscoveredCoordinatorSession = async <Result>(
@@ -60,7 +61,8 @@ export async function withCoordinatorSession<Result>(
   const client = openClusterSession(
     {
       servers: addresses,
-      sessionTimeoutMs: SESSION_MS,
+      // A session gives up a silent coordinator. With a long --timeout, a busy one gets more time.
+      sessionTimeoutMs: Math.max(SESSION_MS, Math.min(SESSION_MS_MAX, Math.floor(timeoutMs / 4))),
       renewExpired: endless,
       ...access,
       // The check needs the ticket, too. `showTicket` reports if it is refused.
