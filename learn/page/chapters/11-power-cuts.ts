@@ -104,7 +104,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
         'What does the observer report, and when?',
       ],
       outcome: 'The observer reports a broken rule, AckAfterDurable, although no server has failed.',
-      options: { fsyncMs: 400, mutant: 'ack-before-durable' },
+      options: { fsyncMs: 500, mutant: 'ack-before-durable' },
       actions: [timedPutAction(0, 'client-1', 'x', 'A')],
       fromMs: SCENARIO_START_MS - 100,
       untilMs: SCENARIO_START_MS + 2000,
