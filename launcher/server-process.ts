@@ -283,7 +283,11 @@ function registrationOf(
     redisReplicaPort: advertisedPort(binding, redis?.replicaPort ?? 0),
     get bytes() {
       const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
-      return Object.fromEntries(replicas.map(({ chain, store }) => [chain, store.storedBytes]))
+      // A large disk keeps changes unwritten for seconds, and a small one does not. Without those changes,
+      // a member that has just left for lack of room would seem to hold more than the chain, and return.
+      return Object.fromEntries(
+        replicas.map(({ chain, store }) => [chain, store.storedBytes + store.unwrittenBytes]),
+      )
     },
     get durability() {
       return server.durability.present
