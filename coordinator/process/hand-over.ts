@@ -24,3 +24,39 @@ export function handOverLeadership(raftHost: RaftHost, timers: Timers, done: () 
     done()
   })
 }
+
+/** A tick is late if it comes this long after the one before, and after at least five times its interval. */
+const LATE_MS = 250
+/** A pause makes one tick late. Overload makes this many in a row late, for at least `OVERLOAD_MS`. */
+const OVERLOAD_TICKS = 5
+const OVERLOAD_MS = 3000
+/** If the load itself is too much, the next leader is overloaded, too. So a member gives way only this often. */
+const GIVE_WAY_EVERY_MS = 60_000
+
+/**
+ * Notices that a leader's process has too little CPU time. Its heartbeats may still be just frequent enough to
+ * prevent an election, while each request waits for seconds, and a failover takes a minute.
+ */
+export class LeaderOverloadDetector {
+  readonly #lateMs: number
+  #tickedAtMs = 0
+  #late = { ticks: 0, ms: 0 }
+  #gaveWayAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(tickMs: number) {
+    this.#lateMs = Math.max(LATE_MS, 5 * tickMs)
+  }
+
+  /** Counts a tick. Returns whether this member should hand its leadership over now. */
+  onTick(nowMs: number, isLeader: boolean): boolean {
+    const gapMs = nowMs - this.#tickedAtMs
+    const { ticks, ms } = this.#late
+    this.#tickedAtMs = nowMs
+    this.#late =
+      isLeader && gapMs >= this.#lateMs ? { ticks: ticks + 1, ms: ms + gapMs } : { ticks: 0, ms: 0 }
+    const isOverloaded = this.#late.ticks >= OVERLOAD_TICKS && this.#late.ms >= OVERLOAD_MS
+    if (!isOverloaded || nowMs - this.#gaveWayAtMs < GIVE_WAY_EVERY_MS) return false
+    this.#gaveWayAtMs = nowMs
+    return true
+  }
+}

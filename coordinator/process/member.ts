@@ -34,7 +34,7 @@ import { ZookeeperListener, type ZookeeperListenerDependencies } from '../zookee
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
 import type { EnsembleIdentity } from './ensemble.ts'
 import { CommandForwarder, type CommandForwarderDependencies } from './forwarder.ts'
-import { handOverLeadership } from './hand-over.ts'
+import { handOverLeadership, LeaderOverloadDetector } from './hand-over.ts'
 import { LeaderBackgroundTasks } from './leader-duties.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
 import type { CoordinatorPorts } from './member-addresses.ts'
@@ -73,6 +73,7 @@ export class CoordinatorMember {
   readonly #raftHost: RaftHost
   readonly #duties: LeaderBackgroundTasks
   readonly #snapshots: SnapshotTaker
+  readonly #overload: LeaderOverloadDetector
   #learnt: RaftNodeState['memberships'] | null = null
   #ticker: TimerHandle | null = null
   #wasFull = false
@@ -113,6 +114,7 @@ export class CoordinatorMember {
     this.#settings = settings
     this.#ports = ports
     this.#startedMs = ports.timers.nowMs()
+    this.#overload = new LeaderOverloadDetector(settings.tickMs ?? TICK_MS)
     this.#self = asRaftMemberId(settings.id)
     const number = parseMemberNumber(settings.id)
     if (recovered.snapshot !== null) this.#machine.restore(recovered.snapshot)
@@ -274,7 +276,18 @@ export class CoordinatorMember {
     }
     this.#sendClientsAway(nowMs)
     this.#duties.onTick(nowMs)
+    if (this.#overload.onTick(nowMs, this.#leader === this.#self)) this.#giveWay()
     this.#touched()
+  }
+
+  #giveWay(): void {
+    if (this.raft.voters.length < 2) return
+    this.#ports.logger.warn(
+      {},
+      'this coordinator gets too little CPU time to lead, and asks another to take over',
+    )
+    // Mutant: overloaded-leader-stays
+    handOverLeadership(this.#raftHost, this.#ports.timers, () => {})
   }
 
   #sayHeard(nowMs: number): void {

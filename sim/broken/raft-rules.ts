@@ -70,6 +70,10 @@ export const BREAKABLE_RAFT_RULES = {
     rule: 'a follower whose disk hangs falls silent',
     mutant: { change: () => true, noticed: { story: 'a hung follower keeps no leader' } },
   },
+  'overloaded-leader-stays': {
+    rule: 'a leader that gets too little CPU time hands its office over',
+    mutant: { change: 'remove', noticed: { seed: 485000344 } },
+  },
   'hung-leader-stays': {
     rule: 'a leader whose disk hangs steps down if the others can go on',
     mutant: { change: 'remove', noticed: { story: 'a hung leader makes way' } },
