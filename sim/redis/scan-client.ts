@@ -219,9 +219,12 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
   }
 
   #checkCount(what: string, { sinceUs, has }: Scope, count: number): void {
-    const { committed } = this.context
+    const { committed, cluster } = this.context
     const keys = committed.keys.filter(has)
-    const least = keys.filter((key) => committed.stayedSince(key, sinceUs)).length
+    // A store that lacks a row lacks it in a count as in a scan (docs/GUARANTEES.md).
+    const least = keys.filter(
+      (key) => committed.stayedSince(key, sinceUs) && !cluster.atlas.wasMissingSince(key, sinceUs),
+    ).length
     const most = keys.filter((key) => committed.existedSince(key, sinceUs)).length
     if (count < least || count > most)
       this.fail('each key counts once', `${what} answers ${count}; there were ${least} to ${most} keys`)
