@@ -74,13 +74,13 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
 
   /** Deletes all keys, through one proxy if there is one. No other client may write meanwhile. */
   async flushAll(afterMs: number): Promise<void> {
-    const { servers, isProxy } = this.context
+    const { servers, isProxy, cluster } = this.context
     this.waitsFor = 'FLUSHALL'
     await this.sleep(afterMs)
     const sinceUs = this.context.nowUs
-    const masters = new Set(
-      this.context.cluster.chains.map((chain) => this.context.cluster.members(chain)[0]?.name),
-    )
+    const slotsNow = () => JSON.stringify(cluster.chains.map((chain) => cluster.config(chain)?.slots))
+    const slotsBefore = slotsNow()
+    const masters = new Set(cluster.chains.map((chain) => cluster.members(chain)[0]?.name))
     const addresses = servers.some(isProxy)
       ? [this.anyAddress('proxy')]
       : [...masters].map((name) => `${name}:${SIM_REDIS_PORT}`)
@@ -89,6 +89,9 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
     for (const address of addresses)
       if (isReadOnly(await this.insist(address, ['flushall'], isReadOnly)))
         return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
+    // A move that was ordered during the faults may have carried keys to a master that was visited before
+    // (docs/REDIS.md). Only a proxy promises to miss none.
+    if (addresses.length > 1 && slotsNow() !== slotsBefore) return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
     this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, has: () => true })
     this.waitsFor = null
   }
