@@ -31,6 +31,12 @@ function buildCode(format, extension) {
       entryFileNames: `[name].${extension}`,
       chunkFileNames: `shared/[name].${extension}`,
       comments: false,
+      // Shorter statements keep the package small. Names and lines stay, so a stack trace is still readable.
+      minify: {
+        compress: { keepNames: { function: true, class: true } },
+        mangle: false,
+        codegen: { removeWhitespace: false },
+      },
     },
   })
 }
