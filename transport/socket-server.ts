@@ -1,4 +1,4 @@
-/** A socket server with or without TLS. Every listener except http uses it. */
+/** Accepts connections with or without TLS, for every listener. */
 
 import { Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
@@ -6,7 +6,15 @@ import { formatRemoteAddress } from '../protocol/address.ts'
 import { unidentifiedConnectionsMax } from './descriptor-limits.ts'
 import type { ListenerTlsCertificates } from './tls-options.ts'
 
-interface SocketServerOptions {
+/** What a port with TLS does with a client that does not speak it. */
+interface PlainClientOptions {
+  /** Whether such a client is served now. Default: never. */
+  readonly takesPlain?: () => boolean
+  /** What a client is told that is not served. Default: an alert of TLS. */
+  readonly plainRefusal?: string
+}
+
+interface SocketServerOptions extends PlainClientOptions {
   /** Null: no TLS. */
   readonly tls: ListenerTlsCertificates | null
   /**
@@ -29,7 +37,7 @@ interface SocketServerOptions {
  */
 export function createSocketServer(options: SocketServerOptions): Server {
   const { tls, admits = () => true, farewell = '', onSocket } = options
-  const handshakes = tls === null ? null : new Handshakes(tls, onSocket)
+  const handshakes = tls === null ? null : new Handshakes(tls, onSocket, options)
   return new SocketServer(handshakes, (socket) => {
     if (admits(socket)) return handshakes === null ? onSocket(socket) : handshakes.begin(socket)
     socket.on('error', () => {}) // ignore errors: the socket is being closed anyway
@@ -71,14 +79,18 @@ const HANDSHAKES_MAX = 1000
  * Runs the TLS handshakes of connections that a plain TCP server has already accepted. TLS is kept separate
  * from listening so that a connection can be refused before the expensive handshake.
  */
-class Handshakes {
+export class Handshakes {
   readonly #tls: ListenerTlsCertificates
+  readonly #onSocket: (socket: Socket) => void
+  readonly #plain: PlainClientOptions
   readonly #server: TlsServer
   /** The handshakes in progress by remote address, oldest first. */
   readonly #sockets = new Map<string, Socket>()
 
-  constructor(tls: ListenerTlsCertificates, onSocket: (socket: Socket) => void) {
+  constructor(tls: ListenerTlsCertificates, onSocket: (socket: Socket) => void, plain: PlainClientOptions) {
     this.#tls = tls
+    this.#onSocket = onSocket
+    this.#plain = plain
     this.#server = createTlsServer(tls.serverOptions(), (socket) => {
       this.#sockets.delete(formatRemoteAddress(socket))
       onSocket(socket)
@@ -102,8 +114,13 @@ class Handshakes {
     socket.once('data', (first) => {
       socket.setTimeout(0)
       socket.pause()
-      if (first[0] !== HANDSHAKE) socket.write(ALERT)
       socket.unshift(first)
+      if (first[0] !== HANDSHAKE && this.#plain.takesPlain?.()) {
+        this.#sockets.delete(remote)
+        this.#onSocket(socket)
+        return void socket.resume()
+      }
+      if (first[0] !== HANDSHAKE) socket.write(this.#plain.plainRefusal ?? ALERT)
       this.#server.emit('connection', socket)
     })
   }

@@ -1,3 +1,4 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { formatRemoteAddress } from '../../protocol/address.ts'
 import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
@@ -5,15 +6,15 @@ import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
 interface Connection {
   readonly socket: Socket
   readonly network: string
-  /** Number of requests without an answer. */
-  asks: number
+  /** The requests without an answer. */
+  readonly asks: Set<IncomingMessage>
   hasAsked: boolean
 }
 
 /**
  * Limits the connections of the http listener. If there are too many, the connection that has been idle for
- * longest is closed, but never one with an unanswered request. So a client that keeps many connections open
- * cannot lock out other clients.
+ * longest is closed, but never one with a whole request that waits for its answer. So a client that keeps many
+ * connections open, or never finishes its requests, cannot lock out other clients.
  */
 export class HttpConnectionLimiter {
   readonly #max: number
@@ -31,19 +32,21 @@ export class HttpConnectionLimiter {
     this.#max = max
   }
 
-  opened(socket: Socket): void {
+  /** Returns false if there is no room for this connection. */
+  opened(socket: Socket): boolean {
     const remote = formatRemoteAddress(socket)
     const connection = {
       socket,
       network: connectionLimitKeyOfAddress(socket.remoteAddress ?? ''),
-      asks: 0,
+      asks: new Set<IncomingMessage>(),
       hasAsked: false,
     }
-    if (!this.#makeRoom(connection)) return void socket.destroy()
+    if (!this.#makeRoom(connection)) return false
     this.#open.set(remote, connection)
     socket.once('close', () => {
       if (this.#open.get(remote) === connection) this.#open.delete(remote)
     })
+    return true
   }
 
   #makeRoom({ network }: Connection): boolean {
@@ -52,7 +55,7 @@ export class HttpConnectionLimiter {
     const isFull = all.length >= this.#max
     if (!isFull && neighbours.length < Math.ceil(this.#max / 2)) return true
     const crowd = isFull ? all : neighbours
-    const silent = crowd.filter(([, { asks }]) => asks === 0)
+    const silent = crowd.filter(([, { asks }]) => ![...asks].some(({ complete }) => complete))
     const mute = silent.filter(([, { hasAsked }]) => !hasAsked)
     // Choose an idle connection to close. If most connections have never sent a request, close one of those.
     // Otherwise prefer a connection that has been used before, because an unused one is probably new, and its
@@ -64,24 +67,17 @@ export class HttpConnectionLimiter {
     return true
   }
 
-  /**
-   * Counts a request. Returns the number of unanswered requests on its connection, and a function to call
-   * when it is answered.
-   */
-  asked(socket: Socket): { readonly waiting: number; readonly answered: () => void } {
-    const remote = formatRemoteAddress(socket)
+  /** Counts a request until it is answered. Returns the number of unanswered requests on its connection. */
+  asked(request: IncomingMessage, response: ServerResponse): number {
+    const remote = formatRemoteAddress(request.socket)
     const connection = this.#open.get(remote)
-    if (connection === undefined) return { waiting: 1, answered: () => {} } // the connection is being closed
-    connection.asks += 1
+    if (connection === undefined) return 1 // the connection is being closed
+    connection.asks.add(request)
     connection.hasAsked = true
     this.#open.delete(remote)
     this.#open.set(remote, connection)
-    return {
-      waiting: connection.asks,
-      answered: () => {
-        connection.asks -= 1
-      },
-    }
+    response.once('close', () => connection.asks.delete(request))
+    return connection.asks.size
   }
 }
 

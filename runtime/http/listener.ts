@@ -1,36 +1,15 @@
 /** The http listener, which reports a process's health, status and metrics. */
 
-import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
-import { createServer as createTlsServer } from 'node:https'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
-import { unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
-import { listen } from '../../transport/listen.ts'
 import { packageVersion } from '../package-version.ts'
 import type { LoginChecker } from '../security/logins.ts'
-import type { ProcessTlsCertificates } from '../security/tls.ts'
-import { HttpConnectionLimiter } from './connections.ts'
+import { type GuardedHttpOptions, type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from './guard.ts'
 
-/** How often Node.js checks the connections for timeouts. */
-const CHECK_MS = 1000
-/** A connection without traffic for so long is closed. */
-const SILENCE_MS = 60_000
-const CONNECTIONS_MAX = 256
-/**
- * Maximum number of unanswered requests per connection. Responses are much larger than requests, and stay in
- * memory until the client reads them.
- */
-const UNANSWERED_MAX = 8
+export type { HttpListener }
 
-interface HttpListenerOptions {
-  readonly host: string
-  /** The port to listen on. 0 picks a free port. */
-  readonly port: number
-  /**
-   * Maximum number of connections. Beyond it, the connection that has been idle for longest is closed. One
-   * address may use half of them. Default: 256.
-   */
-  readonly connectionsMax?: number
+interface HttpListenerOptions extends GuardedHttpOptions {
   /** The content of `/status`. The version of the program is added to it. */
   readonly status: () => object
   /**
@@ -58,8 +37,6 @@ interface HttpListenerOptions {
   readonly logins?: Pick<LoginChecker, 'check'> | null
   /** Authenticates clients by their certificates. Default: certificates are ignored. */
   readonly certificates?: CertificateAuthenticator | null
-  /** Default: null, no TLS. */
-  readonly tls?: ProcessTlsCertificates | null
 }
 
 interface MetricsPage {
@@ -75,83 +52,58 @@ export type RouteHandler = (
 ) => void
 
 const REALM = { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' }
-const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
-
-export interface HttpListener {
-  readonly port: number
-  close(): Promise<void>
-}
+/** Load balancers ask these, under any name, without a login, and without TLS. */
+const CHECK_PATHS = ['/healthz', '/readyz', '/syncedz']
 
 /**
  * Serves the checks `/healthz`, `/readyz` and `/syncedz` (200 `ok`, or 503 and the reason), `/metrics` (for
  * Prometheus) and `/status` (JSON). The latter two need a user if there are `logins`.
  * @throws as `listen` does, for example `EADDRINUSE`.
  */
-export async function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
-  const connections = new HttpConnectionLimiter(
-    options.connectionsMax ?? unidentifiedConnectionsMax(CONNECTIONS_MAX),
-  )
+export function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
+  const { logins = null, certificates = null, posts = {} } = options
+  const allowsPlain = (path: string) => CHECK_PATHS.includes(path)
+  const isProtected = (path: string) =>
+    logins !== null || certificates !== null || allowsPlain(path) || Object.hasOwn(posts, path)
   let metrics: Promise<MetricsPage> | null = null
-  const server = createHttpServer(options.tls ?? null, (request, response) => {
-    const { socket } = request
-    const { waiting, answered } = connections.asked(socket)
-    if (waiting > UNANSWERED_MAX) return void socket.destroy()
-    response.once('close', answered)
-    // Do not use `new URL`: it throws for some paths that a client may send, such as `//`.
-    const target = (request.url ?? '/').replace(/^https?:\/\/[^/]*/i, '')
-    const path = target.replace(/[?#].*$/s, '')
-    if (request.method === 'POST' && Object.hasOwn(options.posts ?? {}, path))
-      return options.posts?.[path]?.(request, response, new URLSearchParams())
-    if (request.method !== 'GET' && request.method !== 'HEAD')
-      return void response.writeHead(405).end('only GET\n')
-    if (path === '/healthz') return sayWhether(response, options.unhealthy())
-    if (path === '/readyz') return sayWhether(response, options.unhealthy() ?? options.unready())
-    if (path === '/syncedz')
-      return sayWhether(response, options.unhealthy() ?? (options.unsynced ?? options.unready)())
-    const route = Object.hasOwn(options.routes ?? {}, path) ? options.routes?.[path] : undefined
-    if (route === undefined && path !== '/metrics' && path !== '/status')
-      return void response.writeHead(404, TEXT).end('try /healthz, /readyz, /syncedz, /metrics or /status\n')
-    const { logins = null, certificates = null } = options
-    const answer = () => {
-      if (path === '/metrics') {
-        metrics ??= options.metrics()
-        return void sendMetrics(response, metrics)
+  return openGuardedHttpServer(
+    { ...options, isProtected, allowsPlain },
+    (request, response, { path, query }) => {
+      if (request.method === 'POST' && Object.hasOwn(posts, path))
+        return posts[path]?.(request, response, new URLSearchParams())
+      if (request.method !== 'GET' && request.method !== 'HEAD')
+        return void response.writeHead(405).end('only GET\n')
+      if (path === '/healthz') return sayWhether(response, options.unhealthy())
+      if (path === '/readyz') return sayWhether(response, options.unhealthy() ?? options.unready())
+      if (path === '/syncedz')
+        return sayWhether(response, options.unhealthy() ?? (options.unsynced ?? options.unready)())
+      const route = Object.hasOwn(options.routes ?? {}, path) ? options.routes?.[path] : undefined
+      if (route === undefined && path !== '/metrics' && path !== '/status')
+        return void response
+          .writeHead(404, PLAIN_TEXT)
+          .end('try /healthz, /readyz, /syncedz, /metrics or /status\n')
+      const answer = () => {
+        if (path === '/metrics') {
+          metrics ??= options.metrics()
+          return void sendMetrics(response, metrics)
+        }
+        if (path === '/status')
+          return sendStatus(response, { version: packageVersion(), ...options.status() })
+        route?.(request, response, new URLSearchParams(query))
       }
-      if (path === '/status') return sendStatus(response, { version: packageVersion(), ...options.status() })
-      route?.(request, response, new URLSearchParams(target.replace(/^[^?]*\??/s, '')))
-    }
-    const answerTo = (principal: Principal | string) => {
-      if (typeof principal === 'string') return void response.writeHead(403, TEXT).end(`${principal}\n`)
-      if (route === undefined || isAdmin(principal)) return answer()
-      response.writeHead(403, TEXT).end(`user ${principal.name} is no admin of all keys\n`)
-    }
-    if (certificates !== null) return answerTo(certificates.principalOf(socket))
-    if (logins === null) return answer()
-    void admit(request, response, logins).then((principal) => {
-      if (principal !== null) answerTo(principal)
-    })
-  })
-  server.requestTimeout = 10_000
-  server.headersTimeout = 5_000
-  // Cut off clients that do not read a long answer.
-  server.timeout = SILENCE_MS
-  server.on('connection', (socket) => connections.opened(socket))
-  const { port } = await listen(server, options, () => {})
-  return {
-    port,
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve())
-        server.closeAllConnections()
-      }),
-  }
-}
-
-function createHttpServer(tls: ProcessTlsCertificates | null, onRequest: RequestListener) {
-  if (tls === null) return createServer({ connectionsCheckingInterval: CHECK_MS }, onRequest)
-  const server = createTlsServer({ ...tls.serverOptions(), connectionsCheckingInterval: CHECK_MS }, onRequest)
-  tls.tend(server)
-  return server
+      const answerTo = (principal: Principal | string) => {
+        if (typeof principal === 'string')
+          return void response.writeHead(403, PLAIN_TEXT).end(`${principal}\n`)
+        if (route === undefined || isAdmin(principal)) return answer()
+        response.writeHead(403, PLAIN_TEXT).end(`user ${principal.name} is no admin of all keys\n`)
+      }
+      if (certificates !== null) return answerTo(certificates.principalOf(request.socket))
+      if (logins === null) return answer()
+      void admit(request, response, logins).then((principal) => {
+        if (principal !== null) answerTo(principal)
+      })
+    },
+  )
 }
 
 /** Authenticates a request. Returns null if it was refused; the response has then been sent. */
@@ -166,9 +118,9 @@ async function admit(
   if (typeof result !== 'string') return result
   if (result === 'busy')
     response
-      .writeHead(429, { ...TEXT, 'retry-after': '1' })
+      .writeHead(429, { ...PLAIN_TEXT, 'retry-after': '1' })
       .end('this login was not checked: try again in a second\n')
-  else response.writeHead(401, { ...TEXT, ...REALM }).end('log in as a user of this cluster\n')
+  else response.writeHead(401, { ...PLAIN_TEXT, ...REALM }).end('log in as a user of this cluster\n')
   return null
 }
 
@@ -187,7 +139,7 @@ function sendStatus(response: ServerResponse, status: object): void {
 }
 
 function sayWhether(response: ServerResponse, reason: string | null): void {
-  response.writeHead(reason === null ? 200 : 503, TEXT).end(`${reason ?? 'ok'}\n`)
+  response.writeHead(reason === null ? 200 : 503, PLAIN_TEXT).end(`${reason ?? 'ok'}\n`)
 }
 
 async function sendMetrics(response: ServerResponse, loading: Promise<MetricsPage>): Promise<void> {
@@ -196,6 +148,6 @@ async function sendMetrics(response: ServerResponse, loading: Promise<MetricsPag
     const text = await page.text()
     response.writeHead(200, { 'content-type': page.contentType }).end(text)
   } catch (error) {
-    response.writeHead(500, TEXT).end(`${(error as Error).message}\n`)
+    response.writeHead(500, PLAIN_TEXT).end(`${(error as Error).message}\n`)
   }
 }

@@ -1,8 +1,8 @@
 /** Serves the page on the loopback interface, together with the live state of a real cluster. */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from '../../../runtime/http/guard.ts'
 import type { ClusterChangeLogLine, LiveHealthReport, LiveStreamEvent } from '../../live/snapshot.ts'
 import {
   type ClientListenerAddresses,
@@ -41,7 +41,6 @@ export interface RunningLabServer {
 }
 
 const HOST = '127.0.0.1'
-const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 const EVERY_MS = 500
 /** While no browser has the page open, the interval for polling the cluster is multiplied by this factor. */
 const RESTING = 2
@@ -62,7 +61,7 @@ class LabServer implements RunningLabServer {
   readonly #options: LabServerOptions
   readonly #token = randomBytes(16).toString('hex')
   readonly #watch: ClusterStatusPoller | null
-  readonly #server: Server
+  #server: HttpListener | null = null
   readonly #viewers = new Set<ServerResponse>()
   readonly #closing = new AbortController()
   #looking: Promise<void> = Promise.resolve()
@@ -72,24 +71,20 @@ class LabServer implements RunningLabServer {
   constructor(options: LabServerOptions) {
     this.#options = options
     this.#watch = options.watch === undefined ? null : new ClusterStatusPoller(options.watch)
-    this.#server = createServer((request, response) => void this.#answer(request, response))
-    this.#server.headersTimeout = 5_000
-    this.#server.requestTimeout = 10_000
-    this.#server.maxConnections = 128
   }
 
   async open(): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject)
-      this.#server.listen(this.#options.port, HOST, resolve)
-    })
+    this.#server = await openGuardedHttpServer(
+      { host: HOST, port: this.#options.port, isProtected: () => false },
+      (request, response, { path }) => void this.#answer(request, response, path),
+    )
     if (this.#watch === null) return
     await this.#watch.attach()
     this.#looking = this.#lookOn(this.#watch)
   }
 
   get port(): number {
-    return (this.#server.address() as AddressInfo).port
+    return this.#server?.port ?? 0
   }
 
   get url(): string {
@@ -99,9 +94,7 @@ class LabServer implements RunningLabServer {
   async close(): Promise<void> {
     this.#closing.abort()
     for (const viewer of this.#viewers) viewer.end()
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    this.#server.closeAllConnections()
-    await closed
+    await this.#server?.close()
     await this.#looking
     await this.#watch?.close()
   }
@@ -140,15 +133,11 @@ class LabServer implements RunningLabServer {
     viewer.write(`data: ${JSON.stringify(event)}\n\n`)
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    // Prevents DNS rebinding: another site's page must not reach this server through its own host name.
-    if (!/^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i.test(request.headers.host ?? ''))
-      return void response.writeHead(403, TEXT).end('this page is served to this machine alone\n')
-    const path = (request.url ?? '/').replace(/[?#].*$/s, '')
+  async #answer(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
     if (path === '/live/act') return this.#act(request, response)
     if (path === '/student') return this.#askStudent(request, response)
     if (request.method !== 'GET' && request.method !== 'HEAD')
-      return void response.writeHead(405, TEXT).end('only GET\n')
+      return void response.writeHead(405, PLAIN_TEXT).end('only GET\n')
     if (path === '/live/events') return this.#addViewer(request, response)
     if (path === '/live/health') return this.#tellHealth(response)
     const file = await readPageFileResponse(this.#options.pageDirectory ?? builtPageDirectory(), path)
@@ -165,7 +154,7 @@ class LabServer implements RunningLabServer {
   async #tellHealth(response: ServerResponse): Promise<void> {
     const { health } = this.#options
     if (health === undefined || this.#watch === null)
-      return void response.writeHead(404, TEXT).end('no cluster is connected\n')
+      return void response.writeHead(404, PLAIN_TEXT).end('no cluster is connected\n')
     this.#health ??= health(this.#watch.clientAddresses)
     await sendJson(response, this.#health)
     this.#health = null
@@ -176,15 +165,20 @@ class LabServer implements RunningLabServer {
     // Require the JSON content type to prevent cross-site request forgery. Browsers do not let another site's
     // page send this content type.
     if (student === undefined || request.headers['content-type'] !== 'application/json')
-      return void response.writeHead(403, TEXT).end('only the page of `catenary lab board` may ask this\n')
+      return void response
+        .writeHead(403, PLAIN_TEXT)
+        .end('only the page of `catenary lab board` may ask this\n')
     await sendJson(response, student(await readJson(request, MOVES_CHARACTERS_MAX)))
   }
 
   #addViewer(request: IncomingMessage, response: ServerResponse): void {
     if (this.#viewers.size >= VIEWERS_MAX)
-      return void response.writeHead(503, TEXT).end('too many watch already; close some of those pages\n')
+      return void response
+        .writeHead(503, PLAIN_TEXT)
+        .end('too many watch already; close some of those pages\n')
     response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
     if (request.method === 'HEAD') return void response.end()
+    request.socket.setTimeout(0) // without a cluster, the stream is silent
     this.#viewers.add(response)
     response.on('close', () => this.#viewers.delete(response))
     response.write('retry: 1000\n\n')
@@ -193,7 +187,8 @@ class LabServer implements RunningLabServer {
 
   async #act(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { controls } = this.#options
-    const refuse = (status: number, why: string) => void response.writeHead(status, TEXT).end(`${why}\n`)
+    const refuse = (status: number, why: string) =>
+      void response.writeHead(status, PLAIN_TEXT).end(`${why}\n`)
     if (request.method !== 'POST') return refuse(405, 'only POST')
     if (controls === undefined)
       return refuse(403, 'this cluster was not started here: use your own tools on it')
@@ -247,7 +242,7 @@ async function sendJson(response: ServerResponse, answer: Promise<unknown>): Pro
     const body = JSON.stringify(await answer)
     response.writeHead(200, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
   } catch (error) {
-    response.writeHead(502, TEXT).end(`${(error as Error).message}\n`)
+    response.writeHead(502, PLAIN_TEXT).end(`${(error as Error).message}\n`)
   }
 }
 

@@ -24,10 +24,14 @@ function listener() {
   const connections = new HttpConnectionLimiter(8)
   const open = (port: number, address?: string) => {
     const socket = new FakeSocket(port, address)
-    connections.opened(socket as unknown as Socket)
+    if (!connections.opened(socket as unknown as Socket)) socket.destroy()
     return socket
   }
-  const ask = (socket: FakeSocket) => connections.asked(socket as unknown as Socket)
+  const ask = (socket: FakeSocket) => {
+    const response = new EventEmitter()
+    connections.asked({ socket, complete: true } as never, response as never)
+    return { answered: () => response.emit('close') }
+  }
   return { open, ask }
 }
 

@@ -1,0 +1,55 @@
+import { once } from 'node:events'
+import { get } from 'node:http'
+import { connect } from 'node:net'
+import { expect, onTestFinished, test } from 'vitest'
+import { openHttpListener } from '../../../runtime/http/listener.ts'
+
+async function listener(more: Partial<Parameters<typeof openHttpListener>[0]> = {}): Promise<number> {
+  const http = await openHttpListener({
+    host: '127.0.0.1',
+    port: 0,
+    status: () => ({}),
+    unhealthy: () => null,
+    unready: () => null,
+    metrics: () => Promise.reject(new Error('no metrics')),
+    routes: { '/backup': (_, response) => response.end('all data') },
+    ...more,
+  })
+  onTestFinished(() => http.close())
+  return http.port
+}
+
+const statusOf = (port: number, path: string, host: string, method = 'GET') =>
+  new Promise((resolve, reject) => {
+    const options = { host: '127.0.0.1', port, path, method, headers: { host }, agent: false }
+    get(options, (response) => resolve(response.resume().statusCode)).on('error', reject)
+  })
+
+test('a listener on loopback without logins refuses the name of a foreign site', async () => {
+  const port = await listener({ posts: { '/join': (_, response) => response.end() } })
+  for (const host of ['example.org', `example.org:${port}`, 'localhost.example.org', '127.0.0.1.example.org'])
+    for (const path of ['/backup', '/status', '/metrics']) expect(await statusOf(port, path, host)).toBe(403)
+  for (const host of ['localhost', `LOCALHOST:${port}`, '127.0.0.1', '127.0.0.2:80', `[::1]:${port}`])
+    expect(await statusOf(port, '/backup', host)).toBe(200)
+  for (const path of ['/healthz', '/readyz', '/syncedz'])
+    expect(await statusOf(port, path, 'example.org')).toBe(200)
+  expect(await statusOf(port, '/join', 'example.org', 'POST')).toBe(200)
+})
+
+test('a listener with logins takes any name', async () => {
+  const port = await listener({ logins: { check: async () => 'refused' } })
+  expect(await statusOf(port, '/backup', 'example.org')).toBe(401)
+})
+
+test('requests that do not finish make room for a check', async () => {
+  let begun = 0
+  const port = await listener({ connectionsMax: 16, posts: { '/join': () => void begun++ } })
+  for (let i = 1; i <= 20; i++) {
+    const socket = connect(port, '127.0.0.1').on('error', () => {})
+    onTestFinished(() => void socket.destroy())
+    await once(socket, 'connect')
+    socket.write('POST /join HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{')
+    await expect.poll(() => begun, { interval: 2 }).toBe(i)
+  }
+  expect(await statusOf(port, '/readyz', 'localhost')).toBe(200)
+})
