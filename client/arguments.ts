@@ -6,6 +6,7 @@ import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 import type { RedisCommandArguments } from '../protocol/programs.ts'
+import { withoutUrlLogin } from '../protocol/url-login.ts'
 import { READ_POLICIES, type ReadPolicy } from './core/read-policy.ts'
 import { type OptionFieldType, whyInvalidOptions } from './fields.ts'
 
@@ -56,7 +57,7 @@ const TIMEOUT_MS_MAX = 30 * 60_000
 
 const ASCII = /^[\0-\x7f]*$/
 
-export const badArgumentError = (message: string) => new StoreError('BAD_ARGUMENT', message)
+export const badArgumentError = (message: string) => new StoreError('BAD_ARGUMENT', withoutUrlLogin(message))
 
 /** A key as a byte string. @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
 export function parseKeyArgument(key: Bytes): Key {

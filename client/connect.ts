@@ -5,6 +5,7 @@ import { StoreError } from '../protocol/errors.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
 import { unsupportedFeatureMessage } from '../protocol/replication.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
+import { isUrlOrLogin } from '../protocol/url-login.ts'
 import type { PasswordCredentials } from '../transport/node-scram.ts'
 import { nodeEventLoop } from '../transport/node-timers.ts'
 import { openClientTransport } from '../transport/open-client.ts'
@@ -196,6 +197,8 @@ function checkOptions(options: Partial<ConnectOptions>): void {
   const { servers = [], tls, cache, limits = {} } = options
   if (!servers.every((server) => typeof server === 'string'))
     throw badArgumentError('servers: name them in an array of strings')
+  if (servers.some(isUrlOrLogin))
+    throw badArgumentError('servers: write each as host:port. A URL is the first argument of connect')
   if (typeof tls === 'object') checkOptionFields('connect: tls', tls, TLS_OPTION_FIELDS)
   if (typeof cache === 'object')
     checkOptionFields('connect: cache', cache, buildNumericOptionsSchema(DEFAULT_CACHE_LIMITS))

@@ -3,6 +3,7 @@
 import type { Principal } from './access.ts'
 import { StoreError } from './errors.ts'
 import { isValidNodeId } from './ids.ts'
+import { withoutUrlLogin } from './url-login.ts'
 
 const MEBIBYTE = 1024 * 1024
 
@@ -128,6 +129,6 @@ export function checkClusterNodeOrSiteName(what: 'cluster' | 'node' | 'site', na
   if (isValidNodeId(name)) return
   throw new StoreError(
     'BAD_ARGUMENT',
-    `${what} name ${JSON.stringify(name)}: use 1 to 64 letters, digits, "_" or "-"`,
+    `${what} name ${JSON.stringify(withoutUrlLogin(name))}: use 1 to 64 letters, digits, "_" or "-"`,
   )
 }

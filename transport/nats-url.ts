@@ -1,4 +1,5 @@
 import { StoreError } from '../protocol/errors.ts'
+import { withoutUrlLogin } from '../protocol/url-login.ts'
 
 /** The addresses of the brokers, and our credentials. A secret in a file is given by the file's path. */
 export interface ParsedNatsUrl {
@@ -32,7 +33,7 @@ export function parseNatsUrl(url: string): ParsedNatsUrl {
   if (match === null || servers.includes(null)) {
     throw new StoreError(
       'BAD_ARGUMENT',
-      `transport ${JSON.stringify(redactNatsUrlCredentials(url))}: use nats://host:port[,host:port...]`,
+      `transport ${JSON.stringify(withoutUrlLogin(url))}: use nats://host:port[,host:port...]`,
     )
   }
   const [user, password] = (match[1] ?? '').split(':').map(decodeURIComponent)
@@ -74,7 +75,3 @@ function parseQuery(query: string): Pick<ParsedNatsUrl, 'user' | 'tls' | 'files'
 }
 
 const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
-
-/** Hides the credentials before the `@` of a URL, so that the URL can appear in messages and logs. */
-export const redactNatsUrlCredentials = (transport: string): string =>
-  transport.replace(/^(nats:\/\/)[^@/?]*@/, '$1***@')

@@ -6,6 +6,7 @@ import { StoreError } from '../protocol/errors.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import { checkClusterNodeOrSiteName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
+import { withoutUrlLogin } from '../protocol/url-login.ts'
 import {
   describeVersionMismatch,
   type ProtocolVersionRange,
@@ -16,7 +17,6 @@ import { runInMicrotask } from './microtask.ts'
 import { connectNats } from './nats-connect.ts'
 import { type Envelope, encodeGoodbyeEnvelope, splitIntoEnvelopes } from './nats-envelope.ts'
 import { NatsInbox } from './nats-inbox.ts'
-import { redactNatsUrlCredentials } from './nats-url.ts'
 
 interface NatsOptions {
   /**
@@ -336,7 +336,7 @@ class NatsTransport implements Transport {
     const nowMs = performance.now()
     if (nowMs - this.#errorReportedMs < ERROR_REPORT_MS) return
     this.#errorReportedMs = nowMs
-    this.#options.events.onProtocolError?.(redactNatsUrlCredentials(this.#options.url), reason)
+    this.#options.events.onProtocolError?.(withoutUrlLogin(this.#options.url), reason)
   }
 
   #sweep(): void {
@@ -402,7 +402,7 @@ export async function openNatsTransport(options: NatsOptions): Promise<Transport
     await transport.close()
     throw new StoreError(
       'CONNECTION_LOST',
-      `transport ${redactNatsUrlCredentials(options.url)}: the broker was lost at once`,
+      `transport ${withoutUrlLogin(options.url)}: the broker was lost at once`,
       {
         cause,
       },

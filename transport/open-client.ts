@@ -1,7 +1,7 @@
 import { StoreError } from '../protocol/errors.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
+import { withoutUrlLogin } from '../protocol/url-login.ts'
 import type { ProtocolVersionRange } from '../protocol/versions.ts'
-import { redactNatsUrlCredentials } from './nats-url.ts'
 import type { PasswordCredentials } from './node-scram.ts'
 import { openTcpClientTransport } from './tcp-dial.ts'
 import type { TlsSource } from './tls-options.ts'
@@ -51,5 +51,5 @@ export function checkTransportName(transport: string): void {
 export const unknownTransportError = (transport: string) =>
   new StoreError(
     'BAD_ARGUMENT',
-    `transport ${JSON.stringify(redactNatsUrlCredentials(transport))}: use "tcp" or "nats://host:port"`,
+    `transport ${JSON.stringify(withoutUrlLogin(transport))}: use "tcp" or "nats://host:port"`,
   )

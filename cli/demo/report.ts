@@ -1,8 +1,9 @@
 /** The longer texts of the demo. */
+
 import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import { redactNatsUrlCredentials } from '../../transport/nats-url.ts'
+import { withoutUrlLogin } from '../../protocol/url-login.ts'
 import { formatShortDuration } from '../output/print.ts'
 import type { DemoVerdict } from './verify.ts'
 import type { FaultImpactOnRequests } from './workload.ts'
@@ -53,7 +54,7 @@ export function formatDemoSuggestions(
   const address =
     transport === 'tcp'
       ? `--url ${formatStoreUrl({ servers })}`
-      : `--servers ${servers.join(',')} --transport ${redactNatsUrlCredentials(transport)}`
+      : `--servers ${servers.join(',')} --transport ${withoutUrlLogin(transport)}`
   return `The cluster runs until you press Ctrl-C. Watch it, and kill servers yourself:
   ${page}
 Read a city, in another terminal:

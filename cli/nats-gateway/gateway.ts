@@ -3,12 +3,13 @@
  * which `nats micro ls` lists. A gateway is a native client of the store and has no state, so any number of
  * them can share the work.
  */
+
 import { headers, type NatsConnection, type Service, type ServiceMsg } from 'nats'
 import type { Change, Client, Watch } from '../../client/index.ts'
 import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
+import { withoutUrlLogin } from '../../protocol/url-login.ts'
 import { connectNats } from '../../transport/nats-connect.ts'
-import { redactNatsUrlCredentials } from '../../transport/nats-url.ts'
 import { keyChangeToJson } from '../records/json-records.ts'
 import {
   type GatewayReply,
@@ -112,7 +113,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
       feed?.close()
       await stopService(service)
       await connection.drain().catch(() => {})
-      logger.info({ broker: redactNatsUrlCredentials(url) }, 'the gateway has stopped')
+      logger.info({ broker: withoutUrlLogin(url) }, 'the gateway has stopped')
     },
   }
 }
@@ -125,7 +126,7 @@ async function reportConnection(
   { logger, url }: NatsGatewayOptions,
   onChange: (connected: boolean) => void,
 ): Promise<void> {
-  const broker = redactNatsUrlCredentials(url)
+  const broker = withoutUrlLogin(url)
   for await (const { type } of connection.status()) {
     if (type === 'disconnect' || type === 'reconnect') onChange(type === 'reconnect')
     if (type === 'disconnect') logger.warn({ broker }, 'the broker was lost: connecting again')

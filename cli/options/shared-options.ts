@@ -7,6 +7,7 @@ import { REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { CONNECTION_OPTION_GROUP, inHelpGroup, NATS_OPTION_GROUP } from './option-groups.ts'
 import { numberOptionWithDefault, stringOption, stringOptionWithDefault } from './option-kinds.ts'
+import { UsageError } from './parse-values.ts'
 import { checkPlacementFitsReplicaCount, parsePlacement } from './placement.ts'
 
 /** Reads `host:port`. */
@@ -16,10 +17,15 @@ export function parseAddress(text: string, what: string): Address {
   throw new Error(`${what}: "${text}" is not host:port, for example 127.0.0.1:7001 or [::1]:7001`)
 }
 
-export const splitCommaList = (text: string | readonly string[]): string[] =>
-  (Array.isArray(text) ? text : [text])
-    .flatMap((part: string) => part.split(','))
-    .filter((part) => part !== '')
+/** @throws {UsageError} for a URL, because a later error would quote a piece of its password. */
+export function splitCommaList(text: string | readonly string[]): string[] {
+  const joined = [text].flat().join(',')
+  if (/:\/\/|:[^/]*@/.test(joined))
+    throw new UsageError(
+      'a URL or a login is where a list belongs, such as host:port,host:port. Give a URL as --url',
+    )
+  return joined.split(',').filter((part) => part !== '')
+}
 
 export const clusterNameOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
   cluster: stringOptionWithDefault(

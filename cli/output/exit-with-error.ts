@@ -1,15 +1,14 @@
 import type { Argv } from 'yargs'
 import { StoreError } from '../../protocol/errors.ts'
+import { printToStderr } from './print.ts'
 
 /** Ends the process with an error message. A stack trace is printed only for a bug in Catenary. */
 export function exitWithError(message: string | null, error: Error | undefined, usage?: Argv): never {
   if (error === undefined) {
-    process.stderr.write(
-      `${message}\n\nSee ${usage === undefined ? 'catenary' : 'the command with'} --help.\n`,
-    )
+    printToStderr(`${message}\n\nSee ${usage === undefined ? 'catenary' : 'the command with'} --help.`)
     process.exit(2)
   }
-  process.stderr.write(`catenary: ${explain(error)}\n`)
+  printToStderr(`catenary: ${explain(error)}`)
   process.exit(1)
 }
 

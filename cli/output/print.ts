@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { constants } from 'node:os'
 import type { Writable } from 'node:stream'
 import Table from 'cli-table3'
+import { withoutPasswords } from './hide-passwords.ts'
 
 /** Exit status of a program that SIGPIPE has ended, so that a script with `pipefail` notices. */
 const BROKEN_PIPE = 141
@@ -76,7 +77,7 @@ export const printJson = (data: unknown): void => printToStdout(JSON.stringify(d
 
 /** Prints a message to standard error, so that it does not mix with the data. */
 export const printToStderr = (text: string): void => {
-  process.stderr.write(`${text}\n`)
+  process.stderr.write(`${withoutPasswords(text)}\n`)
 }
 
 /** Reports a failure. The command goes on and ends with status 1. */

@@ -1,5 +1,6 @@
 import { parseHostPort } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
+import { isUrlOrLogin } from '../../protocol/url-login.ts'
 import { CoordinatorError } from './errors.ts'
 
 const PORT_DEFAULT = 2181
@@ -14,6 +15,8 @@ export function parseCoordinatorAddresses(servers: string | readonly string[]): 
   readonly chroot: string
 } {
   const joined = typeof servers === 'string' ? servers : servers.join(',')
+  if (isUrlOrLogin(joined.replace(/^([^/]*[^/:])\/.*/s, '$1')))
+    throw new CoordinatorError('BAD_ARGUMENTS', 'write the coordinators as host:port,host:port, not as a URL')
   const slash = joined.indexOf('/')
   const list = slash < 0 ? joined : joined.slice(0, slash)
   const chroot = slash < 0 ? '' : joined.slice(slash)

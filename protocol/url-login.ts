@@ -1,0 +1,7 @@
+/** Keeps the passwords of URLs out of messages and logs. */
+
+/** Hides the login of a URL in a text. The user name is hidden, too, because in some URLs it is a token. */
+export const withoutUrlLogin = (text: string): string => text.replace(/:\/\/.*@/s, '://***@')
+
+/** Whether a text that should be an address may have a password in it. No error may quote such a text. */
+export const isUrlOrLogin = (text: string): boolean => text.includes('@') || text.includes('://')
