@@ -2,7 +2,7 @@
  * The secret that all processes of a cluster share. It is never sent. Each purpose has a key of its own,
  * which is derived from the secret and does not reveal it.
  */
-import { createHmac } from 'node:crypto'
+import { createHmac, X509Certificate } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { inspect } from 'node:util'
 
@@ -11,6 +11,35 @@ const BYTES_MAX = 4096
 /** The file mode bits that let the group or other accounts read or write. */
 const OPEN_TO_OTHERS = 0o066
 const SHOWN = '[secret]'
+/**
+ * A secret that begins with this may only be used with TLS. The mark goes wherever the secret is copied, so no
+ * wrong option makes a process show its login in plain text.
+ */
+export const TLS_SECRET_PREFIX = 'tls.'
+/** A node writes this line below the secret, followed by the certificate of the cluster's own CA if it uses one. */
+const TLS_LINE = '\n# This cluster uses TLS. Programs that use this file never connect without it.'
+
+/** What a secret's file says about TLS. `ca` is in PEM, and null unless the file has the cluster's own CA. */
+export type RequiredTls = { readonly ca: string | null } | null
+
+/** Splits the text of a secret's file. A damaged certificate counts as missing, because a node makes it again. */
+export function parseSecretFileText(text: string): { readonly word: string; readonly tls: RequiredTls } {
+  const whole = text.trim()
+  const end = whole.indexOf(whole.startsWith(TLS_SECRET_PREFIX) ? '\n' : TLS_LINE)
+  if (end < 0) return { word: whole, tls: whole.startsWith(TLS_SECRET_PREFIX) ? { ca: null } : null }
+  return { word: whole.slice(0, end).trim(), tls: { ca: certificateIn(whole.slice(end)) } }
+}
+
+function certificateIn(text: string): string | null {
+  try {
+    return new X509Certificate(text).toString()
+  } catch {
+    return null
+  }
+}
+
+export const formatSecretFileText = (word: string, tls: RequiredTls): string =>
+  tls === null ? `${word}\n` : `${word}${TLS_LINE}\n${tls.ca ?? ''}`
 
 /**
  * The keys that are derived from the cluster's secret. If this object is logged or turned into JSON, a
@@ -39,8 +68,12 @@ export class ClusterSecret {
   readonly ticketKey: Uint8Array
   /** Key from which the keys of join tokens are derived. */
   readonly joinKey: Uint8Array
+  /** The bytes from which the private key of the cluster's own CA is made. */
+  readonly caSeed: Uint8Array
+  /** Null unless the secret may only be used with TLS. */
+  readonly tls: RequiredTls
 
-  constructor(secret: Uint8Array) {
+  constructor(secret: Uint8Array, tls: RequiredTls = null) {
     const derived = (label: string) => createHmac('sha256', secret).update(label).digest()
     this.linkKey = derived('link')
     this.joinKey = derived('join')
@@ -48,6 +81,8 @@ export class ClusterSecret {
     this.coordinatorPassword = derived('coordinator').toString('base64url')
     this.httpPassword = derived('http').toString('base64url')
     this.ticketKey = derived('ticket')
+    this.caSeed = derived('ca')
+    this.tls = tls
   }
 
   [inspect.custom](): string {
@@ -70,14 +105,15 @@ export function readSecretFile(path: string): ClusterSecret {
   const { mode, text } = read(path)
   if ((mode & OPEN_TO_OTHERS) !== 0)
     throw new Error(`--secret-file ${path}: others of this machine may read it: chmod 600 ${path}`)
-  const secret = Buffer.from(text.trim(), 'utf8')
+  const { word, tls } = parseSecretFileText(text)
+  const secret = Buffer.from(word, 'utf8')
   if (secret.length < BYTES_MIN)
     throw new Error(
       `--secret-file ${path}: ${secret.length} bytes are too few to be a secret, ${BYTES_MIN} the least; \`catenary secret FILE\` makes one`,
     )
   if (secret.length > BYTES_MAX)
     throw new Error(`--secret-file ${path}: more than ${BYTES_MAX} bytes: is it that file?`)
-  return new ClusterSecret(secret)
+  return new ClusterSecret(secret, tls)
 }
 
 function read(path: string): { readonly mode: number; readonly text: string } {

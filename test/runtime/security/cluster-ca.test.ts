@@ -1,0 +1,34 @@
+import { X509Certificate } from 'node:crypto'
+import { expect, test } from 'vitest'
+import { ClusterCa } from '../../../runtime/security/cluster-ca.ts'
+import { ClusterSecret } from '../../../runtime/security/secret.ts'
+
+const caOf = (word: string, ca: string | null = null) =>
+  new ClusterCa(new ClusterSecret(Buffer.from(word), { ca }))
+const isSignedBy = (cert: unknown, { pem }: ClusterCa) =>
+  new X509Certificate(String(cert)).verify(new X509Certificate(pem).publicKey)
+
+test('the secret alone decides about the key, and a certificate that came with it is kept if it is right', () => {
+  const ca = caOf('one')
+  expect(isSignedBy(caOf('one').issue('n1').cert, ca)).toBe(true)
+  expect(isSignedBy(caOf('other').issue('n1').cert, ca)).toBe(false)
+  expect(caOf('one', ca.pem).pem).toBe(ca.pem)
+  for (const wrong of [caOf('other').pem, ca.pem.slice(0, 200)]) {
+    const { pem } = caOf('one', wrong)
+    expect([isSignedBy(pem, ca), pem === wrong]).toEqual([true, false])
+  }
+})
+
+test.each([
+  '10.0.0.1',
+  '::1',
+  'fd00::1:2',
+  '2001:db8:0:0:1::',
+  '::ffff:10.0.0.1',
+  'n1',
+  'my_node.example.org',
+])('a certificate names %s, and cannot sign others', (host) => {
+  const certificate = new X509Certificate(String(caOf('one').issue(host).cert))
+  expect(/^[a-z]\w*(\.|$)/.test(host) ? certificate.checkHost(host) : certificate.checkIP(host)).toBe(host)
+  expect(certificate.ca).toBe(false)
+})

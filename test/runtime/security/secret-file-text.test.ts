@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest'
+import { ClusterCa } from '../../../runtime/security/cluster-ca.ts'
+import { ClusterSecret, formatSecretFileText, parseSecretFileText } from '../../../runtime/security/secret.ts'
+
+const ca = new ClusterCa(new ClusterSecret(Buffer.from('a secret'))).pem
+
+test('a secret of several lines is read as a whole, and needs no TLS', () => {
+  expect(parseSecretFileText(' one\ntwo\n')).toEqual({ word: 'one\ntwo', tls: null })
+})
+
+test.each(['tls.word', 'word'])(
+  'the file of a node with the secret %s asks for TLS, also if it is cut off',
+  (word) => {
+    const text = formatSecretFileText(word, { ca })
+    expect(parseSecretFileText(text)).toEqual({ word, tls: { ca } })
+    expect(parseSecretFileText(text.slice(0, 300))).toEqual({ word, tls: { ca: null } })
+  },
+)
+
+test('a secret with the mark asks for TLS without the rest of its file', () => {
+  expect(parseSecretFileText('tls.word\n')).toEqual({ word: 'tls.word', tls: { ca: null } })
+  expect(parseSecretFileText(`tls.word\n${ca}`)).toEqual({ word: 'tls.word', tls: { ca } })
+})
