@@ -9,12 +9,13 @@ interface Connection {
   /** The requests without an answer. */
   readonly asks: Set<IncomingMessage>
   hasAsked: boolean
+  /** Whether its client has been allowed to read more than a stranger may. */
+  isKnown: boolean
 }
 
 /**
- * Limits the connections of the http listener. If there are too many, the connection that has been idle for
- * longest is closed, but never one with a whole request that waits for its answer. So a client that keeps many
- * connections open, or never finishes its requests, cannot lock out other clients.
+ * Limits the connections of an http listener. If there are too many, one that is idle or has an unfinished request
+ * is closed, or else one of a stranger. So nobody without a login can lock out other clients.
  */
 export class HttpConnectionLimiter {
   readonly #max: number
@@ -40,6 +41,7 @@ export class HttpConnectionLimiter {
       network: connectionLimitKeyOfAddress(socket.remoteAddress ?? ''),
       asks: new Set<IncomingMessage>(),
       hasAsked: false,
+      isKnown: false,
     }
     if (!this.#makeRoom(connection)) return false
     this.#open.set(remote, connection)
@@ -60,11 +62,18 @@ export class HttpConnectionLimiter {
     // Choose an idle connection to close. If most connections have never sent a request, close one of those.
     // Otherwise prefer a connection that has been used before, because an unused one is probably new, and its
     // first request is in flight.
-    const [victim] = mute.length > crowd.length / 2 ? mute : [...silent].sort(byAsked)
+    const [idle] = mute.length > crowd.length / 2 ? mute : [...silent].sort(byAsked)
+    const victim = idle ?? crowd.find(([, { isKnown }]) => !isKnown)
     if (victim === undefined) return false
     this.#open.delete(victim[0])
     victim[1].socket.destroy()
     return true
+  }
+
+  /** Keeps a connection from being closed for another one while it waits for an answer. */
+  know(socket: Socket): void {
+    const connection = this.#open.get(formatRemoteAddress(socket))
+    if (connection !== undefined) connection.isKnown = true
   }
 
   /** Counts a request until it is answered. Returns the number of unanswered requests on its connection. */

@@ -45,11 +45,14 @@ interface PathRules {
   readonly allowsPlain?: (path: string) => boolean
 }
 
-/** Handles a request. `query` is the part after the question mark. */
+/**
+ * Handles a request. `query` is the part after the question mark. `keep` says that the client is no stranger, so
+ * that no new connection takes the place of this one before the answer is sent.
+ */
 export type GuardedHandler = (
   request: IncomingMessage,
   response: ServerResponse,
-  target: { readonly path: string; readonly query: string },
+  target: { readonly path: string; readonly query: string; readonly keep: () => void },
 ) => void
 
 export interface HttpListener {
@@ -80,7 +83,8 @@ export async function openGuardedHttpServer(
       return refuse('this port speaks TLS: use https, and give --tls-ca to a command')
     if (isOnLoopback && !isProtected(path) && isForeignHost(request.headers.host, host))
       return refuse('this port serves this machine alone: use the name localhost, or its address')
-    handle(request, response, { path, query: target.replace(/^[^?]*\??/s, '') })
+    const keep = () => connections.know(request.socket)
+    handle(request, response, { path, query: target.replace(/^[^?]*\??/s, ''), keep })
   })
   server.headersTimeout = HEADERS_MS
   server.requestTimeout = REQUEST_MS

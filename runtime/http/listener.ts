@@ -68,7 +68,7 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
   let metrics: Promise<MetricsPage> | null = null
   return openGuardedHttpServer(
     { ...options, isProtected, allowsPlain },
-    (request, response, { path, query }) => {
+    (request, response, { path, query, keep }) => {
       if (request.method === 'POST' && Object.hasOwn(posts, path))
         return posts[path]?.(request, response, new URLSearchParams())
       if (request.method !== 'GET' && request.method !== 'HEAD')
@@ -83,6 +83,7 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
           .writeHead(404, PLAIN_TEXT)
           .end('try /healthz, /readyz, /syncedz, /metrics or /status\n')
       const answer = () => {
+        keep()
         if (path === '/metrics') {
           metrics ??= options.metrics()
           return void sendMetrics(response, metrics)

@@ -46,8 +46,8 @@ const PATHS = [
 ]
 const VERSIONS = ['HTTP/1.1', 'HTTP/1.1', 'HTTP/1.1', 'HTTP/1.0', 'HTTP/2.0', 'HTTP/9.9', '']
 const HEADERS = [
-  'Host: x',
-  'Host: x',
+  'Host: localhost',
+  'Host: localhost',
   'Host: x',
   'Host:',
   'Connection: close',

@@ -101,8 +101,8 @@ const sessionRequest = encodeConnectRequest({
 const begunPacket = joined(sessionRequest, begunFrame(0xf0000, 0xe0000))
 const begunSet = joined(ascii('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$8388608\r\n'), new Uint8Array(8 * MIB - 10))
 const manyGets = ascii(`GET ${LARGE_KEY}\r\n`.repeat(20))
-const manyMetrics = ascii('GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(2000))
-const statusRequest = ascii('GET /status HTTP/1.1\r\nHost: x\r\n')
+const manyMetrics = ascii('GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(2000))
+const statusRequest = ascii('GET /status HTTP/1.1\r\nHost: localhost\r\n')
 
 export const SCENARIOS: readonly Scenario[] = [
   ...(['native', 'peer'] as const).flatMap((port): Scenario[] => [

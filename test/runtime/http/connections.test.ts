@@ -27,8 +27,9 @@ function listener() {
     if (!connections.opened(socket as unknown as Socket)) socket.destroy()
     return socket
   }
-  const ask = (socket: FakeSocket) => {
+  const ask = (socket: FakeSocket, isKnown = true) => {
     const response = new EventEmitter()
+    if (isKnown) connections.know(socket as never)
     connections.asked({ socket, complete: true } as never, response as never)
     return { answered: () => response.emit('close') }
   }
@@ -56,10 +57,18 @@ test('who has asked and stays makes room for who has just come', () => {
 test('who waits for an answer stays; another network has connection slots of its own', () => {
   const { open, ask } = listener()
   const waiting = [1, 2, 3, 4].map((port) => open(port))
-  const asked = waiting.map(ask)
+  const asked = waiting.map((socket) => ask(socket))
   expect(open(5).destroyed).toBe(true)
   expect(open(6, '10.0.0.2').destroyed).toBe(false)
   asked[1]?.answered()
   expect(open(7).destroyed).toBe(false)
+  expect(waiting.map(({ destroyed }) => destroyed)).toEqual([false, true, false, false])
+})
+
+test('a stranger who waits for an answer, or does not read it, makes room', () => {
+  const { open, ask } = listener()
+  const waiting = [1, 2, 3, 4].map((port) => open(port))
+  for (const socket of waiting) ask(socket, socket.remotePort === 1)
+  expect(open(5).destroyed).toBe(false)
   expect(waiting.map(({ destroyed }) => destroyed)).toEqual([false, true, false, false])
 })

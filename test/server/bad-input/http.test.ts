@@ -32,7 +32,7 @@ function ask(request: string, port = listener.port): Promise<string> {
 }
 
 const get = (path: string, port = listener.port) =>
-  ask(`GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n`, port)
+  ask(`GET ${path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n`, port)
 
 const paths: readonly (readonly [path: string, status: number])[] = [
   ['/healthz', 200],
@@ -58,7 +58,7 @@ test.each(paths.map(([path, status]) => [path.slice(0, 30), path, status] as con
 
 test('what is no request is answered as such', async () => {
   expect(await ask('\x16\x03\x01\x02\x00')).toMatch(/^HTTP\/1\.1 400 /)
-  expect(await ask('PUT /status HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n')).toMatch(/ 405 /)
+  expect(await ask('PUT /status HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n')).toMatch(/ 405 /)
   expect(await get(`/${'x'.repeat(100_000)}`)).toMatch(/ 431 /)
 })
 
@@ -81,7 +81,7 @@ test('who keeps all connections open does not keep out who asks and goes', async
   // One address may use half of the listener's connections, which is two here. This request takes one of
   // them, because its answer never finishes.
   const busy = connect(small.port, '127.0.0.1')
-  busy.write('GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n')
+  busy.write('GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n')
   const idle: Socket[] = []
   for (let n = 0; n < 5; n++) {
     const socket = connect(small.port, '127.0.0.1').on('error', () => {})
@@ -99,7 +99,7 @@ test('who asks again and again without reading is cut off', async () => {
   const socket = connect(listener.port, '127.0.0.1')
   socket.on('error', () => {})
   const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
-  socket.write('GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(50))
+  socket.write('GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(50))
   await closed
   expect(await get('/healthz')).toBe('HTTP/1.1 200 OK')
 })
