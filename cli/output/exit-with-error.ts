@@ -1,11 +1,14 @@
 import type { Argv } from 'yargs'
 import { StoreError } from '../../protocol/errors.ts'
+import { withoutPasswords } from './hide-passwords.ts'
 import { printToStderr } from './print.ts'
 
 /** Ends the process with an error message. A stack trace is printed only for a bug in Catenary. */
 export function exitWithError(message: string | null, error: Error | undefined, usage?: Argv): never {
   if (error === undefined) {
-    printToStderr(`${message}\n\nSee ${usage === undefined ? 'catenary' : 'the command with'} --help.`)
+    printToStderr(
+      `${withoutPasswords(message ?? '', true)}\n\nSee ${usage === undefined ? 'catenary' : 'the command with'} --help.`,
+    )
     process.exit(2)
   }
   printToStderr(`catenary: ${explain(error)}`)

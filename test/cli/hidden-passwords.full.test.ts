@@ -30,6 +30,7 @@ test.for(URLS)('no command prints the password of a URL in a wrong place: %s', a
     expect.soft(status, line).not.toBe(0)
     expect.soft(stdout + stderr, line).not.toContain('s3c')
   })
+  expect((await catenary(['health', url.replace(/^.*?\/\//, '')])).stderr).not.toContain('s3c')
   expect((await catenary(['health'], { env: { CATENARY_SERVERS: url } })).stderr).not.toContain('s3c')
 })
 
