@@ -21,7 +21,7 @@ x-node: &node
     - --data=/data
   # These variables are for the commands that you run inside a container.
   environment:
-    CATENARY_URL: catenary://n1,n2,n3
+    CATENARY_URL: catenarys://n1,n2,n3
     CATENARY_SECRET_FILE: /data/cluster.secret
   # The check does not ask /syncedz: after a restart of all nodes, n1 is not ready until n2 runs, which waits for n1.
   healthcheck:

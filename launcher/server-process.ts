@@ -41,7 +41,7 @@ import {
   warnIfNatsBypassesLinkAuth,
 } from '../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
-import { ProcessTlsCertificates, type TlsFilePaths } from '../runtime/security/tls.ts'
+import { openProcessTls, type ProcessTlsCertificates, type TlsFilePaths } from '../runtime/security/tls.ts'
 import { type DataDirectory, openDataDirectory } from '../runtime/storage/data-directory.ts'
 import { checkIsNoClone, directoryCopyId, markAsClone } from '../runtime/storage/directory-copies.ts'
 import { RestartWithRoom } from '../runtime/storage/restart-with-room.ts'
@@ -105,8 +105,10 @@ interface ServerProcessOptions {
   readonly redisProxy?: boolean
   /** The cluster's secret. Default: null, which turns authentication by secret off. */
   readonly secret?: ClusterSecret | null
-  /** Default: null, no listener and no link uses TLS. */
+  /** Default: null, no listener and no link uses TLS, unless the secret asks for it. */
   readonly tls?: TlsFilePaths | null
+  /** Whether the server is part of a node. Its Redis port then takes plain connections beside TLS. */
+  readonly isNode?: boolean
   /** Version of this program, which the listeners report. */
   readonly version?: string
   readonly logger: Logger
@@ -156,7 +158,7 @@ async function startParts(
   checkIsNoClone(options.dataPath)
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
-  const tls = ProcessTlsCertificates.of(options.tls ?? null, logger)
+  const tls = await openProcessTls(options.tls ?? null, { secret, host: options.host, logger })
   const guard = createAccessControl({ secret, tls, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
@@ -169,6 +171,7 @@ async function startParts(
   await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
   const incarnation = data.nextIncarnation()
   let membership: ClusterMembershipAgent | null = null
+  let redis: TcpRedisListener | null = null
   const programs = new SharedProgramServices(nodeJsRedisListenerRuntime, faultLines(logger))
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
@@ -195,6 +198,8 @@ async function startParts(
     certificates: guard.certificates,
     coordinators: options.coordinatorSource?.addresses ?? (() => options.coordinators),
     ticketOf: (principal) => guard.tickets?.issue(principal) ?? null,
+    ca: () => tls?.ca ?? null,
+    ...(options.isNode && { nodeStatus: () => ({ plainRedisLogins: redis?.plainLogins ?? 0 }) }),
     logger,
     syncTimes,
     onReport: (chain, report) => membership?.report(chain, report),
@@ -218,7 +223,8 @@ async function startParts(
     syncTimes,
     logger,
   })
-  const redis = await openRedis(options, server, cluster.chainCount, { guard, tls, programs })
+  const takesPlain = () => options.isNode === true && !tls?.mutual && memory.options?.plainRedis !== false
+  redis = await openRedis(options, server, cluster.chainCount, { guard, tls, takesPlain, programs })
   const compactor = new Compactor(server)
   const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
   const watch = watchersOf(guard, server, compactor)
@@ -243,7 +249,10 @@ async function startParts(
     },
     ports,
   })
-  memory.onOptions = (changed) => server.durability.follow(changed)
+  memory.onOptions = (changed) => {
+    server.durability.follow(changed)
+    if (changed.plainRedis === false) redis?.closePlainConnections()
+  }
   membership.start(incarnation)
   logger.info(
     { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
@@ -357,10 +366,12 @@ async function openRedis(
   {
     guard,
     tls,
+    takesPlain,
     programs,
   }: {
     readonly guard: AccessControl
     readonly tls: ProcessTlsCertificates | null
+    readonly takesPlain: () => boolean
     readonly programs: SharedProgramServices
   },
 ): Promise<TcpRedisListener | null> {
@@ -384,6 +395,7 @@ async function openRedis(
     proxies: redisProxy,
     access: createRedisAuthenticator(guard),
     tls,
+    takesPlain,
     version: options.version ?? '',
     onProtocolError: createClosedConnectionLogger(logger, 'redis: connection closed'),
     onBug: crashOnBug,

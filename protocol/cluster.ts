@@ -58,6 +58,13 @@ export interface ClusterOptions {
   readonly demoteSlow?: boolean
   /** Whether servers compact a store by themselves when most of its file is free. Default: true. */
   readonly autoCompact?: boolean
+  /** Whether the Redis port of a node with TLS also takes plain connections. Default: true. */
+  readonly plainRedis?: boolean
+  /**
+   * Which applications the ZooKeeper port of a node serves: none, those with TLS, or also those without it.
+   * Default: `off`.
+   */
+  readonly zookeeperApps?: ZookeeperApps
   /**
    * The timeout of the data servers' coordinator sessions, and so the longest time until a dead server is
    * noticed.
@@ -89,6 +96,9 @@ export interface ClusterOptions {
   readonly replaced?: string
 }
 
+export const ZOOKEEPER_APPS = ['off', 'tls', 'plain'] as const
+export type ZookeeperApps = (typeof ZOOKEEPER_APPS)[number]
+
 export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema({
   clusterId: v.string(),
   chainCount: v.pipe(positiveCountSchema, v.maxValue(SLOT_COUNT)),
@@ -101,6 +111,8 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   autoBalance: optionalIfValid(v.literal(true)),
   demoteSlow: optionalIfValid(v.literal(false)),
   autoCompact: optionalIfValid(v.literal(false)),
+  plainRedis: optionalIfValid(v.literal(false)),
+  zookeeperApps: optionalIfValid(v.picklist(['tls', 'plain'])),
   unwantedChains: optionalIfValid(lenientArraySchema(v.pipe(v.string(), v.transform(asChainId)))),
   chainReplicas: optionalIfValid(v.pipe(lenientRecordSchema(positiveCountSchema), v.minEntries(1))),
   placement: optionalIfValid(placementSchema),

@@ -1,7 +1,8 @@
 /**
  * SCRAM-SHA-256 (RFC 5802, RFC 7677). The client proves that it knows a password, and the server proves that
  * it has the record of that password. Neither is sent. The proof also covers the earlier messages of both
- * sides, as channel binding (RFC 5802 §6), so they cannot be changed in transit.
+ * sides, as channel binding (RFC 5802 §6), so they cannot be changed in transit. A client that cannot verify the
+ * server's certificate also binds its proof to the TLS connection (RFC 9266), as SCRAM-SHA-256-PLUS does.
  *
  * This file uses no sockets. Deriving a key from a password is slow, so the caller does it between two steps.
  *
@@ -79,33 +80,50 @@ export class ScramError extends Error {
 
 const NONCE_BYTES = 18
 const SALT_BYTES = 16
-const BINDING_NAME = 'catenary-hellos'
+/**
+ * A client without TLS begins its nonce with this, and a server with TLS refuses such a proof. Otherwise:
+ * 1. Ann types catenary:// by mistake, and an impostor answers.
+ * 2. It passes her messages on to a real server, over TLS of its own.
+ * 3. The login succeeds, and the impostor has her connection.
+ */
+const PLAIN_NONCE = 'plain.'
 
 const encoder = new TextEncoder()
 const utf8 = (text: string): Uint8Array => encoder.encode(text)
 
-/** Returns the header of the first message. `null` means no channel binding, as in plain SCRAM. */
-const headerOf = (binding: Uint8Array | null): string => (binding === null ? 'n,,' : `p=${BINDING_NAME},,`)
-
-/**
- * Returns the `c` (channel binding) attribute of the client's final SCRAM message: the header of its first
- * message and the binding data, in base64.
- */
-function bindingText(binding: Uint8Array | null): string {
-  const header = utf8(headerOf(binding))
-  const bytes = new Uint8Array(header.length + (binding?.length ?? 0))
-  bytes.set(header)
-  if (binding !== null) bytes.set(binding, header.length)
-  return toBase64(bytes)
-}
-
-interface Sides {
-  readonly primitives: ScramCrypto
+/** What a proof covers beside its own messages. Both are null in plain SCRAM. */
+interface Bindings {
   /**
    * Data that both sides have exchanged before the login, or null. The proof covers it (channel binding), so
    * the login fails if it was changed in transit.
    */
   readonly binding: Uint8Array | null
+  /**
+   * Bytes that only the two ends of this TLS connection share. A client that gives them demands that the server
+   * has the same, so whoever is in the middle cannot pass the proof on. Default: null.
+   */
+  readonly tlsBinding?: Uint8Array | null
+}
+
+/** Returns the header of the first message. */
+function headerOf({ binding, tlsBinding }: Bindings): string {
+  if (binding === null) return 'n,,'
+  return tlsBinding ? 'p=catenary-tls-exporter,,' : 'p=catenary-hellos,,'
+}
+
+/**
+ * Returns the `c` (channel binding) attribute of the client's final SCRAM message: the header of its first
+ * message and the binding data, in base64.
+ */
+const bindingText = (bindings: Bindings): string =>
+  toBase64(
+    Uint8Array.of(...utf8(headerOf(bindings)), ...(bindings.binding ?? []), ...(bindings.tlsBinding ?? [])),
+  )
+
+interface Sides extends Bindings {
+  readonly primitives: ScramCrypto
+  /** Whether this side of the connection has TLS. Default: that is not known, and not checked. */
+  readonly isEncrypted?: boolean
   /** SCRAM's nonce. Only tests set it. Default: a random one. */
   readonly nonce?: string
 }
@@ -144,12 +162,14 @@ export class ScramClient {
 
   /** @param options.iterationsMin - a server that asks for fewer gets no proof. Default: `PBKDF2_ITERATIONS_MIN`. */
   constructor(options: Sides & { readonly user: string; readonly iterationsMin?: number }) {
-    const { primitives, binding, nonce, user, iterationsMin = PBKDF2_ITERATIONS_MIN } = options
+    const { primitives, nonce, user, iterationsMin = PBKDF2_ITERATIONS_MIN } = options
     this.#iterationsMin = iterationsMin
     this.#primitives = primitives
-    this.#binding = bindingText(binding)
-    this.#nonce = nonce ?? toBase64(primitives.random(NONCE_BYTES))
-    this.first = `${headerOf(binding)}n=${toSaslName(user)},r=${this.#nonce}`
+    this.#binding = bindingText(options)
+    this.#nonce =
+      nonce ??
+      `${options.isEncrypted === false ? PLAIN_NONCE : ''}${toBase64(primitives.random(NONCE_BYTES))}`
+    this.first = `${headerOf(options)}n=${toSaslName(user)},r=${this.#nonce}`
   }
 
   /**
@@ -203,7 +223,12 @@ export class ScramClient {
 /** The server's decision. */
 export type ScramVerdict =
   | { readonly type: 'proved'; readonly principal: Principal; readonly text: string }
-  | { readonly type: 'refused'; readonly reason: string }
+  | { readonly type: 'refused'; readonly code: ScramRefusalCode; readonly reason: string }
+
+/** The error names of RFC 5802 §7 that a server sends. */
+export type ScramRefusalCode = 'invalid-proof' | 'channel-bindings-dont-match' | 'other-error'
+
+const IN_THE_MIDDLE = 'has made a proof for another connection: somebody is in the middle'
 
 /**
  * The server side of SCRAM. `onFirst` returns a challenge, and `onFinal` checks the proof. An unknown user
@@ -214,6 +239,7 @@ export class ScramServer {
   #user = ''
   #found: ScramPasswordRecord | null = null
   #principal: Principal | null = null
+  #binding = ''
   #firstBare = ''
   #challenge = ''
   #wholeNonce = ''
@@ -234,7 +260,10 @@ export class ScramServer {
   /** @returns the challenge. @throws {ScramError} the text is not a valid first message. */
   onFirst(text: string): string {
     const { primitives, binding, users, nonce } = this.#options
-    const header = headerOf(binding)
+    // The client chooses whether to bind to TLS. The proof covers the header, so nobody can change that choice.
+    const bindings = text.startsWith(headerOf(this.#options)) ? this.#options : { binding }
+    const header = headerOf(bindings)
+    this.#binding = bindingText(bindings)
     const [, name = '', theirs = ''] =
       /^n=([^,]+),r=([\x21-\x2b\x2d-\x7e]{8,128})$/.exec(
         text.startsWith(header) ? text.slice(header.length) : '',
@@ -257,20 +286,24 @@ export class ScramServer {
 
   /** Checks the client's proof. @throws {ScramError} the text is not a valid final message. */
   onFinal(text: string): ScramVerdict {
-    const { primitives, binding } = this.#options
+    const { primitives, isEncrypted } = this.#options
     const found = this.#found
     const [, final = '', bound, nonce, proofText = ''] = /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(text) ?? []
     const proof = fromBase64(proofText)
     if (found === null || proof?.length !== found.storedKey.length) throw malformed('it is no proof')
     if (nonce !== this.#wholeNonce) throw malformed('it answers another challenge')
-    if (bound !== bindingText(binding))
-      return { type: 'refused', reason: 'has not seen the hellos that were said here' }
+    if (bound !== this.#binding || (isEncrypted && nonce.startsWith(PLAIN_NONCE)))
+      return { type: 'refused', code: 'channel-bindings-dont-match', reason: IN_THE_MIDDLE }
     const message = utf8(`${this.#firstBare},${this.#challenge},${final}`)
     const clientKey = xor(proof, primitives.hmac(found.storedKey, message))
     const isRight = primitives.areEqual(primitives.sha256(clientKey), found.storedKey)
     const principal = this.#principal
     if (!isRight || principal === null)
-      return { type: 'refused', reason: 'has not proved who he is: no such user, or not his password' }
+      return {
+        type: 'refused',
+        code: 'invalid-proof',
+        reason: 'has not proved who he is: no such user, or not his password',
+      }
     return { type: 'proved', principal, text: `v=${toBase64(primitives.hmac(found.serverKey, message))}` }
   }
 
@@ -292,11 +325,16 @@ export class ScramServer {
 }
 
 /** Returns the text for a client that is refused. */
-export const loginRefusalMessage = (code: 'invalid-proof' | 'other-error'): string => `e=${code}`
+export const loginRefusalMessage = (code: ScramRefusalCode): string => `e=${code}`
 
 function throwRefusal(text: string): void {
   const code = /^e=([a-z-]+)$/.exec(text)?.[1]
   if (code === 'invalid-proof') throw new ScramError('invalid-proof', 'no such user, or not his password')
+  if (code === 'channel-bindings-dont-match')
+    throw new ScramError(
+      'invalid-proof',
+      'somebody is in the middle. If that is a proxy for TLS, give its CA',
+    )
   if (code !== undefined) throw new ScramError('other-error', 'it does not look at proofs at the moment')
 }
 

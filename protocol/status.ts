@@ -228,6 +228,9 @@ export const dataServerStatusSchema = v.object({
   configurations: v.array(chainConfigSchema),
   managerNotes: v.nullable(v.object({ zxid: number, notes: v.array(chainStatusNoteSchema) })),
 
+  /** Absent unless the server is part of a node. It counts the logins without TLS since its start. */
+  node: optional(v.object({ plainRedisLogins: number })),
+
   // The server's session with the coordinators.
   /** The client addresses of the coordinators, as this server dials them. Commands find them this way. */
   coordinators: optional(v.array(text)),

@@ -66,6 +66,7 @@ export const CLUSTER_ZNODE_PATHS = {
   probations: '/catenary/probations',
   users: '/catenary/users',
   nodes: '/catenary/nodes',
+  tokens: '/catenary/tokens',
   clones: '/catenary/clones',
   slotOrders: '/catenary/slots',
   compactionOrders: '/catenary/compact',

@@ -37,6 +37,8 @@ LONG=(
   file:/usr/lib/podman/aardvark-dns:aardvark-dns
   command:ip:iproute2
   command:mkfs.ext4:e2fsprogs
+  command:faketime:faketime
+  command:tcpdump:tcpdump
   module:django_redis:python3-django-redis
   module:limits:python3-limits
   module:dogpile.cache:python3-dogpile.cache
@@ -73,7 +75,8 @@ Needs a Debian or Ubuntu system and the right to install packages (root, or sudo
 
   --peers     only the peers of the comparison
   --long      also what `npm run test:long` needs: PostgreSQL and Patroni, Apache Curator and a Java compiler, promtool,
-              Go for the labs, podman, the tools for network namespaces and disk images, and applications in PHP and Python
+              Go for the labs, podman, tcpdump, faketime, the tools for network namespaces and disk images, and
+              applications in PHP and Python
   --check     install nothing: name what is missing, and fail if anything is
   --help      show this
 HELP

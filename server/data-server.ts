@@ -271,6 +271,7 @@ export class DataServer implements DataServerComponents {
       address: this.#address,
       httpPort: this.httpPort,
       ...(this.options.coordinators && { coordinators: this.options.coordinators() }),
+      ...(this.options.nodeStatus && { node: this.options.nodeStatus() }),
       ...this.replicas.leaseStatus,
       pendingRequests: this.native.pendingCount + this.local.count,
       ...collectLatenciesAndFailures({ redis: this.local.times, native: this.native.times }),

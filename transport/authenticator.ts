@@ -7,8 +7,15 @@
 
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../protocol/access.ts'
 import { FrameError } from '../protocol/frame.ts'
-import { loginRefusalMessage, ScramError, ScramServer, type UserDirectory } from '../protocol/scram.ts'
+import {
+  loginRefusalMessage,
+  ScramError,
+  type ScramRefusalCode,
+  ScramServer,
+  type UserDirectory,
+} from '../protocol/scram.ts'
 import { connectionLimitKeyOfAddress } from './address-counts.ts'
+import type { ConnectionTls } from './dial-socket.ts'
 import { computeScramChannelBinding, type HandshakeHelloFrames } from './dialler-login.ts'
 import { NODE_SCRAM_CRYPTO } from './node-scram.ts'
 import type { TcpConnection } from './tcp-connection.ts'
@@ -37,6 +44,7 @@ const NAME_SHOWN = 64
 interface GateCall {
   readonly connection: TcpConnection
   readonly hellos: HandshakeHelloFrames
+  readonly tls: ConnectionTls
   /** The address without a port. */
   readonly address: string
   /** Called with the reason as soon as authentication has failed. The connection is closed only later. */
@@ -59,13 +67,14 @@ export class ScramAuthenticator {
     return new InboundConnectionLogin(this, call)
   }
 
-  server({ hellos }: GateCall): ScramServer {
+  server({ hellos, tls }: GateCall): ScramServer {
     const { users, unknownUsersKey } = this.#options
     return new ScramServer({
       primitives: NODE_SCRAM_CRYPTO,
       users,
       unknownUsersKey,
       binding: computeScramChannelBinding(hellos),
+      ...tls,
     })
   }
 
@@ -145,18 +154,18 @@ export class InboundConnectionLogin {
     }
     const verdict = this.#scram.onFinal(text)
     if (verdict.type === 'refused') {
-      this.#refuse(verdict.reason)
+      this.#refuse(verdict.reason, verdict.code)
       return null
     }
     return { principal: verdict.principal, welcome: () => connection.sendProof(verdict.text) }
   }
 
-  #refuse(why: string): void {
+  #refuse(why: string, code: ScramRefusalCode): void {
     const { connection, onWrong } = this.#call
     const reason = `user ${JSON.stringify(this.#scram.user.slice(0, NAME_SHOWN))} ${why}`
     onWrong(reason)
     this.#gate.delay(this.#network, () => {
-      connection.sendProof(loginRefusalMessage(this.#wasComplete ? 'invalid-proof' : 'other-error'))
+      connection.sendProof(loginRefusalMessage(this.#wasComplete ? code : 'other-error'))
       connection.part(reason)
     })
   }

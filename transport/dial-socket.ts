@@ -4,6 +4,7 @@ import {
   createSecureContext,
   type PeerCertificate,
   type SecureContext,
+  TLSSocket,
   connect as tlsConnect,
 } from 'node:tls'
 import type { Address } from '../protocol/transport.ts'
@@ -40,8 +41,14 @@ export function cachedTlsContext(options: TlsOptions): SecureContext {
  * connection is established is buffered.
  *
  * @param tls - null for a connection without TLS.
+ * @param options.acceptsUnverified - whether a certificate that cannot be verified is let through. The caller
+ * must then send no credential until the server has proved itself in another way.
  */
-export function dialSocket({ host, port }: Address, tls: TlsSource | null): Socket {
+export function dialSocket(
+  { host, port }: Address,
+  tls: TlsSource | null,
+  { acceptsUnverified = false } = {},
+): Socket {
   if (tls === null) return connect({ host, port, lookup, noDelay: true })
   const options = typeof tls === 'function' ? tls() : tls
   const servername = options.servername ?? (isIP(host) === 0 ? host : undefined)
@@ -51,6 +58,8 @@ export function dialSocket({ host, port }: Address, tls: TlsSource | null): Sock
     port,
     lookup,
     secureContext,
+    // This also overrides NODE_TLS_REJECT_UNAUTHORIZED, which would give a login to anybody.
+    rejectUnauthorized: !acceptsUnverified,
     checkServerIdentity: createServerIdentityChecker(options),
     ...(servername !== undefined && { servername }),
   })
@@ -79,3 +88,24 @@ export const organizationalUnits = ({
  * server.
  */
 export const socketConnectEventName = (tls: TlsSource | null) => (tls === null ? 'connect' : 'secureConnect')
+
+/** Whether this is a TLS connection whose server has shown a certificate that could not be verified. */
+export const isUnverified = (socket: Socket): boolean => socket instanceof TLSSocket && !socket.authorized
+
+/** What a login has to know about the TLS of its connection. */
+export interface ConnectionTls {
+  readonly isEncrypted: boolean
+  /**
+   * Bytes that only the two ends of this connection share (RFC 9266). Null without TLS 1.3, because with older
+   * versions an attacker may give two connections the same keys.
+   */
+  readonly tlsBinding: Uint8Array | null
+}
+
+export const connectionTlsOf = (socket: Socket): ConnectionTls => ({
+  isEncrypted: socket instanceof TLSSocket,
+  tlsBinding:
+    socket instanceof TLSSocket && socket.getProtocol() === 'TLSv1.3'
+      ? socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0))
+      : null,
+})

@@ -1,5 +1,6 @@
 import { encodeHello, FrameError, type Hello } from '../protocol/frame.ts'
 import { ScramClient, ScramError } from '../protocol/scram.ts'
+import type { ConnectionTls } from './dial-socket.ts'
 import { NODE_SCRAM_CRYPTO, type ScramCredentials } from './node-scram.ts'
 import type { TcpConnection } from './tcp-connection.ts'
 
@@ -35,6 +36,7 @@ export class OutboundConnectionLogin {
     readonly prover: ScramCredentials
     readonly connection: TcpConnection
     readonly hellos: HandshakeHelloFrames
+    readonly tls: ConnectionTls
     readonly events: DiallerProofEvents
   }) {
     this.#prover = options.prover
@@ -42,7 +44,13 @@ export class OutboundConnectionLogin {
     this.#events = options.events
     const { user, iterationsMin } = options.prover
     const binding = computeScramChannelBinding(options.hellos)
-    this.#scram = new ScramClient({ primitives: NODE_SCRAM_CRYPTO, user, iterationsMin, binding })
+    this.#scram = new ScramClient({
+      primitives: NODE_SCRAM_CRYPTO,
+      user,
+      iterationsMin,
+      binding,
+      ...options.tls,
+    })
     this.#connection.sendProof(this.#scram.first)
   }
 

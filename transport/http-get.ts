@@ -31,6 +31,7 @@ export function httpGet(
   const secured = {
     ...options,
     secureContext: cachedTlsContext(tls),
+    rejectUnauthorized: true,
     checkServerIdentity: createServerIdentityChecker(tls),
     ...(servername !== undefined && { servername }),
   }

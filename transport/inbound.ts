@@ -11,6 +11,7 @@ import {
 import type { InboundConnectionLogin, ScramAuthenticator } from './authenticator.ts'
 import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { CertificateAuthenticator } from './certificates.ts'
+import { connectionTlsOf } from './dial-socket.ts'
 import type { PerIterationOutputFlusher } from './iteration-flusher.ts'
 import { TcpConnection } from './tcp-connection.ts'
 
@@ -118,6 +119,7 @@ export class InboundConnection {
     this.#visit = gate.ask({
       connection: this.connection,
       hellos: { dialler: hello, listener: own },
+      tls: connectionTlsOf(socket),
       address: socket.remoteAddress ?? '',
       onWrong: (reason) => events.onProtocolError(reason),
     })

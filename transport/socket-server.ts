@@ -23,8 +23,8 @@ interface SocketServerOptions extends PlainClientOptions {
    */
   readonly admits?: (socket: Socket) => boolean
   /**
-   * Text that is sent to a refused connection before it is closed. A TLS server does not send it, because it
-   * refuses before the handshake. Default: none.
+   * Text that is sent to a refused connection before it is closed. A port that takes only TLS does not send it,
+   * because it refuses before the handshake. Default: none.
    */
   readonly farewell?: string
   /** Gets each admitted connection; with TLS, after the handshake. */
@@ -41,7 +41,8 @@ export function createSocketServer(options: SocketServerOptions): Server {
   return new SocketServer(handshakes, (socket) => {
     if (admits(socket)) return handshakes === null ? onSocket(socket) : handshakes.begin(socket)
     socket.on('error', () => {}) // ignore errors: the socket is being closed anyway
-    if (tls === null && farewell !== '') socket.end(farewell, () => socket.destroy())
+    if (farewell !== '' && (tls === null || options.takesPlain?.()))
+      socket.end(farewell, () => socket.destroy())
     else socket.destroy()
   })
 }
@@ -121,6 +122,7 @@ export class Handshakes {
         return void socket.resume()
       }
       if (first[0] !== HANDSHAKE) socket.write(this.#plain.plainRefusal ?? ALERT)
+      socket.allowHalfOpen = false // a client that hangs up ends its handshake
       this.#server.emit('connection', socket)
     })
   }

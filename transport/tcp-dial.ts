@@ -3,6 +3,7 @@
  * adds incoming connections.
  */
 
+import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { clearTimeout, setTimeout } from 'node:timers'
 import { CLUSTER_MEMBER_PRINCIPAL, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
@@ -23,7 +24,7 @@ import {
   SUPPORTED_PROTOCOL_VERSIONS,
 } from '../protocol/versions.ts'
 import { reconnectBackoffMs } from './backoff.ts'
-import { dialSocket } from './dial-socket.ts'
+import { connectionTlsOf, dialSocket, isUnverified } from './dial-socket.ts'
 import { OutboundConnectionLogin } from './dialler-login.ts'
 import { PerIterationOutputFlusher } from './iteration-flusher.ts'
 import { silenceLimitMs } from './link-silence.ts'
@@ -260,7 +261,11 @@ class TcpLink {
     }
     const remote = formatAddress(this.address)
     this.#dialledMs = performance.now()
-    const socket = dialSocket(this.address, tls)
+    const tlsOptions = typeof tls === 'function' ? tls() : tls
+    // A client that has a password and names no CA knows the server by its proof instead.
+    const acceptsUnverified =
+      prover !== null && !listens && tlsOptions?.ca === undefined && tlsOptions?.unit === undefined
+    const socket = dialSocket(this.address, tlsOptions, { acceptsUnverified })
     if (this.#dialler.unref) socket.unref()
     let isRefused = false
     socket.once('error', (error) => {
@@ -278,7 +283,7 @@ class TcpLink {
       helloTimeoutMs: this.#dialler.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
       receiver: events,
       events: {
-        onHello: (hello) => this.#onHello(connection, own, hello),
+        onHello: (hello) => this.#onHello(connection, socket, own, hello),
         onProof: (payload) => this.#proof?.onFrame(payload),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
         onClosed: (reason) => this.#fail(`${remote}: ${reason}`, isRefused),
@@ -288,7 +293,7 @@ class TcpLink {
     connection.sendHello(own)
   }
 
-  #onHello(connection: TcpConnection, own: Hello, hello: Hello): void {
+  #onHello(connection: TcpConnection, socket: Socket, own: Hello, hello: Hello): void {
     const { prover } = this.#dialler
     if (hello.cluster !== own.cluster)
       return connection.refuse(`belongs to cluster "${hello.cluster}", not "${own.cluster}"`)
@@ -300,7 +305,16 @@ class TcpLink {
     }
     if (hello.auth !== own.auth) return this.#refuse(connection, authMismatch(hello), 'UNAUTHENTICATED')
     if (prover === null) return this.#accept(connection)
+    // A verified server needs no binding, so a proxy with a trusted certificate may end TLS for it.
+    const tls = { ...connectionTlsOf(socket), ...(!isUnverified(socket) && { tlsBinding: null }) }
+    if (isUnverified(socket) && tls.tlsBinding === null)
+      return this.#refuse(
+        connection,
+        'the server has no TLS 1.3, so its CA must be given: ?ca=FILE',
+        'UNAUTHENTICATED',
+      )
     this.#proof = new OutboundConnectionLogin({
+      tls,
       prover,
       connection,
       hellos: { dialler: own, listener: hello },

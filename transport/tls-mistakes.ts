@@ -17,7 +17,8 @@ const begins = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1
 export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
   if (begins(firstChunk, HANDSHAKE))
     return 'it speaks TLS, and here nobody does: --tls-cert and --tls-key would'
-  if (begins(firstChunk, ALERT)) return 'the server speaks TLS: give --tls-ca (in programs `tls`)'
+  if (begins(firstChunk, ALERT))
+    return 'the server speaks TLS: begin the URL with catenarys://, or give --tls-ca'
   return null
 }
 
@@ -53,7 +54,11 @@ function withAdvice(error: SocketError, table: readonly (readonly [RegExp, strin
 }
 
 const DIALLED: readonly (readonly [pattern: RegExp, advice: string, lasts: boolean])[] = [
-  [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/, 'the server does not speak TLS: leave --tls-ca out', true],
+  [
+    /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/,
+    'the server does not speak TLS: begin the URL with catenary://, and leave --tls-ca out',
+    true,
+  ],
   [
     /before secure TLS connection/,
     'the server has hung up during the handshake: perhaps it does not speak TLS',
@@ -79,7 +84,7 @@ const DIALLED: readonly (readonly [pattern: RegExp, advice: string, lasts: boole
 const LISTENED: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [
     /WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG|UNSUPPORTED_PROTOCOL/,
-    'it does not speak TLS, and this port does: its user has to give --tls-ca',
+    'it does not speak TLS, and this port does: its user needs catenarys:// or --tls-ca',
   ],
   [/DID_NOT_RETURN_A_CERTIFICATE/, 'it has no certificate: its user has to give --tls-cert and --tls-key'],
   [/ALERT_UNKNOWN_CA/, 'it does not know who has signed our certificate'],

@@ -4,6 +4,7 @@ import { nodeNameOfCoordinator } from '../cluster/nodes.ts'
 import { defineCommand } from '../command.ts'
 import { collectClusterState } from '../health/collect-findings.ts'
 import { describeRepairsAndScrubs } from '../health/damage-findings.ts'
+import { describePlainTraffic } from '../health/encryption-findings.ts'
 import {
   type CollectedClusterState,
   describeHealthProblems,
@@ -42,6 +43,7 @@ export const healthCommand = defineCommand({
         problems,
         progress,
         integrity,
+        unencrypted: describePlainTraffic(findings),
         processes: rowsOf(findings),
       })
     else printToStdout(formatHealthReport(findings, problems))
@@ -107,6 +109,7 @@ export function formatHealthReport(findings: CollectedClusterState, problems: re
     formatTable(HEAD, cellsOf(findings)),
     ...describeOngoingClusterChanges(findings),
     ...describeRepairsAndScrubs(findings),
+    ...describePlainTraffic(findings),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,
   ].join('\n')

@@ -86,6 +86,10 @@ async function serveNamed(args: Arguments, addresses: readonly string[]): Promis
   for (const address of addresses) checkAddress(address)
   const target = resolveClusterTarget({ ...args, url: undefined, servers: addresses.join(',') })
   // No native port may be known, so there is no ticket. The http listeners get the password itself.
+  if (target.user !== null && target.tls === null)
+    throw new UsageError(
+      '--connect: whoever listens at these addresses would get the password. Give a URL instead, or --tls-ca',
+    )
   const access = target.user
     ? { authorization: buildBasicAuthHeader(target.user), tls: target.tls }
     : toHttpCredentials({ ...target, ticket: null, silence: null })

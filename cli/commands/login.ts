@@ -7,7 +7,7 @@ import { askPassword, passwordFileOption } from '../options/read-password.ts'
 import { secretFileOption } from '../options/secret-option.ts'
 import { clientTlsOptions } from '../options/tls-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
-import { discoverClusterViaServer } from '../target/discover-cluster.ts'
+import { discoverClusterViaServer, learnsCa } from '../target/discover-cluster.ts'
 import { clusterTargetOptions } from '../target/options.ts'
 import { loginProfilePath, writeProfile } from '../target/profile.ts'
 import { type ConnectionSettings, connectionSettingsFromUrl } from '../target/settings.ts'
@@ -17,7 +17,7 @@ export const loginCommand = defineCommand({
   command: 'login <address>',
   describe: 'Check the address and the login of a store, and save them for all later commands',
   positionals: {
-    address: requiredStringOption('URL of any data server: catenary://[user[:password]@]host[:port]'),
+    address: requiredStringOption('URL of any data server: catenary[s]://[user[:password]@]host[:port]'),
   },
   options: {
     user: clusterTargetOptions.user,
@@ -27,9 +27,9 @@ export const loginCommand = defineCommand({
     timeout: clusterTargetOptions.timeout,
   },
   examples: {
-    '$0 login catenary://admin@10.0.0.1': 'asks for the password',
+    '$0 login catenarys://admin@10.0.0.1': 'at a node; asks for the password',
     '$0 login catenary://10.0.0.1 --secret-file cluster.secret': 'remembers the path of the secret',
-    "$0 login 'catenarys://ann@db1?ca=ca.pem'": 'with TLS',
+    "$0 login 'catenarys://ann@db1?ca=ca.pem'": 'trusts only this CA',
   },
   epilogue: [
     'The profile is the file catenary/profile.json in $XDG_CONFIG_HOME or ~/.config. It holds the password, and only you can read it.',
@@ -37,9 +37,9 @@ export const loginCommand = defineCommand({
   ].join(' '),
   handler: async (args) => {
     const settings = await withPassword(connectionSettingsFromUrl(args, args.address))
-    const { silence, clusterId, servers, coordinators, ticket } = await discoverClusterViaServer(
-      resolveClusterTarget(args, settings),
-    )
+    const target = await discoverClusterViaServer(resolveClusterTarget(args, settings))
+    const { silence, clusterId, servers, coordinators, ticket } = target
+    const ca = learnsCa(target) ? target.tls?.ca : undefined
     if (silence !== null || clusterId === undefined) throw new Error(`${silence}. Nothing was saved`)
     const { tls, secretFile, user } = settings
     writeProfile({
@@ -48,6 +48,7 @@ export const loginCommand = defineCommand({
       servers,
       coordinators,
       ticket,
+      ...(typeof ca === 'string' && { ca }),
     })
     const who = user === undefined ? '' : ` as ${user}`
     printToStdout(

@@ -6,9 +6,11 @@ import {
   DURABILITY_MODES,
   goOnAloneAfterMs,
   serverSilenceTimeoutMs,
+  ZOOKEEPER_APPS,
 } from '../../protocol/cluster.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../cluster/cluster-tree.ts'
 import { buildChainManagerView } from '../cluster/manager-view.ts'
 import { describeSessionTimeoutMismatches } from '../cluster/session-timeouts.ts'
@@ -59,6 +61,15 @@ export const settingsCommand = defineCommand({
       choices: ['on', 'off'] as const,
       describe: 'Whether a server compacts a store by itself when most of its file is free',
     },
+    'plain-redis': {
+      choices: ['on', 'off'] as const,
+      describe: 'Whether the Redis port of a node also takes connections without TLS',
+    },
+    'zookeeper-apps': {
+      choices: ZOOKEEPER_APPS,
+      describe:
+        'Which applications the ZooKeeper port of a node serves: none, those with TLS, or also plain ones',
+    },
     ...confirmWeakerDurabilityOption,
     ...jsonOption,
     ...coordinatorConnectionOptions,
@@ -73,6 +84,7 @@ export const settingsCommand = defineCommand({
     'placement, auto-balance, demote-slow and alone-after: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
     'silence-timeout and auto-compact: at each server as soon as it hears of the change. Four round trips are added to the timeout.',
+    'plain-redis and zookeeper-apps: at once, also for open connections.',
     'catenary scale changes the number of replicas.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
@@ -80,8 +92,9 @@ export const settingsCommand = defineCommand({
     const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
     const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
     const aloneAfterMs = args['alone-after'] === undefined ? undefined : parseAloneAfter(args['alone-after'])
-    await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
+    await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client, { tls }) => {
       const before = await readClusterMetadata(client)
+      const hasNodes = (await client.exists(CLUSTER_ZNODE_PATHS.nodes)) !== null
       const change: Partial<ClusterOptions> = {
         ...(durability !== undefined && { durability }),
         ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
@@ -91,9 +104,12 @@ export const settingsCommand = defineCommand({
         ...(balance !== undefined && { autoBalance: balance === 'on' }),
         ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
         ...(args['auto-compact'] !== undefined && { autoCompact: args['auto-compact'] === 'on' }),
+        ...(args['plain-redis'] !== undefined && { plainRedis: args['plain-redis'] === 'on' }),
+        ...(args['zookeeper-apps'] !== undefined && { zookeeperApps: args['zookeeper-apps'] }),
       }
       if (Object.keys(change).length > 0) {
         checkChange(before, change)
+        checkPortChange(change, { hasNodes, usesTls: tls !== null })
         refuseUnconfirmedWeakerDurability(before.options, { ...before.options, ...change }, args.yes)
         await changeClusterOptions(client, () => change)
         if (durability !== undefined)
@@ -105,7 +121,7 @@ export const settingsCommand = defineCommand({
       }
       const tree = await readClusterMetadata(client)
       if (args.json) printJson(tree.options)
-      else printToStdout(formatClusterSettings(tree))
+      else printToStdout(formatClusterSettings(tree, hasNodes))
     })
   },
 })
@@ -122,6 +138,17 @@ function checkChange({ options: now }: ClusterMetadata, change: Partial<ClusterO
   if (hasFixedMembers(now.replication) && ofMembers !== undefined)
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
   checkPlacementFitsReplicaCount({ ...now, ...change })
+}
+
+/** @throws if a setting of the nodes' ports would have no effect in this cluster. */
+function checkPortChange(
+  { plainRedis, zookeeperApps }: Partial<ClusterOptions>,
+  { hasNodes, usesTls }: { readonly hasNodes: boolean; readonly usesTls: boolean },
+): void {
+  if (!hasNodes && (plainRedis ?? zookeeperApps) !== undefined)
+    throw new Error('--plain-redis and --zookeeper-apps are for `catenary node`: nothing was changed')
+  if (!usesTls && (plainRedis === false || zookeeperApps === 'tls'))
+    throw new Error('this cluster has no TLS, so it cannot demand it: nothing was changed')
 }
 
 /**
@@ -141,7 +168,7 @@ const placementRemarks = (tree: ClusterMetadata): string =>
     .map(({ site, wanted, count }) => `site ${site} has ${count} of ${wanted} servers`)
     .join(', ')
 
-export function formatClusterSettings(tree: ClusterMetadata): string {
+export function formatClusterSettings(tree: ClusterMetadata, hasNodes = false): string {
   const {
     replicationFactor,
     chainReplicas = {},
@@ -151,6 +178,10 @@ export function formatClusterSettings(tree: ClusterMetadata): string {
   } = tree.options
   const aloneMs = goOnAloneAfterMs(tree.options)
   const single = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
+  const ofNodes = [
+    ['plain-redis', tree.options.plainRedis === false ? 'off' : 'on', ''],
+    ['zookeeper-apps', tree.options.zookeeperApps ?? 'off', ''],
+  ]
   return formatTable(
     ['setting', 'value', 'remarks'],
     [
@@ -163,6 +194,7 @@ export function formatClusterSettings(tree: ClusterMetadata): string {
       ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, describeSessionTimeoutMismatches(tree)],
       ['silence-timeout', `${serverSilenceTimeoutMs(tree.options)} ms`, ''],
       ['alone-after', Number.isFinite(aloneMs) ? `${aloneMs} ms` : 'never', ''],
+      ...(hasNodes ? ofNodes : []),
     ],
   )
 }

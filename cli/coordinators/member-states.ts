@@ -6,6 +6,7 @@
 import { formatAddress } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
+import { outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 
 const ANSWER_MS = 2000
@@ -30,7 +31,12 @@ async function lookAt(address: Address, tls: TlsSource | null): Promise<Coordina
   const client = formatAddress(address)
   const said = await ask(address, tls, 'srvr')
   if (said instanceof Error)
-    return { client, answers: false, serves: false, state: `does not answer: ${said.message}` }
+    return {
+      client,
+      answers: false,
+      serves: false,
+      state: `does not answer: ${outboundTlsFailureText(said)}`,
+    }
   const mode = /^Mode: (\w+)/m.exec(said)?.[1]
   if (mode !== undefined) return { client, answers: true, serves: true, state: mode }
   const isWaiting = said.includes('not currently serving')

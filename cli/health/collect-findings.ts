@@ -63,6 +63,7 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
     chains: collectReportedChains(servers),
     servers,
     coordinators,
+    usesTls: tls !== null,
     certificates,
     ...(silence !== null && { silence }),
     foreignAddresses,

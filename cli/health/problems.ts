@@ -32,6 +32,8 @@ export interface CollectedClusterState {
   readonly silence?: string
   /** The coordinators that were asked. Empty if nobody has told us where they are. */
   readonly coordinators: readonly DetailedCoordinatorProbeResult[]
+  /** Whether the processes were asked with TLS. */
+  readonly usesTls?: boolean
   /** Days until the certificate of each process expires. Those without TLS are missing. */
   readonly certificates: ReadonlyMap<string, number>
   /** The machines that run `catenary node`. Absent if they could not be read from the coordinators. */

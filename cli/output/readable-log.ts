@@ -25,8 +25,9 @@ export function createPrettyLogStream(print = (text: string): void => serverOutp
     write(line) {
       const entry = parseJsonWithSchema(lineSchema, line)
       if (entry === null) return print(line)
-      const { level, time: _, msg, ...fields } = entry
+      const { level, time: _, msg, audit, ...fields } = entry
       const atMs = performance.now()
+      if (audit === true) return print(`audit: ${msg}\n`)
       if (SHORT_CHAIN.test(msg) || (msg === last.msg && atMs - last.atMs < REPEAT_MS)) return
       last = { msg, atMs }
       const details = Object.entries(fields)

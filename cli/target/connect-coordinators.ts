@@ -57,6 +57,10 @@ export async function withCoordinatorSession<Result>(
   const { timeoutMs, tls, silence, ticket } = target
   const addresses = requireCoordinatorAddresses(target)
   const access = chooseCoordinatorLoginAndAcl(target)
+  if (target.areCoordinatorsClosed && access.acl === undefined)
+    throw new Error(
+      `the coordinators serve only admins, and the user ${target.user?.user} lacks the grant admin:. \`catenary settings --zookeeper-apps\` opens them to others`,
+    )
   const { refusalOf, allAreForeign } = checkOfCluster(target)
   const client = openClusterSession(
     {
@@ -83,6 +87,7 @@ export async function withCoordinatorSession<Result>(
       Promise.race([connected(client), allAreForeign]),
       () =>
         `none of the coordinators ${addresses} has answered in ${time}${problem}. Are they running, and most of them? --coordinator names others` +
+        (access.acl === undefined ? '. Those of nodes answer only to an admin, or to --secret-file' : '') +
         (silence === null
           ? ''
           : `

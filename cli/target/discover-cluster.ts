@@ -24,19 +24,21 @@ export interface DiscoveredClusterTarget extends ClusterTarget {
   readonly ticket: AdminTicket | null
   /** Why no data server has answered, with advice. Null if one has answered, or none was needed. */
   readonly silence: string | null
+  /** Whether a node has said that its coordinators serve only the cluster and its admins. */
+  readonly areCoordinatorsClosed?: boolean
 }
 
 /** The time for which a silent data server is awaited, if the coordinators may be found without it. */
 const PATIENCE_MS = 3000
 
 /**
- * Completes a target with its coordinators and its user's ticket. If no data server answers, the result has
+ * Completes a target with its coordinators, its user's ticket and the CA. If no data server answers, the result has
  * what the profile remembers, and may have no coordinators.
  *
  * @throws {RefusedError} a data server does not accept the login.
  */
 export async function discoverCluster(target: ClusterTarget): Promise<DiscoveredClusterTarget> {
-  const needsServer = target.coordinators.length === 0 || needsTicket(target)
+  const needsServer = target.coordinators.length === 0 || needsTicket(target) || learnsCa(target)
   if (!needsServer || target.servers.length === 0) return { ...target, ticket: null, silence: null }
   return discoverClusterViaServer(target)
 }
@@ -49,13 +51,14 @@ export async function discoverClusterViaServer(target: ClusterTarget): Promise<D
   const asked = await probeServers(
     { ...target, ...(await onlyClusterAt(target, timeoutMs)), timeoutMs },
     {
-      wantsTicket: needsTicket(target),
+      wantsTicket: needsTicket(target) || learnsCa(target),
       isEnough: (all) =>
         all.some(({ state }) => state === 'answered') ||
         (known.length > 0 && all.every(({ state }) => state !== 'waiting')),
     },
   )
-  const { address = '', status, map, ticket = null } = asked.find(({ state }) => state === 'answered') ?? {}
+  const answer = asked.find(({ state }) => state === 'answered')
+  const { address = '', status, map, ticket = null } = answer ?? {}
   if (!status || !map) {
     const refusal = asked.find(({ state }) => state === 'refused')
     if (refusal !== undefined) throw new RefusedError(target, refusal.error)
@@ -64,6 +67,7 @@ export async function discoverClusterViaServer(target: ClusterTarget): Promise<D
     const isGuess = profile === null && target.coordinators.length === 0 && known.length > 0
     if (isGuess && !(await isAnybodyAt(known, target)))
       return discoverClusterViaServer({ ...target, likelyCoordinators: [] })
+    await checkCaIsKnown(target, known, asked)
     const saved = needsTicket(target) && profile?.ticket?.user === user?.user ? profile?.ticket : null
     return {
       ...target,
@@ -74,10 +78,17 @@ export async function discoverClusterViaServer(target: ClusterTarget): Promise<D
   }
   const servers = serverAddressesInClusterMap(map, target.transport === 'tcp').sort()
   const told = await usableHere(status.coordinators ?? known, address)
+  const ca = learnsCa(target) ? answer?.ca : undefined
   // A server without coordinators may have just started, and know few other servers.
   if (profile !== null && status.hearsCoordinators) {
     const own = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
-    updateSavedLoginProfile({ ...profile, servers, coordinators: told, ticket: own })
+    updateSavedLoginProfile({
+      ...profile,
+      servers,
+      coordinators: told,
+      ticket: own,
+      ...(target.isSavedLogin && ca && { ca }),
+    })
   }
   return {
     ...target,
@@ -85,8 +96,11 @@ export async function discoverClusterViaServer(target: ClusterTarget): Promise<D
     coordinators: target.coordinators.length > 0 ? target.coordinators : told,
     // Coordinators that an option names may serve another cluster on purpose, during a repair.
     ...(target.coordinators.length === 0 && { clusterId: status.clusterId }),
+    ...(ca && { tls: { ...target.nativeTls, ca } }),
     ticket,
     silence: null,
+    areCoordinatorsClosed:
+      target.coordinators.length === 0 && status.node !== undefined && !status.cluster?.zookeeperApps,
   }
 }
 
@@ -122,7 +136,31 @@ const isAnybodyAt = async (coordinators: readonly string[], { tls }: ClusterTarg
     ({ answers }) => answers,
   )
 
+/** @throws if the coordinators may be well, and only seem lost because no data server has named their CA. */
+async function checkCaIsKnown(
+  target: ClusterTarget,
+  coordinators: readonly string[],
+  asked: readonly ServerProbeResult[],
+): Promise<void> {
+  if (target.tls === null || target.tls.ca !== undefined || coordinators.length === 0) return
+  const seen = await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, target.tls)
+  if (seen.some(({ answers }) => answers) || !seen.some(({ state }) => state.includes('certificate'))) return
+  throw new Error(
+    `${noServerAnsweredMessage(target, asked)}\nSo the CA of the coordinators is not known: give --tls-ca with the ca.pem of a node`,
+  )
+}
+
 const needsTicket = ({ user, secret }: ClusterTarget): boolean => user !== null && secret === null
+
+/**
+ * Whether the CA is taken from a data server that has proved itself by our login. Whoever knows that login could
+ * name a CA of their own. So a CA that a user's password has vouched for never gets the secret.
+ */
+export const learnsCa = ({ nativeTls, user, secret, transport }: ClusterTarget): boolean =>
+  transport === 'tcp' &&
+  nativeTls !== null &&
+  nativeTls.ca === undefined &&
+  (secret === null ? user !== null : user === null && !secret.tls?.ca)
 
 /** Says that no data server has answered, and what to do. */
 export const noServerAnsweredMessage = (

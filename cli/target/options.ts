@@ -8,7 +8,7 @@ import { clientTlsOptions, type TlsArguments } from '../options/tls-options.ts'
 
 export const clusterTargetOptions = inHelpGroup(CONNECTION_OPTION_GROUP, {
   url: {
-    ...stringOption('Address of the store: catenary://[user:password@]host[:port]. One server is enough'),
+    ...stringOption('Address of the store: catenary[s]://[user:password@]host[:port]. One server is enough'),
     defaultDescription: `CATENARY_URL, else that of \`catenary login\`, else ${DEFAULT_STORE_URL}`,
   },
   servers: stringOption(

@@ -8,7 +8,7 @@ import type { ClusterMap } from '../../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
-import { type AdminTicket, adminTicketSchema } from '../../protocol/ticket.ts'
+import { type AdminTicket, adminTicketSchema, ticketReplyCaSchema } from '../../protocol/ticket.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -24,6 +24,8 @@ export interface ServerProbeResult {
   readonly map: ClusterMap | null
   /** The user's ticket, if it was asked for. */
   readonly ticket: AdminTicket | null
+  /** The CA that the server has named with the ticket. */
+  readonly ca?: string | undefined
   /** The reason why it has not answered, if that is known. */
   readonly error: string
   /** `down`: a connection has failed. `refused`: it does not accept our login, or is of another cluster. */
@@ -114,7 +116,7 @@ function open(
   asked: ReadonlyMap<string, Pending>,
   onNews: () => void,
 ): Promise<Transport> {
-  const { transport, cluster, tls } = target
+  const { transport, cluster, nativeTls: tls } = target
   const credentials = nativePortCredentials(target)
   const update = (peer: string, change: (one: Pending) => void) => {
     const one = asked.get(peer)
@@ -147,6 +149,7 @@ function onMessage({ clusterId }: ClusterTarget, one: Pending, message: ServerTo
   if (message.type !== 'status-reply') return
   if (message.call === CALLS.ticket) {
     one.ticket = parseJsonWithSchema(adminTicketSchema, message.json)
+    one.ca = parseJsonWithSchema(ticketReplyCaSchema, message.json)?.ca
     return
   }
   const { status, error } = toServerStatus(one.address, { type: 'status', json: message.json })

@@ -18,6 +18,8 @@ const profileSchema = v.object({
   servers: v.array(v.string()),
   coordinators: v.array(v.string()),
   ticket: v.nullable(adminTicketSchema),
+  /** The CA that this login has learned, in PEM. No other login may trust it. */
+  ca: v.exactOptional(v.string()),
 })
 
 /** Returns the path of the profile, by the XDG Base Directory Specification. */

@@ -28,6 +28,8 @@ export interface ConnectionSettings extends StoreUrl {
   readonly secretFile: string | null
   /** The profile, if the address comes from it. */
   readonly profile: LoginProfile | null
+  /** Whether the login is that of the profile, and no option has changed it. */
+  readonly isSavedLogin?: boolean
 }
 
 const RANKS = { default: 0, profile: 1, file: 2, environment: 3, flag: 4 } as const
@@ -83,13 +85,17 @@ function unnamedSettings(args: ClusterTargetArguments): ConnectionSettings {
     }
   }
   const origin = `the profile ${loginProfilePath()}`
-  const settings = combined(args, parseStoreUrl(profile.url, origin), { origin, rank: RANKS.profile })
+  const url = parseStoreUrl(profile.url, origin)
+  const settings = combined(args, url, { origin, rank: RANKS.profile })
+  const secretFile = settings.secretFile ?? (args.user === undefined ? profile.secretFile : null)
   return {
     ...settings,
     servers: [...new Set([...settings.servers, ...profile.servers])],
     likelyCoordinators: profile.coordinators,
-    secretFile: settings.secretFile ?? (args.user === undefined ? profile.secretFile : null),
+    secretFile,
     profile,
+    isSavedLogin:
+      settings.user === url.user && settings.password === url.password && secretFile === profile.secretFile,
   }
 }
 

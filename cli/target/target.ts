@@ -12,7 +12,10 @@ import { type ConnectionSettings, resolveConnectionSettings } from './settings.t
 export interface ClusterTarget extends Omit<ConnectionSettings, 'user' | 'password' | 'secretFile' | 'tls'> {
   readonly user: PasswordCredentials | null
   readonly secret: ClusterSecret | null
+  /** TLS for the coordinators and the http listeners. They get a login as it is, so they are always verified. */
   readonly tls: TlsOptions | null
+  /** TLS for the native port. Unless an option names a CA, a server may prove itself by the login instead. */
+  readonly nativeTls: TlsOptions | null
   readonly timeoutMs: number
 }
 
@@ -26,11 +29,16 @@ export function resolveClusterTarget(
     throw new UsageError(
       `the user ${user} needs a password: put it into the URL, give --password-file, or use \`catenary login\``,
     )
+  const secret = secretFile === null ? null : readSecretFile(secretFile)
+  const usesTls = tls !== undefined || Boolean(secret?.tls)
+  const nativeTls = usesTls ? loadClientTls(tls ?? {}, { hasSecret: secret !== null }) : null
+  const ca = secret?.tls?.ca ?? (rest.isSavedLogin ? rest.profile?.ca : undefined)
   return {
     ...rest,
     user: user === undefined || password === undefined ? null : { user, password },
-    secret: secretFile === null ? null : readSecretFile(secretFile),
-    tls: tls === undefined ? null : loadClientTls(tls, { hasSecret: secretFile !== null }),
+    secret,
+    tls: nativeTls && { ...(ca !== undefined && { ca }), ...nativeTls },
+    nativeTls,
     timeoutMs: parseDurationMs(args.timeout, '--timeout'),
   }
 }
@@ -61,11 +69,12 @@ export class RefusedError extends Error {
   }
 }
 
-function adviceFor({ profile }: ClusterTarget, reason: string): string {
+function adviceFor({ profile, tls }: ClusterTarget, reason: string): string {
   if (profile !== null) return '`catenary login URL` replaces the profile, and `catenary logout` deletes it'
-  if (/TLS|certificate/.test(reason)) return 'A URL with TLS has the form catenarys://host?ca=FILE'
+  if (/TLS|certificate/.test(reason))
+    return 'A URL with TLS has the form catenarys://USER@HOST, or catenarys://HOST?ca=FILE'
   if (/cluster "|clusters|version/.test(reason)) return ''
-  return 'Log in with `catenary login catenary://USER@HOST`, with --user NAME --password-file FILE, or with --secret-file FILE'
+  return `Log in with \`catenary login catenary${tls ? 's' : ''}://USER@HOST\`, with --user NAME --password-file FILE, or with --secret-file FILE`
 }
 
 /** The time for connecting, unless `--timeout` is shorter. A long `--timeout` gives half of itself. */
@@ -73,7 +82,7 @@ const CONNECT_MS = 5_000
 
 /** Returns the options for the client's `connect`. */
 export function toConnectOptions(target: ClusterTarget) {
-  const { servers, transport, cluster, clusterId, tls, timeoutMs } = target
+  const { servers, transport, cluster, clusterId, nativeTls: tls, timeoutMs } = target
   return {
     servers,
     transport,

@@ -6,7 +6,7 @@ import { openHttpListener } from '../../runtime/http/listener.ts'
 import { nodeControlPlaneEnvironment, ownClusterSource } from '../../runtime/node-control-environment.ts'
 import { createAccessControl, openUserWatchSession } from '../../runtime/security/access-control.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
-import { ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
+import { openProcessTls, type TlsFilePaths } from '../../runtime/security/tls.ts'
 import type { Manager, ManagerOptions } from './manager-loop.ts'
 import { startManager } from './start-manager.ts'
 import { whyManagerNotReady } from './status.ts'
@@ -28,7 +28,7 @@ export async function startManagerProcess(
   },
 ): Promise<{ stop(): Promise<void> }> {
   const { http: listen, secret = null, formerSecret = null, tls: files = null, ...managerOptions } = options
-  const tls = ProcessTlsCertificates.of(files, options.logger)
+  const tls = await openProcessTls(files, { secret, host: listen.host, logger: options.logger })
   const guard = createAccessControl({ secret, former: formerSecret, tls, logger: options.logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const addresses = [options.coordinator].flat()

@@ -22,7 +22,7 @@ import {
   warnIfNatsBypassesLinkAuth,
 } from '../../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
-import { ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
+import { openProcessTls, type ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { reserveShares } from '../../runtime/storage/reserve.ts'
@@ -38,6 +38,7 @@ import {
   type ZookeeperListenerSettings,
 } from './options.ts'
 import { type CoordinatorStatus, whyCoordinatorNotReady, whyCoordinatorNotSynced } from './status.ts'
+import { describeUserChanges } from './user-changes.ts'
 
 interface CoordinatorProcessOptions {
   readonly id: string
@@ -68,7 +69,7 @@ interface CoordinatorProcessOptions {
    * process's manager has changed their ACLs to the new secret. Default: null.
    */
   readonly formerSecret?: ClusterSecret | null
-  /** TLS files for all listeners and links. Default: null, no encryption. */
+  /** TLS files for all listeners and links. Default: null, no encryption unless the secret asks for it. */
   readonly tls?: TlsFilePaths | null
   readonly logger: Logger
   /** Called when the coordinator has stopped taking part, for example because its disk has failed. */
@@ -93,11 +94,11 @@ export async function startCoordinatorProcess(
   checkClusterNodeOrSiteName('node', id)
   checkClusterNodeOrSiteName('cluster', options.clusterName)
   checkTransportName(options.transport)
-  findOwnMember(options) // validate the member list before creating a directory
+  const { host } = findOwnMember(options) // validate the member list before creating a directory
   checkEnsemblePortsAreNonZero({ ...options, joins: join !== null })
   const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
-  const tls = ProcessTlsCertificates.of(options.tls ?? null, logger)
+  const tls = await openProcessTls(options.tls ?? null, { secret, host, logger })
   const guard = createAccessControl({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const members = await knownMembers(options, data, join, access)
@@ -120,6 +121,7 @@ export async function startCoordinatorProcess(
     ...options.limits,
     ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
     checkTicket: (login) => guard.tickets?.checkAdmin(login) ?? 'refused',
+    describeUserChanges,
     httpPort: () => httpPort,
     logger,
     onLeading: (term) => {

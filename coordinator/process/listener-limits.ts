@@ -46,6 +46,8 @@ export function zookeeperListenerLimits(
     superDigest: settings.superDigest ?? null,
     trusted: [...(settings.trusted ?? []), ...(settings.superDigest === undefined ? [] : [SUPERUSER])],
     checkTicket: settings.checkTicket,
+    describeUserChanges: settings.describeUserChanges,
+    isClosed: settings.isClosed ?? false,
     extendedTypesEnabled: settings.extendedTypesEnabled ?? true,
     heldBytesMax: settings.heldBytesMax ?? HELD_BYTES_MAX,
     sessionsMax: settings.sessionsMax ?? SESSIONS_MAX,

@@ -477,6 +477,7 @@ export class CoordinatorMember {
       (this.#leaderlessMs !== null && this.#machine.ensemble !== null && this.#failure === null),
     isFull: () => this.#isFull(),
     sessionCount: () => this.#machine.tree.sessions.size,
+    znodeData: (path) => this.#machine.tree.nodes.get(path)?.data ?? null,
     nextConnection: () => this.#nextConnection(),
     passwordOf: (session) => this.#ports.secrets.passwordOf(this.#ensemble, session),
     isPasswordOf: (session, password) => this.#ports.secrets.isPasswordOf(this.#ensemble, session, password),

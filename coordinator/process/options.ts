@@ -8,6 +8,7 @@ import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { RaftLimits } from '../raft/limits.ts'
 import type { OutsideConnectionBounds } from '../zookeeper/connection-slots.ts'
+import type { DescribeUserChanges } from '../zookeeper/service.ts'
 
 /** One coordinator of the ensemble. Every coordinator is started with a list of these. */
 export interface EnsembleMember {
@@ -78,6 +79,10 @@ export interface CoordinatorMemberSettings {
   readonly trusted?: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: (login: string) => TicketVerdict
+  /** Whether only `trusted` clients get a session, unless the cluster's settings admit applications. Default: false. */
+  readonly isClosed?: boolean
+  /** Default: changes of users are not logged. */
+  readonly describeUserChanges?: DescribeUserChanges
   /** ZooKeeper's `extendedTypesEnabled`: clients may create TTL znodes. Default, unlike ZooKeeper's: true. */
   readonly extendedTypesEnabled?: boolean
   /**
@@ -120,6 +125,7 @@ export type ZookeeperListenerSettings = Pick<
   | 'extendedTypesEnabled'
   | 'containerCheckMs'
   | 'treeBytesMax'
+  | 'isClosed'
 >
 
 export interface CoordinatorOptions extends CoordinatorMemberSettings {

@@ -147,6 +147,10 @@ export class ClientConnection {
     return this.#ended || this.#pausedByQueue || this.#outputBytes + this.#writtenBytes > OUTPUT_PAUSE_BYTES
   }
 
+  get isEncrypted(): boolean {
+    return this.#socket.encrypted === true
+  }
+
   get isReading(): boolean {
     return !this.#blocked
   }
@@ -303,7 +307,7 @@ export class ClientConnection {
    * At most two writes are in flight, because Node.js would merge a third with the second.
    */
   flush(): void {
-    const isSecure = this.#socket.encrypted === true
+    const isSecure = this.isEncrypted
     if (this.#outputBytes === 0 || this.#ended || (isSecure && this.#writtenBytes > 0)) return
     if (this.#writtenBytes === 0) this.#progressMs = this.#ports.timers.nowMs()
     const last = isSecure && this.#output.length > 1 ? this.#output.pop() : undefined
@@ -318,7 +322,7 @@ export class ClientConnection {
     this.#socket.write(bytes, () => {
       this.#writtenBytes -= bytes.length
       this.#progressMs = this.#ports.timers.nowMs()
-      if (this.#socket.encrypted === true) this.flush()
+      if (this.isEncrypted) this.flush()
       if (this.#packets.length > 0 || this.#socket.isPaused()) this.#goOn()
     })
   }

@@ -19,7 +19,11 @@ export class ZookeeperSocketServer {
     this.#listener = listener
     this.#logger = logger
     // No connection limit is set here: `ZookeeperListener` decides which connections to accept.
-    this.#server = createSocketServer({ tls, onSocket: (socket) => this.#onSocket(socket) })
+    this.#server = createSocketServer({
+      tls,
+      takesPlain: () => listener.takesPlain,
+      onSocket: (socket) => this.#onSocket(socket),
+    })
   }
 
   /** Rejects as `listen` does (`EADDRINUSE`, `EACCES`). */

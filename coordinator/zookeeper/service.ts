@@ -5,6 +5,7 @@
  */
 
 import { ADMIN_TICKET_AUTH_SCHEME } from '../../protocol/access.ts'
+import type { ZookeeperApps } from '../../protocol/cluster.ts'
 import type { TicketVerdict } from '../../protocol/ticket.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
@@ -17,7 +18,11 @@ import {
   encodeWatchNotification,
 } from '../../protocol/zookeeper/packets.ts'
 import type { AclIdentity, WatcherEvent } from '../../protocol/zookeeper/records.ts'
-import { CLUSTER_ROOT_PATH } from '../../runtime/cluster-znodes.ts'
+import {
+  CLUSTER_ROOT_PATH,
+  CLUSTER_ZNODE_PATHS,
+  clusterOptionsFromJson,
+} from '../../runtime/cluster-znodes.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import {
@@ -55,6 +60,8 @@ export interface ZookeeperListenerDependencies {
   /** Whether the tree has reached its memory limit. */
   isFull(): boolean
   sessionCount(): number
+  /** Returns the data of a znode as this coordinator has applied it, or null. */
+  readonly znodeData: (path: string) => Uint8Array | null
   /**
    * Returns the number for a new connection. This coordinator has never used it, not even before a restart.
    * Returns `null` if a disk error prevents reserving one.
@@ -73,6 +80,15 @@ export interface ZookeeperListenerDependencies {
    */
   touched(): void
 }
+
+/**
+ * Returns a phrase such as `remove the user "ann"` for each change of a user that a request asks for.
+ * @param stored - returns the present data of a znode.
+ */
+export type DescribeUserChanges = (
+  request: ZkRequest,
+  stored: (path: string) => Uint8Array | null,
+) => string[]
 
 export interface ListenerLimits {
   readonly sessionTimeout: { readonly minMs: number; readonly maxMs: number }
@@ -100,6 +116,10 @@ export interface ListenerLimits {
   readonly trusted: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: ((login: string) => TicketVerdict) | undefined
+  /** Default: changes of users are not logged. */
+  readonly describeUserChanges?: DescribeUserChanges | undefined
+  /** Whether only `trusted` clients get a session, unless the cluster's settings admit applications. */
+  readonly isClosed: boolean
   /** Whether clients may create TTL znodes. */
   readonly extendedTypesEnabled: boolean
 }
@@ -121,6 +141,8 @@ const TRIAL_MS = 2_000
 /** Time for a client to read its remaining replies after we have closed its connection. */
 const CLOSING_MS = 5_000
 const SWEEP_MS = 500
+/** The least time between two log lines about clients that find the port closed. */
+const STRANGER_LOG_MS = 1000
 const TICKET_BYTES_MAX = 256
 const NO_PASSWORD = new Uint8Array(16)
 
@@ -138,6 +160,7 @@ export class ZookeeperListener {
   /** Connections with output that is to be sent at the end of this event loop iteration. */
   readonly #dirty = new Set<ClientConnection>()
   readonly #sweeper: TimerHandle
+  #strangerLoggedAtMs = Number.NEGATIVE_INFINITY
   readonly traffic = new ListenerTrafficCounters()
 
   constructor(options: ListenerOptions) {
@@ -190,6 +213,29 @@ export class ZookeeperListener {
     }
     this.#sockets.add(connection)
     return connection
+  }
+
+  /** Whether a port with TLS now also takes plain connections. */
+  get takesPlain(): boolean {
+    return this.#options.limits.isClosed && this.#apps === 'plain'
+  }
+
+  /** The applications that get sessions now. */
+  get #apps(): ZookeeperApps {
+    if (!this.#options.limits.isClosed) return 'plain'
+    const json = new TextDecoder().decode(this.#services.znodeData(CLUSTER_ZNODE_PATHS.cluster) ?? undefined)
+    return clusterOptionsFromJson(json)?.zookeeperApps ?? 'off'
+  }
+
+  /** Closes a connection that has not shown a `trusted` identity when it had to. */
+  #turnAway(connection: ClientConnection, apps = this.#apps): void {
+    connection.destroy()
+    if (mayHaveSession(connection, apps) || this.#nowMs - this.#strangerLoggedAtMs < STRANGER_LOG_MS) return
+    this.#strangerLoggedAtMs = this.#nowMs
+    this.#options.logger.warn(
+      { remote: connection.remote },
+      'a ZooKeeper client is no admin, and `catenary settings --zookeeper-apps` keeps it out',
+    )
   }
 
   #isTrusted(identities: AuthIdentities): boolean {
@@ -247,21 +293,21 @@ export class ZookeeperListener {
   }
 
   /**
-   * Handles a packet of a connection that exceeds the connection limits. Its packets are only buffered until
-   * it authenticates as a process of the cluster, because those are exempt from the limits. Our own clients
-   * authenticate right after the handshake.
+   * Handles a packet of a connection that exceeds the connection limits, or finds the port closed. Its packets
+   * are only buffered until it authenticates as a process of the cluster. So a stranger causes no write. Our own
+   * clients authenticate right after the handshake.
    */
   #onTrialPacket(connection: ClientConnection, packet: Uint8Array): void {
     const packets = this.#slots.heard(connection, packet)
     if (packets === null) return connection.destroy()
     if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
-    if (decoded.type !== 'request' || decoded.request.type !== 'auth') return connection.destroy()
+    if (decoded.type !== 'request' || decoded.request.type !== 'auth') return this.#turnAway(connection)
     const identities = this.#authenticated(connection, NO_IDENTITIES, decoded.request)
     // Keep waiting: the client may log in again with another identity.
     if (identities === null || identities === 'busy' || !this.#isTrusted(identities)) return
     this.#admit(connection)
-    for (const held of packets) this.#onPacket(connection, held)
+    for (const held of packets) if (!connection.isEnded) this.#onPacket(connection, held)
   }
 
   #onPacket(connection: ClientConnection, packet: Uint8Array): void {
@@ -278,6 +324,7 @@ export class ZookeeperListener {
     switch (decoded.type) {
       case 'request': {
         const { request } = decoded
+        if (connection.isTrusted) this.#logUserChanges(connection, request)
         if (request.type === 'auth') this.#onAuth(connection, xid, request)
         else if (createsTtl(request) && !this.#options.limits.extendedTypesEnabled)
           this.#refuse(number, xid, ZK_ERRORS.Unimplemented, false)
@@ -295,6 +342,15 @@ export class ZookeeperListener {
         break
     }
     this.#services.touched()
+  }
+
+  /** Logs a change before it is made. Otherwise a client could avoid the line by closing its connection. */
+  #logUserChanges({ ticket, remote }: ClientConnection, request: ZkRequest): void {
+    const changes = this.#options.limits.describeUserChanges?.(request, this.#services.znodeData) ?? []
+    for (const change of changes) {
+      const who = ticket === null ? 'the cluster’s own login' : `the user ${ticket.split(':')[0]}`
+      this.#options.logger.warn({ audit: true }, `${who} at ${remote} asks to ${change}`)
+    }
   }
 
   /**
@@ -356,7 +412,9 @@ export class ZookeeperListener {
   #onConnectRequest(connection: ClientConnection, packet: Uint8Array): void {
     const { sessionId, password, timeoutMs, lastZxidSeen, readOnly } = decodeConnectRequest(packet)
     const { sessionsMax, trusted } = this.#options.limits
-    if (sessionId === 0n && !connection.isTrusted && this.#services.sessionCount() >= sessionsMax) {
+    const isTooMany =
+      sessionId === 0n && !connection.isTrusted && this.#services.sessionCount() >= sessionsMax
+    if (isTooMany || !mayHaveSession(connection, this.#apps)) {
       if (trusted.length === 0) return connection.destroy()
       this.#slots.free(connection)
       this.#slots.putOnTrial(connection)
@@ -493,8 +551,11 @@ export class ZookeeperListener {
 
   #sweep(nowMs: number): void {
     const { checkTicket } = this.#options.limits
+    const apps = this.#apps
     for (const connection of this.#sockets) {
-      if (this.#slots.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS) connection.destroy()
+      const isLate = this.#slots.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS
+      if (isLate || (connection.greeting !== null && !mayHaveSession(connection, apps)))
+        this.#turnAway(connection, apps)
       const stuckSinceMs = connection.stuckSinceMs ?? nowMs
       if (connection.greeting === null && nowMs - connection.openedMs > GREETING_MS)
         this.#giveUp(connection, 'it has not said what it wants')
@@ -511,6 +572,9 @@ export class ZookeeperListener {
     for (const connection of this.#sockets) connection.destroy()
   }
 }
+
+const mayHaveSession = ({ isTrusted, isEncrypted }: ClientConnection, apps: ZookeeperApps): boolean =>
+  isTrusted || apps === 'plain' || (apps === 'tls' && isEncrypted)
 
 const identitiesOf = ({ shown, address }: ClientConnection): AuthIdentities =>
   shown.reduce(withIdentity, identitiesOfIpAddress(address))

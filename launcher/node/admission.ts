@@ -2,11 +2,13 @@
  * Answers `POST /join` at a node of the cluster. It checks the token, dials back, and hands out the secret.
  * It writes nothing, so a refused or interrupted request leaves no trace.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { formatRemoteAddress } from '../../protocol/address.ts'
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
-import { ClusterSecret } from '../../runtime/security/secret.ts'
+import { readSecretFile } from '../../runtime/security/secret.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { classifyHost, whyJoiningNodeUnreachable } from './dial-back.ts'
 import {
@@ -16,20 +18,25 @@ import {
   type JoinRequestPayload,
   readHttpBody,
 } from './join-messages.ts'
-import type { NodeDirectory } from './node-directory.ts'
+import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import { isTokenRecorded } from './token-list.ts'
 
 /** The number of valid requests that are worked on at a time. */
 const JOINS_MAX = 16
+/** The longest wait for the coordinators to say whether a token was revoked. */
+const COORDINATORS_MS = 5000
 
 export function joinRequestRoute(options: {
   readonly directory: NodeDirectory
-  /** The text of the cluster's secret. */
-  readonly secret: string
+  readonly client: CoordinatorClient
   readonly tls: ProcessTlsCertificates | null
   readonly logger: Logger
 }): RouteHandler {
-  const { directory, secret, tls, logger } = options
-  const keys = { secret: new ClusterSecret(Buffer.from(secret)), cluster: directory.state.cluster }
+  const { directory, client, logger } = options
+  const secret = readTrimmedFile(directory.secretFile) ?? ''
+  const keys = { secret: readSecretFile(directory.secretFile), cluster: directory.state.cluster }
+  // A new node gets a certificate of the cluster's own CA only with the secret, so it cannot show one yet.
+  const tls = options.tls?.files ? options.tls : null
   const logRefusal = createClosedConnectionLogger(logger, 'a request to join was refused', 1)
   // Copies of one recorded request share an id, so they take only one of the `JOINS_MAX` slots.
   const running = new Set<string>()
@@ -44,10 +51,17 @@ export function joinRequestRoute(options: {
     if (typeof join === 'string') return refuse(join)
     if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
     running.add(join.id)
-    const problem = await addressProblem(join.application, directory.state.host, tls)
+    const late = sleep(COORDINATORS_MS, null, { ref: false })
+    const isValid = await Promise.race([isTokenRecorded(client, join.token).catch(() => null), late])
+    const problem = isValid ? await addressProblem(join.application, directory.state.host, tls) : null
     running.delete(join.id)
-    if (problem !== null) logRefusal(remote, problem)
-    else logger.info({ remote, host: join.application.host }, 'a token was exchanged for the secret')
+    if (!isValid) return refuse(isValid === null ? 'busy' : 'revoked')
+    const host = JSON.stringify(join.application.host)
+    const result = problem === null ? 'gets the secret' : `is refused: ${problem}`
+    logger.warn(
+      { audit: true },
+      `the node ${host} at ${remote} shows the token ${join.token.id}, and ${result}`,
+    )
     const { clusterId, coordinators } = directory.state
     const verdict = problem === null ? { secret, clusterId, coordinators } : { problem }
     response.end(join.reply(verdict))

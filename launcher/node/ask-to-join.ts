@@ -1,10 +1,14 @@
 /** Sends a new node's request to the node that its token names, and explains a refusal. */
-import { request as httpRequest, type IncomingMessage } from 'node:http'
+import { X509Certificate } from 'node:crypto'
+import { request as httpRequest } from 'node:http'
+import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { TLSSocket } from 'node:tls'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import { outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
+import type { TlsSource } from '../../transport/tls-options.ts'
 import {
   buildJoinRequest,
   JOIN_HTTP_PATH,
@@ -14,7 +18,7 @@ import {
   type JoinRequestPayload,
   readHttpBody,
 } from './join-messages.ts'
-import type { JoinToken } from './token.ts'
+import { caPinOf, hasExpired, type JoinToken } from './token.ts'
 
 const ANSWER_MS = 20_000
 const BUSY_ATTEMPTS = 10
@@ -30,11 +34,12 @@ export async function askToJoinCluster(
   tls: ProcessTlsCertificates | null,
 ): Promise<Extract<JoinDecision, { secret: string }>> {
   const where = formatAddress(token.address)
-  if (token.usesTls !== (tls !== null))
+  const needsFiles = token.usesTls && token.caPin === null
+  if (needsFiles !== (tls !== null))
     throw new Error(
-      token.usesTls
-        ? 'the cluster uses TLS: give this node --tls-cert, --tls-key and --tls-ca'
-        : 'the cluster does not use TLS: leave out --tls-cert, or restart all its nodes with it',
+      needsFiles
+        ? 'the cluster uses TLS with certificates of its operator: give this node --tls-cert, --tls-key and --tls-ca'
+        : `the cluster ${token.usesTls ? 'makes its own certificates' : 'does not use TLS'}: leave out --tls-cert, or restart all its nodes with it`,
     )
   const expired = `the token has expired at ${new Date(token.expires * 1000).toISOString()}`
   const refusals: Readonly<Record<JoinRefusalReason, string>> = {
@@ -42,13 +47,14 @@ export async function askToJoinCluster(
     'other-cluster': `the node at ${where} belongs to another cluster than the token. ${NEW_TOKEN}`,
     'wrong-token': `the node at ${where} does not accept the token. ${NEW_TOKEN}`,
     expired: `${expired}, by the clock of the node at ${where}. ${NEW_TOKEN}`,
-    busy: `the node at ${where} is busy with other new nodes: try again`,
+    revoked: `the token was revoked. ${NEW_TOKEN}`,
+    busy: `the node at ${where} does not reach the coordinators, or is busy with other new nodes: try again`,
   }
   for (let attempt = 1; ; attempt++) {
     const request = buildJoinRequest(token, application)
     const text = await post(token, request.text, tls).catch((cause: Error) => {
       const failure = `cannot reach the node at ${where}, which the token names (${outboundTlsFailureText(cause)})`
-      if (Date.now() > token.expires * 1000) throw new Error(`${failure}, and ${expired}. ${NEW_TOKEN}`)
+      if (hasExpired(token)) throw new Error(`${failure}, and ${expired}. ${NEW_TOKEN}`)
       throw new JoinTargetUnreachableError(`${failure}. Does it run? A token from another node works, too`, {
         cause,
       })
@@ -56,29 +62,52 @@ export async function askToJoinCluster(
     const verdict = request.readReply(text)
     if (verdict !== null && 'secret' in verdict) return verdict
     if (verdict !== null) throw new Error(verdict.problem)
-    if (text !== 'busy' || attempt === BUSY_ATTEMPTS)
+    if (text !== 'busy')
       throw new Error(
         new Map(Object.entries(refusals)).get(text) ??
           `the program at ${where} is not a node of the token's cluster. ${NEW_TOKEN}`,
       )
+    if (attempt === BUSY_ATTEMPTS) throw new JoinTargetUnreachableError(refusals.busy)
     await sleep(1000)
   }
 }
 
-async function post(
-  { address }: JoinToken,
-  body: string,
-  tls: ProcessTlsCertificates | null,
-): Promise<string> {
-  const socket = dialSocket(address, tls?.dial ?? null)
+/** Returns the reply. It is empty if the port does not have the CA that the token pins. */
+async function post(token: JoinToken, body: string, tls: ProcessTlsCertificates | null): Promise<string> {
+  const { address, caPin } = token
+  let trust: TlsSource | null = tls?.dial ?? null
+  if (caPin !== null) {
+    const ca = await fetchCa(token)
+    if (ca === null || caPinOf(ca) !== caPin) return ''
+    trust = { ca: ca.toString() }
+  }
+  return withSocket(dialSocket(address, trust), (socket, resolve, reject) => {
+    const options = { ...address, method: 'POST', path: JOIN_HTTP_PATH, createConnection: () => socket }
+    httpRequest(options, async (response) =>
+      resolve((await readHttpBody(response, JOIN_REPLY_BYTES_MAX)) ?? ''),
+    )
+      .on('error', reject)
+      .end(body)
+  })
+}
+
+/** Returns the CA that a port shows after its certificate. Nothing is sent, because nothing is verified yet. */
+const fetchCa = ({ address }: JoinToken): Promise<X509Certificate | null> =>
+  withSocket(dialSocket(address, {}, { acceptsUnverified: true }), (socket, resolve) => {
+    socket.once('secureConnect', () => {
+      const { issuerCertificate: ca } = (socket as TLSSocket).getPeerCertificate(true)
+      resolve(ca === undefined ? null : new X509Certificate(ca.raw))
+    })
+  })
+
+/** Waits for `work` for a limited time, and then closes the socket. */
+async function withSocket<Result>(
+  socket: Socket,
+  work: (socket: Socket, resolve: (result: Result) => void, reject: (error: Error) => void) => void,
+): Promise<Result> {
   const timer = setTimeout(() => socket.destroy(new Error(`no answer in ${ANSWER_MS / 1000} s`)), ANSWER_MS)
   try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const options = { ...address, method: 'POST', path: JOIN_HTTP_PATH, createConnection: () => socket }
-      socket.on('error', reject)
-      httpRequest(options, resolve).on('error', reject).end(body)
-    })
-    return (await readHttpBody(response, JOIN_REPLY_BYTES_MAX)) ?? ''
+    return await new Promise((resolve, reject) => work(socket.on('error', reject), resolve, reject))
   } finally {
     clearTimeout(timer)
     socket.destroy()

@@ -136,6 +136,6 @@ export class CoordinatorChildProcess {
     )
     if (tls?.mutual) words.push('--tls-mutual')
     if (state.movedCoordinators.length > 0) words.push('--moved')
-    return ['coordinator', ...words]
+    return ['coordinator', '--closed', ...words]
   }
 }

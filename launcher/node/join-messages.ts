@@ -4,11 +4,11 @@
  * with it and the result of a key exchange, so a token that leaks later does not decrypt a recorded reply.
  */
 import * as v from 'valibot'
-import { countSchema, parseJsonWithSchema, portSchema, type SchemaOutput } from '../../protocol/json.ts'
+import { parseJsonWithSchema, portSchema, type SchemaOutput } from '../../protocol/json.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { decryptText, deriveKey, encryptText, KeyExchange } from './encryption.ts'
 import { coordinatorListSchema } from './node-directory.ts'
-import { deriveTokenKey, type JoinToken } from './token.ts'
+import { deriveTokenKey, hasExpired, type JoinToken, type TokenRecord, tokenRecordSchema } from './token.ts'
 
 export const JOIN_HTTP_PATH = '/join'
 export const JOIN_REQUEST_BYTES_MAX = 2048
@@ -30,21 +30,32 @@ const verdictSchema = v.union([
 ])
 
 /** The reasons for which a request is refused before it is trusted. They are sent in plain text. */
-export type JoinRefusalReason = 'no-request' | 'other-cluster' | 'wrong-token' | 'expired' | 'busy'
+export type JoinRefusalReason =
+  | 'no-request'
+  | 'other-cluster'
+  | 'wrong-token'
+  | 'expired'
+  | 'revoked'
+  | 'busy'
 
 const publicKey = v.pipe(v.string(), v.maxLength(100))
-const requestSchema = v.object({ cluster: v.string(), expires: countSchema, publicKey, sealed: v.string() })
+const requestSchema = v.object({
+  ...tokenRecordSchema.entries,
+  cluster: v.string(),
+  publicKey,
+  sealed: v.string(),
+})
 const replySchema = v.object({ publicKey, sealed: v.string() })
 
 /**
  * Makes the request of a new node. `readReply` returns null unless the reply's sender knows the token's key.
  */
-export function buildJoinRequest({ cluster, expires, key }: JoinToken, application: JoinRequestPayload) {
+export function buildJoinRequest({ cluster, id, expires, key }: JoinToken, application: JoinRequestPayload) {
   const exchange = new KeyExchange()
   const { publicKey } = exchange
   const sealed = encryptText(requestKey(key, publicKey), JSON.stringify(application))
   return {
-    text: JSON.stringify({ cluster, expires, publicKey, sealed }),
+    text: JSON.stringify({ cluster, id, expires, publicKey, sealed }),
     readReply(text: string): JoinDecision | null {
       const reply = parseJsonWithSchema(replySchema, text)
       const shared = reply && exchange.sharedWith(reply.publicKey)
@@ -59,6 +70,7 @@ export function buildJoinRequest({ cluster, expires, key }: JoinToken, applicati
 export interface AuthenticatedJoinRequest {
   /** The sender's public key, which is new in every request. */
   readonly id: string
+  readonly token: TokenRecord
   readonly application: JoinRequestPayload
   reply(verdict: JoinDecision): string
 }
@@ -74,7 +86,7 @@ export function authenticateJoinRequest(
   const key = deriveTokenKey(secret, request)
   const opened = decryptText(requestKey(key, request.publicKey), request.sealed)
   if (opened === null) return 'wrong-token'
-  if (Date.now() > request.expires * 1000) return 'expired'
+  if (hasExpired(request)) return 'expired'
   const application = parseJsonWithSchema(applicationSchema, opened)
   const exchange = new KeyExchange()
   const shared = exchange.sharedWith(request.publicKey)
@@ -83,6 +95,7 @@ export function authenticateJoinRequest(
   const sealingKey = replyKey(key, shared, { asker: request.publicKey, answerer: publicKey })
   return {
     id: request.publicKey,
+    token: { id: request.id, expires: request.expires },
     application,
     reply: (verdict) =>
       JSON.stringify({ publicKey, sealed: encryptText(sealingKey, JSON.stringify(verdict)) }),

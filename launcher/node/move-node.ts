@@ -32,8 +32,6 @@ export async function moveNode(
 ): Promise<void> {
   const { host, nodes } = options
   if (directory.state.isRemoved) throw new Error(removedNodeText(directory))
-  if (directory.state.usesTls && tls === null)
-    throw new Error('this node uses TLS: give --tls-cert, --tls-key and --tls-ca, as for its start')
   for (const one of [options, ...nodes]) await checkHost(one.host, one === options ? '--host' : '--nodes')
   // Report a mistake before the checks that take seconds.
   const { coordinators = [] } = stateAfterMove(directory.state, options)

@@ -2,13 +2,14 @@
  * The data directory of a node. `node.json` is written last, so a directory without it belongs to no node
  * yet. The data server and the coordinator have ordinary data directories inside.
  */
-import { createHash } from 'node:crypto'
+import { createHash, randomBytes, X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { parseJsonOrThrow, portSchema, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
 import { asError } from '../../runtime/as-error.ts'
-import { readSecretFile } from '../../runtime/security/secret.ts'
+import { formatSecretFileText, parseSecretFileText, readSecretFile } from '../../runtime/security/secret.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
 import { hasWrongChecksum, withChecksum } from '../../runtime/storage/checked-json.ts'
 import { KEEP_DIRECTORY_ADVICE } from '../../runtime/storage/data-directory.ts'
@@ -16,7 +17,7 @@ import { checkDirectoryFormat, DIRECTORY_FORMAT_VERSION } from '../../runtime/st
 import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
 import { restrictToOwner } from '../../runtime/storage/private-files.ts'
 import { createDirectoryDurably } from '../../runtime/storage/wal/segments.ts'
-import { createJoinToken } from './token.ts'
+import { caPinOf, formatJoinToken, type TokenRecord, tokenRecordSchema } from './token.ts'
 
 /** The ports of a node, by the names of their options. */
 export type NodePorts = SchemaOutput<typeof portsSchema>
@@ -61,7 +62,19 @@ const stateSchema = v.object({
   number: v.nullable(positiveCountSchema),
   host: v.string(),
   ports: portsSchema,
+  /** Once this is true, it stays so. */
   usesTls: v.boolean(),
+  /** Whether the node has ever used the cluster's own CA. */
+  hasClusterCa: v.optional(v.boolean(), false),
+  /** The operator's certificates at the last start, by their absolute paths. */
+  tlsFiles: v.optional(
+    v.nullable(
+      v.object({ cert: v.string(), key: v.string(), ca: v.nullable(v.string()), mutual: v.boolean() }),
+    ),
+    null,
+  ),
+  /** The tokens that were made before the cluster first ran. Its first start makes them valid. */
+  firstTokens: v.optional(v.array(tokenRecordSchema), []),
   /** `--bind` and `--bind-ports` of the last start, only to notice a change. */
   binding: v.optional(v.string()),
   /** The hash of the secret at the last start. */
@@ -86,12 +99,20 @@ const stateSchema = v.object({
 })
 
 /** These files may be in a directory without `node.json`, because a first start was interrupted. */
-const LEFTOVER = /^(lock|cluster\.secret|admin\.password|lost\+found|.*\.[0-9a-f]{12}\.tmp)$/
+const LEFTOVER = /^(lock|cluster\.secret|ca\.pem|(admin|app)\.password|lost\+found|.*\.[0-9a-f]{12}\.tmp)$/
+
+/** The users of a new cluster, with their roles for all keys. The first node has their passwords. */
+export const FIRST_USERS = [
+  { name: 'admin', role: 'admin' },
+  { name: 'app', role: 'write' },
+] as const
+type FirstUserName = (typeof FIRST_USERS)[number]['name']
 
 export class NodeDirectory {
   readonly path: string
   readonly secretFile: string
-  readonly passwordFile: string
+  /** The certificate of the cluster's own CA, for Redis clients and other programs. */
+  readonly caFile: string
   readonly serverPath: string
   readonly coordinatorPath: string
   readonly #stateFile: string
@@ -105,7 +126,7 @@ export class NodeDirectory {
   constructor(path: string) {
     this.path = resolve(path)
     this.secretFile = join(this.path, 'cluster.secret')
-    this.passwordFile = join(this.path, 'admin.password')
+    this.caFile = join(this.path, 'ca.pem')
     this.serverPath = join(this.path, 'server')
     this.coordinatorPath = join(this.path, 'coordinator')
     this.#stateFile = join(this.path, 'node.json')
@@ -121,11 +142,48 @@ export class NodeDirectory {
     throw new Error(`${this.path} is not the data directory of a node: it has no node.json`)
   }
 
-  /** Makes a token with which other nodes join through this one. The node need not run. */
-  token(ttlMs?: number): string {
+  passwordFile(user: FirstUserName): string {
+    return join(this.path, `${user}.password`)
+  }
+
+  /** Returns the text of a token, with which other nodes join through this one. */
+  token(record: TokenRecord): string {
     const { cluster, usesTls, host, ports } = this.state
-    const address = { host, port: ports['http-port'] }
-    return createJoinToken(readSecretFile(this.secretFile), { cluster, usesTls, address }, ttlMs)
+    const secret = readSecretFile(this.secretFile)
+    const caPin = secret.tls?.ca ? caPinOf(new X509Certificate(secret.tls.ca)) : null
+    return formatJoinToken(secret, {
+      ...record,
+      cluster,
+      usesTls,
+      caPin,
+      address: { host, port: ports['http-port'] },
+    })
+  }
+
+  /** Notes a token for the first start of a new cluster. Returns false if that start has begun. */
+  addFirstToken(record: TokenRecord): boolean {
+    try {
+      this.lock()
+    } catch {
+      return false
+    }
+    const { coordinator, firstTokens } = this.state
+    if (coordinator === 'founding') this.update({ firstTokens: [...firstTokens, record] })
+    this.close()
+    return coordinator === 'founding'
+  }
+
+  /** Returns the secret itself, without what its file says about TLS. Null if there is no such file. */
+  readSecretWord(): string | null {
+    const text = readTrimmedFile(this.secretFile)
+    return text === null ? null : parseSecretFileText(text).word
+  }
+
+  /** Writes the secret's file, which also says how this node encrypts, and the CA's file. */
+  writeSecret(word: string, tls: ProcessTlsCertificates | null): void {
+    const ca = tls?.files === null ? tls.ca : null
+    writeIfDifferent(this.secretFile, formatSecretFileText(word, tls && { ca }))
+    if (ca !== null) writeIfDifferent(this.caFile, ca)
   }
 
   /** Returns null unless the directory of a coordinator that has been a member is missing. */
@@ -138,9 +196,7 @@ export class NodeDirectory {
   }
 
   hashSecret(): string {
-    return createHash('sha256')
-      .update(`${readTrimmedFile(this.secretFile)} in node.json`)
-      .digest('hex')
+    return createHash('sha256').update(`${this.readSecretWord()} in node.json`).digest('hex')
   }
 
   /** @throws if the directory has files that a new node must not be mixed with. */
@@ -161,13 +217,19 @@ export class NodeDirectory {
   }
 
   /** Creates and locks the directory of a new node. */
-  create(state: PersistedNodeState, { secret, password }: { secret: string; password?: string }): void {
+  create(
+    state: PersistedNodeState,
+    { secret, tls }: { readonly secret: string; readonly tls: ProcessTlsCertificates | null },
+  ): void {
     this.#attempt(() => createDirectoryDurably(this.path, 0o700))
     this.lock()
     this.checkEmpty()
     restrictToOwner(this.path) // if this fails, the files still have mode 0600
-    writeFileAtomically(this.secretFile, `${secret}\n`)
-    if (password !== undefined) writeFileAtomically(this.passwordFile, `${password}\n`)
+    this.writeSecret(secret, tls)
+    for (const { name } of state.coordinator === 'founding' ? FIRST_USERS : []) {
+      const file = this.passwordFile(name)
+      writeFileAtomically(file, `${readTrimmedFile(file) || randomBytes(16).toString('hex')}\n`)
+    }
     this.#write({ ...state, secretHash: this.hashSecret() })
   }
 
@@ -204,6 +266,10 @@ export class NodeDirectory {
       throw new Error(`data directory ${this.path} cannot be used: ${cause.message}`, { cause })
     }
   }
+}
+
+function writeIfDifferent(file: string, text: string): void {
+  if (readTrimmedFile(file) !== text.trim()) writeFileAtomically(file, text)
 }
 
 /** Reads a file with one word in it, such as the secret. Returns null if there is no such file. */

@@ -8,8 +8,18 @@ import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
 import { type Binding, checkBoundPorts } from '../../runtime/binding.ts'
-import { ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
-import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import {
+  ClusterSecret,
+  parseSecretFileText,
+  readSecretFile,
+  TLS_SECRET_PREFIX,
+} from '../../runtime/security/secret.ts'
+import {
+  certificatesOfClusterCa,
+  openProcessTls,
+  type ProcessTlsCertificates,
+} from '../../runtime/security/tls.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
 import { findFreePorts } from '../free-ports.ts'
@@ -26,7 +36,7 @@ import {
 } from './node-directory.ts'
 import { readEnsembleAndRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses, withTemporarySession } from './sessions.ts'
-import { CLUSTER_ID_BYTES, type JoinToken, parseJoinToken } from './token.ts'
+import { CLUSTER_ID_BYTES, type JoinToken, newTokenRecord, parseJoinToken } from './token.ts'
 
 export interface NodeAddressOptions {
   readonly host: string
@@ -44,22 +54,51 @@ export interface NodeSetupOptions extends NodeAddressOptions {
   readonly tokenFile: string | null
   /** Prints text for people. */
   readonly say: (text: string) => void
+  readonly logger: Logger
 }
 
 const COORDINATORS_MS = 15_000
 const WAIT_MS = 500
 
-/** Prepares the directory of a new cluster's first node, and locks it. */
+/**
+ * Prepares the directory of a new cluster's first node, and locks it. Returns the token for the other nodes.
+ * @param tls - the operator's certificates. Without them the cluster gets its own CA, unless it `isPlain`.
+ */
 export async function foundCluster(
   directory: NodeDirectory,
-  options: NodeAddressOptions,
+  options: NodeAddressOptions & { readonly isPlain: boolean; readonly logger: Logger },
   tls: ProcessTlsCertificates | null,
-): Promise<void> {
+): Promise<string> {
   if (directory.hasNode)
     throw new Error(
       `${directory.path} has a node already. \`catenary node\` starts it, and \`catenary node token\` prints a token`,
     )
-  await found(directory, await checkNewNode(directory, options, tls))
+  const listening = await checkNewNode(directory, options, tls)
+  const { host, ports } = listening
+  const provided = existsSync(directory.secretFile) ? readSecretFile(directory.secretFile) : null
+  if (options.isPlain && provided?.tls)
+    throw new Error(`${directory.secretFile} may only be used with TLS: delete it, or leave out --insecure`)
+  const prefix = options.isPlain ? '' : TLS_SECRET_PREFIX
+  const secret = directory.readSecretWord() ?? prefix + randomBytes(32).toString('base64url')
+  const needsCa = tls === null && !options.isPlain
+  const own = needsCa
+    ? await certificatesOfClusterCa(new ClusterSecret(Buffer.from(secret)), host, options.logger)
+    : tls
+  await checkNodeReachesItself({ ...listening, tls: own })
+  const token = newTokenRecord()
+  directory.create(
+    {
+      ...newState({ ...listening, tls: own }),
+      cluster: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
+      clusterId: null,
+      number: 1,
+      coordinator: 'founding',
+      coordinators: [coordinatorOfNode({ number: 1, host, ports })],
+      firstTokens: [token],
+    },
+    { secret, tls: own },
+  )
+  return directory.token(token)
 }
 
 async function checkNewNode(
@@ -87,13 +126,14 @@ const emptyDirectoryError = ({ path }: NodeDirectory): Error =>
 
 /**
  * Joins a cluster, unless the directory has a node. Locks the directory, which has a `node.json` afterwards.
+ * Returns the node's certificates, which a new node may have got only by joining.
  */
 export async function prepareNodeDirectory(
   directory: NodeDirectory,
   options: NodeSetupOptions,
   tls: ProcessTlsCertificates | null,
-): Promise<void> {
-  if (directory.hasNode) return reopen(directory, options, tls)
+): Promise<ProcessTlsCertificates | null> {
+  if (directory.hasNode) return reopen(directory, options, tls).then(() => tls)
   const { join, say } = options
   if (join === null) {
     directory.checkEmpty()
@@ -106,7 +146,7 @@ export async function prepareNodeDirectory(
     let reason = `there is no file ${'file' in join ? join.file : ''} yet`
     if (token !== null) checkTokenFile(options, token.cluster)
     try {
-      if (token !== null) return await joinCluster(directory, token, listening)
+      if (token !== null) return await joinCluster(directory, token, listening, options.logger)
     } catch (error) {
       // With a file, all nodes may have been started at the same time.
       if (!(error instanceof JoinTargetUnreachableError && 'file' in join)) throw error
@@ -195,8 +235,13 @@ async function reopen(
   // An ordinary restart does not depend on this check, because the network may not be up yet.
   if (state.movedFrom !== null || binding !== (state.binding ?? binding))
     await checkNodeReachesItself({ ...options, ports, tls })
-  if (state.usesTls && tls === null) options.say('This node has used TLS before, and now runs without it.')
-  directory.update({ ports, usesTls: tls !== null, binding, secretHash: directory.hashSecret() })
+  const tlsFiles = tls?.files ?? null
+  if (state.tlsFiles !== null && tlsFiles === null)
+    options.say('This node has used --tls-cert before, and now uses the CA of its cluster again.')
+  const hasClusterCa = state.hasClusterCa || tls?.files === null
+  const secretHash = directory.hashSecret()
+  directory.update({ ports, usesTls: tls !== null, hasClusterCa, tlsFiles, binding, secretHash })
+  directory.writeSecret(directory.readSecretWord() ?? '', tls)
 }
 
 const bindingText = ({ host, ports }: Binding): string =>
@@ -227,6 +272,9 @@ const newState = ({ host, ports, binding, tls }: NodeListeners) =>
     host,
     ports,
     usesTls: tls !== null,
+    hasClusterCa: tls?.files === null,
+    tlsFiles: tls?.files ?? null,
+    firstTokens: [],
     binding: bindingText(binding),
     isNew: true,
     isRemoved: false,
@@ -235,44 +283,23 @@ const newState = ({ host, ports, binding, tls }: NodeListeners) =>
     movedFrom: null,
   }) satisfies Partial<PersistedNodeState>
 
-async function found(directory: NodeDirectory, listening: NodeListeners): Promise<void> {
-  const { host, ports } = listening
-  await checkNodeReachesItself(listening)
-  const kept = readTrimmedFile(directory.secretFile)
-  if (kept !== null) readSecretFile(directory.secretFile)
-  const cluster = randomBytes(CLUSTER_ID_BYTES).toString('hex')
-  directory.create(
-    {
-      ...newState(listening),
-      cluster,
-      clusterId: null,
-      number: 1,
-      coordinator: 'founding',
-      coordinators: [coordinatorOfNode({ number: 1, host, ports })],
-    },
-    {
-      secret: kept ?? randomBytes(32).toString('base64url'),
-      password: readTrimmedFile(directory.passwordFile) || randomBytes(16).toString('hex'),
-    },
-  )
-}
-
 async function joinCluster(
   directory: NodeDirectory,
   token: JoinToken,
   listening: NodeListeners,
-): Promise<void> {
-  const { tls } = listening
-  const { secret, clusterId, coordinators } = await withPortsListening(listening, (application) =>
-    askToJoinCluster(token, application, tls),
+  logger: Logger,
+): Promise<ProcessTlsCertificates | null> {
+  const verdict = await withPortsListening(listening, (application) =>
+    askToJoinCluster(token, application, listening.tls),
   )
-  await checkNodeReachesItself(listening)
-  if ((readTrimmedFile(directory.secretFile) ?? secret) !== secret)
+  const { clusterId, coordinators } = verdict
+  const { word, tls: requiredTls } = parseSecretFileText(verdict.secret)
+  if ((directory.readSecretWord() ?? word) !== word)
     throw new Error(`${directory.secretFile} is the secret of another cluster. Name another directory`)
-  const access = {
-    ...deriveZnodeAuthAndAcl(new ClusterSecret(Buffer.from(secret))),
-    ...(tls && { tls: tls.dial }),
-  }
+  const secret = new ClusterSecret(Buffer.from(word), requiredTls)
+  const tls = listening.tls ?? (await openProcessTls(null, { secret, host: listening.host, logger }))
+  await checkNodeReachesItself({ ...listening, tls })
+  const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
   const cluster = await withTemporarySession(
     { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_MS },
     readEnsembleAndRoster,
@@ -291,13 +318,14 @@ async function joinCluster(
   }
   directory.create(
     {
-      ...newState(listening),
+      ...newState({ ...listening, tls }),
       cluster: token.cluster,
       clusterId,
       number: null,
       coordinator: 'none',
       coordinators,
     },
-    { secret },
+    { secret: word, tls },
   )
+  return tls
 }

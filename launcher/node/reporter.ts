@@ -1,24 +1,23 @@
 /** Tells the person who has started a node when it is ready, what to do next, and how safe the data is. */
-import { resolve } from 'node:path'
+
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { formatStoreUrl } from '../../client/url.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
-import type { TlsFilePaths } from '../../runtime/security/tls.ts'
 import { whyServerNotSynced } from '../../server/status/readiness.ts'
 import type { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { ENSEMBLE_SIZE, isCoordinatorInRoster } from './ensemble-step.ts'
 import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { serverIdForNode } from './roster.ts'
+import { hasExpired } from './token.ts'
 
 interface ReporterParts {
   readonly status: () => DataServerStatus
   readonly client: CoordinatorClient
   readonly keeper: Pick<EnsembleReconciler, 'seen'>
   readonly directory: NodeDirectory
-  readonly tls: TlsFilePaths | null
   readonly isLoopback: boolean
   /**
    * False for a service, whose output is kept in a log. A token is as good as the secret until it expires.
@@ -26,8 +25,6 @@ interface ReporterParts {
   readonly showsToken: boolean
   readonly say: (text: string) => void
 }
-
-export const INITIAL_ADMIN_USER_NAME = 'admin'
 
 const STARTING_MS = 50
 const RUNNING_MS = 1000
@@ -107,37 +104,38 @@ export function redundancyText(
   return `${numbers} If this lasts, see \`catenary health\`.`
 }
 
-/** The text of a node's first start. Only the first node has the password, and shows it only here. */
-function nextSteps({ directory, tls, isLoopback, showsToken }: ReporterParts): string {
-  const { host, ports, number } = directory.state
-  const files = tls && {
-    ...(tls.ca !== null && { ca: resolve(tls.ca) }),
-    ...(tls.mutual && { cert: resolve(tls.cert), key: resolve(tls.key) }),
+/** The text of a node's first start. Only the first node has the passwords, and shows one only here. */
+function nextSteps({ directory, isLoopback, showsToken }: ReporterParts): string {
+  const { host, ports, number, usesTls, tlsFiles, firstTokens } = directory.state
+  const files = {
+    ...(tlsFiles?.ca && { ca: tlsFiles.ca }),
+    ...(tlsFiles?.mutual && { cert: tlsFiles.cert, key: tlsFiles.key }),
   }
-  const store = { servers: [formatAddress({ host, port: ports.port })], ...(files && { tls: files }) }
+  const store = { servers: [formatAddress({ host, port: ports.port })], ...(usesTls && { tls: files }) }
   const login = `  catenary login ${quoted(formatStoreUrl(store))} --secret-file ${quoted(directory.secretFile)}`
   const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
-  const password = number === 1 ? readTrimmedFile(directory.passwordFile) : null
-  if (password === null) return ['', ...forCommands].join('\n')
-  const tlsOptions = tls === null ? '' : ' --tls-cert <file> --tls-key <file> --tls-ca <file>'
+  const stored = number === 1 ? readTrimmedFile(directory.passwordFile('app')) : null
+  if (stored === null) return ['', ...forCommands].join('\n')
   // Other output than a terminal is usually kept, for example in a journal, and must not have the password.
-  const url = formatStoreUrl({
-    ...store,
-    user: INITIAL_ADMIN_USER_NAME,
-    password: process.stdout.isTTY ? password : 'PASSWORD',
-  })
+  const password = process.stdout.isTTY ? stored : 'PASSWORD'
+  const record = showsToken ? firstTokens.find((one) => !hasExpired(one)) : undefined
+  const token = record === undefined ? '<token>' : directory.token(record)
+  const tlsOptions = tlsFiles === null ? '' : ' --tls-cert <file> --tls-key <file> --tls-ca <file>'
+  const ca = tlsFiles === null ? directory.caFile : tlsFiles.ca
+  const redis = formatAddress({ host, port: ports['redis-port'] })
   return [
     '',
     isLoopback
       ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
       : 'To add a node, run this on another machine:',
-    `  catenary node --data ${isLoopback ? '<its directory>' : './data'} --host <its address> --join ${showsToken ? directory.token() : '<token>'}${tlsOptions}`,
+    `  catenary node --data ${isLoopback ? '<its directory>' : './data'} --host <its address> --join ${token}${tlsOptions}`,
     `A token expires after an hour. \`catenary node token --data ${quoted(directory.path)}\` prints a new one.`,
     '',
-    `Applications connect to this URL; the password is in ${directory.passwordFile}:`,
-    `  ${url}`,
+    `Applications connect to this URL; the password is in ${directory.passwordFile('app')}:`,
+    `  ${formatStoreUrl({ ...store, user: 'app', password })}`,
     'Later, add the addresses of the other nodes with commas, so that they can start while this one is down.',
-    `Redis clients without cluster mode log in as the same user, at port ${ports['redis-port']} of any node.`,
+    `Redis clients without cluster mode connect to any node${usesTls && ca ? `, with the CA ${ca}` : ''}:`,
+    `  redis${usesTls ? 's' : ''}://app:${encodeURIComponent(password)}@${redis}`,
     '',
     ...forCommands,
   ].join('\n')

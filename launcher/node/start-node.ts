@@ -13,7 +13,6 @@ import type { CoordinatorSource } from '../../runtime/node-control-environment.t
 import { packageVersion } from '../../runtime/package-version.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
-import { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
@@ -23,15 +22,17 @@ import { CoordinatorChildProcess, type CoordinatorChildProcessOptions } from './
 import { classifyHost } from './dial-back.ts'
 import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_HTTP_PATH } from './join-messages.ts'
-import { NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import { FIRST_USERS, NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import { openNodeTls } from './node-tls.ts'
 import { checkSecret, type NodeSetupOptions, prepareNodeDirectory, removedNodeText } from './prepare.ts'
 import { refuseIfClone, refuseIfClusterHasOtherCopy } from './refuse-clone.ts'
-import { INITIAL_ADMIN_USER_NAME, NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
+import { NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
 import { addToRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
-import { JOIN_TOKEN_TTL_MS } from './token.ts'
+import { JOIN_TOKEN_TTL_MS, newTokenRecord } from './token.ts'
+import { recordToken } from './token-list.ts'
 
-interface NodeOptions extends NodeSetupOptions, CoordinatorChildProcessOptions {
+interface NodeOptions extends Omit<NodeSetupOptions, 'logger'>, CoordinatorChildProcessOptions {
   readonly dataPath: string
   readonly zone: string
   readonly site: string | undefined
@@ -50,11 +51,12 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const { logger, say, site, host, binding } = options
   if (site !== undefined) checkClusterNodeOrSiteName('site', site)
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
-  const tls = ProcessTlsCertificates.of(options.tls, logger)
   const directory = new NodeDirectory(options.dataPath)
   checkSecret(directory, { isChanging: options.formerSecretFile !== null })
-  await refuseIfClone(directory, { host }, tls)
-  await prepareNodeDirectory(directory, options, tls)
+  const knownTls = await openNodeTls(directory, options)
+  await refuseIfClone(directory, { host }, knownTls)
+  const tls = await prepareNodeDirectory(directory, options, knownTls)
+  const { tlsFiles } = directory.state
 
   const isLoopback = (await classifyHost(host)) === 'loopback'
   if (isLoopback && isIP(host) === 0 && host !== 'localhost')
@@ -65,7 +67,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const secret = readSecretFile(directory.secretFile)
   const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
   const source = coordinatorSourceOf(directory, options)
-  const child = new CoordinatorChildProcess(directory, options)
+  const child = new CoordinatorChildProcess(directory, { ...options, tls: tlsFiles })
   const role = directory.state.coordinator
   if (role === 'founding' || role === 'member') child.start()
   const client = openClusterSession(
@@ -97,12 +99,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   })
 
   const { ports } = directory.state
-  const admission = joinRequestRoute({
-    directory,
-    secret: readTrimmedFile(directory.secretFile) ?? '',
-    tls,
-    logger,
-  })
+  const admission = joinRequestRoute({ directory, client, tls, logger })
   const server = await startDataServerInThisProcess({
     id: serverIdForNode(number),
     dataPath: directory.serverPath,
@@ -121,17 +118,18 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     clusterName: 'catenary',
     transport: 'tcp',
     secret,
-    tls: options.tls,
+    tls: tlsFiles,
+    isNode: true,
     version: packageVersion(),
     logger,
     onClone: options.onClone,
     protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
   })
-  const stopTokens = keepTokenFile(directory, options)
+  const stopTokens = keepTokenFile(directory, client, options)
   const { status } = server
   // systemd sets this variable if the output goes to its journal.
   const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
-  const node = { status, client, keeper, directory, tls: options.tls }
+  const node = { status, client, keeper, directory }
   const stopReports = startReadinessReporter({ isLoopback, showsToken, say, ...node })
   return {
     stop: async () => {
@@ -183,23 +181,28 @@ async function finishMove(client: CoordinatorClient, directory: NodeDirectory): 
   directory.update({ movedFrom: null })
 }
 
-/** Creates the roster and the first user. A start that was interrupted here does it again. */
+/** Creates the roster, the first users and the first tokens. A start that was interrupted here does it again. */
 async function finishFounding(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
-  const password = readTrimmedFile(directory.passwordFile)
-  if (password === null)
-    throw new Error(`${directory.passwordFile} is missing: write a new password into that file`)
-  const user = userToJson({
-    grants: [{ role: 'admin', prefix: asKey('') }],
-    record: await newPasswordRecord(password),
-  })
+  const users = await Promise.all(
+    FIRST_USERS.map(async ({ name, role }) => {
+      const password = readTrimmedFile(directory.passwordFile(name))
+      if (password === null)
+        throw new Error(`${directory.passwordFile(name)} is missing: write a new password into that file`)
+      const record = await newPasswordRecord(password)
+      return { name, json: userToJson({ grants: [{ role, prefix: asKey('') }], record }) }
+    }),
+  )
+  const { firstTokens, host } = directory.state
   await retryOnSessionLossOrMissingZnode(async () => {
     const { data } = await client.getData(CLUSTER_ZNODE_PATHS.cluster) // fails until the manager has created it
     directory.update({ clusterId: clusterIdInZnodeData(data) })
     await addToRoster(client, directory.state)
     await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
-    await client.create(userZnodePath(INITIAL_ADMIN_USER_NAME), user).catch((error: unknown) => {
-      if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
-    })
+    for (const { name, json } of users)
+      await client.create(userZnodePath(name), json).catch((error: unknown) => {
+        if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+      })
+    for (const token of firstTokens) await recordToken(client, { ...token, host })
   })
   directory.update({ coordinator: 'member' })
 }
@@ -207,16 +210,24 @@ async function finishFounding(client: CoordinatorClient, directory: NodeDirector
 /**
  * Writes a token to `tokenFile` now, and again long before it expires. Returns the function that stops this.
  */
-function keepTokenFile(directory: NodeDirectory, { tokenFile, logger }: NodeOptions): () => void {
+function keepTokenFile(
+  directory: NodeDirectory,
+  client: CoordinatorClient,
+  { tokenFile, host, logger }: NodeOptions,
+): () => void {
   if (tokenFile === null) return () => {}
-  const write = () => {
+  let timer: NodeJS.Timeout | undefined
+  const write = async () => {
+    const record = newTokenRecord()
     try {
-      writeFileAtomically(tokenFile, `${directory.token()}\n`)
+      await retryOnSessionLossOrMissingZnode(() => recordToken(client, { ...record, host }))
+      writeFileAtomically(tokenFile, `${directory.token(record)}\n`)
     } catch (error) {
+      if (isCoordinatorError(error, 'CLOSED')) return
       logger.error({ reason: asError(error).message }, `--token-file ${tokenFile} cannot be written`)
     }
+    timer = setTimeout(write, JOIN_TOKEN_TTL_MS / 4).unref()
   }
-  write()
-  const timer = setInterval(write, JOIN_TOKEN_TTL_MS / 4)
-  return () => clearInterval(timer)
+  void write()
+  return () => clearTimeout(timer)
 }

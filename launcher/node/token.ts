@@ -1,57 +1,87 @@
 /**
- * The join token. It names a node to join through, and holds a key that is derived from the cluster's secret
- * and the token's expiry. So every node can make and check tokens, and nothing is stored about them.
+ * The join token. It names a node to join through, pins the cluster's CA, and holds a key that is derived from
+ * the cluster's secret and the token's record. It is valid while that record is in the tree (token-list.ts).
  */
-import { createHash } from 'node:crypto'
+import { createHash, randomBytes, type X509Certificate } from 'node:crypto'
+import * as v from 'valibot'
 import { formatAddress, parseHostPort } from '../../protocol/address.ts'
+import { countSchema, type SchemaOutput } from '../../protocol/json.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { deriveKey } from './encryption.ts'
 
-export interface JoinToken {
+/** What is stored about a token. It is no secret. */
+export type TokenRecord = SchemaOutput<typeof tokenRecordSchema>
+export const tokenRecordSchema = v.object({
+  id: v.pipe(v.string(), v.regex(/^[\da-f]{12}$/)),
+  /** The expiry, in seconds since 1970. */
+  expires: v.pipe(countSchema, v.maxValue(2 ** 40)),
+})
+
+export interface JoinToken extends TokenRecord {
   /** A random name of the cluster, in hex. It is no secret. */
   readonly cluster: string
-  /** The expiry, in seconds since 1970. */
-  readonly expires: number
   readonly key: Buffer
   readonly usesTls: boolean
+  /** The hash of the public key of the cluster's own CA, in hex. Null if the cluster does not use that CA. */
+  readonly caPin: string | null
   /** The http port of the node that has made the token. */
   readonly address: Address
 }
 
 export const JOIN_TOKEN_TTL_MS = 3_600_000
+export const JOIN_TOKEN_TTL_MS_MAX = 7 * 86_400_000
 export const CLUSTER_ID_BYTES = 8
 
 const PREFIX = 'cat1_'
 const KEY_BYTES = 16
+const ID_BYTES = 6
+const PIN_BYTES = 16
 const CHECKSUM_BYTES = 4
-/** The layout: cluster, expiry (5 bytes), key, TLS (1 byte), address, checksum. */
+/** The layout: cluster, expiry (5 bytes), key, flags (1 byte), id, pin, address, checksum. */
 const EXPIRES_AT = CLUSTER_ID_BYTES
 const KEY_AT = EXPIRES_AT + 5
-const TLS_AT = KEY_AT + KEY_BYTES
-const ADDRESS_AT = TLS_AT + 1
+const FLAGS_AT = KEY_AT + KEY_BYTES
+const ID_AT = FLAGS_AT + 1
+/** Tokens of earlier builds have no id. They open nothing, but may still be among the options of a restart. */
+const FLAGS = { tls: 1, id: 2, pin: 4 } as const
 
-/** Derives a token's key. A token with a changed expiry has the wrong key. */
+export const caPinOf = ({ publicKey }: X509Certificate): string =>
+  createHash('sha256')
+    .update(publicKey.export({ type: 'spki', format: 'der' }))
+    .digest()
+    .toString('hex', 0, PIN_BYTES)
+
+/** Makes the record of a token that is valid for `ttlMs` from now on, rounded up to a whole second. */
+export const newTokenRecord = (ttlMs = JOIN_TOKEN_TTL_MS): TokenRecord => ({
+  id: randomBytes(ID_BYTES).toString('hex'),
+  expires: Math.ceil((Date.now() + ttlMs) / 1000),
+})
+
+export const hasExpired = ({ expires }: TokenRecord): boolean => Date.now() > expires * 1000
+
+/** Derives a token's key. A token with a changed id or expiry has the wrong key. */
 export const deriveTokenKey = (
   secret: ClusterSecret,
-  { cluster, expires }: Pick<JoinToken, 'cluster' | 'expires'>,
-): Buffer => deriveKey(secret.joinKey, `token ${cluster} ${expires}`).subarray(0, KEY_BYTES)
+  { cluster, id, expires }: Pick<JoinToken, 'cluster' | 'id' | 'expires'>,
+): Buffer => deriveKey(secret.joinKey, `token ${cluster} ${id} ${expires}`).subarray(0, KEY_BYTES)
 
-/** Makes the text of a token that is valid for `ttlMs` from now on, rounded up to a whole second. */
-export function createJoinToken(
-  secret: ClusterSecret,
-  { cluster, usesTls, address }: Pick<JoinToken, 'cluster' | 'usesTls' | 'address'>,
-  ttlMs = JOIN_TOKEN_TTL_MS,
-): string {
-  const expires = Math.ceil((Date.now() + ttlMs) / 1000)
-  const head = Buffer.alloc(ADDRESS_AT)
+export function formatJoinToken(secret: ClusterSecret, token: Omit<JoinToken, 'key'>): string {
+  const { cluster, id, expires, usesTls, caPin, address } = token
+  const head = Buffer.alloc(ID_AT)
   head.write(cluster, 'hex')
   head.writeUIntBE(expires, EXPIRES_AT, KEY_AT - EXPIRES_AT)
-  deriveTokenKey(secret, { cluster, expires }).copy(head, KEY_AT)
-  head.writeUInt8(usesTls ? 1 : 0, TLS_AT)
-  const body = Buffer.concat([head, Buffer.from(formatAddress(address))])
+  deriveTokenKey(secret, token).copy(head, KEY_AT)
+  head.writeUInt8(FLAGS.id | (usesTls ? FLAGS.tls : 0) | (caPin === null ? 0 : FLAGS.pin), FLAGS_AT)
+  const body = Buffer.concat([
+    head,
+    Buffer.from(id + (caPin ?? ''), 'hex'),
+    Buffer.from(formatAddress(address)),
+  ])
   return PREFIX + Buffer.concat([body, checksumOf(body)]).toString('base64url')
 }
+
+export const looksLikeToken = (text: string): boolean => text.trim().startsWith(PREFIX)
 
 /**
  * @param source - names the origin of the text in an error, such as `--join`.
@@ -59,13 +89,16 @@ export function createJoinToken(
  */
 export function parseJoinToken(text: string, source: string): JoinToken {
   const word = text.trim()
-  if (!word.startsWith(PREFIX))
+  if (!looksLikeToken(word))
     throw new Error(
       `${source}: this is no token, because it does not begin with ${PREFIX}. \`catenary node token --data DIR\` prints one on any node`,
     )
   const bytes = Buffer.from(word.slice(PREFIX.length), 'base64url')
   const body = bytes.subarray(0, -CHECKSUM_BYTES)
-  const address = parseHostPort(body.subarray(ADDRESS_AT).toString())
+  const has = (flag: keyof typeof FLAGS) => ((body[FLAGS_AT] ?? 0) & FLAGS[flag]) !== 0
+  const pinAt = ID_AT + (has('id') ? ID_BYTES : 0)
+  const addressAt = pinAt + (has('pin') ? PIN_BYTES : 0)
+  const address = parseHostPort(body.subarray(addressAt).toString())
   // The decoder skips foreign characters and spare bits, so also compare the text with its own encoding.
   const isWhole =
     PREFIX + bytes.toString('base64url') === word && checksumOf(body).equals(bytes.subarray(-CHECKSUM_BYTES))
@@ -73,9 +106,11 @@ export function parseJoinToken(text: string, source: string): JoinToken {
     throw new Error(`${source}: the token is cut off or mistyped. Copy all of it`)
   return {
     cluster: body.toString('hex', 0, EXPIRES_AT),
+    id: body.toString('hex', ID_AT, pinAt),
     expires: body.readUIntBE(EXPIRES_AT, KEY_AT - EXPIRES_AT),
-    key: body.subarray(KEY_AT, TLS_AT),
-    usesTls: body.readUInt8(TLS_AT) === 1,
+    key: body.subarray(KEY_AT, FLAGS_AT),
+    usesTls: has('tls'),
+    caPin: has('pin') ? body.toString('hex', pinAt, addressAt) : null,
     address,
   }
 }

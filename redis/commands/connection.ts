@@ -35,6 +35,7 @@ async function login(session: RedisSession, user: string, password: string): Pro
   if (result === 'refused') throw new ReplyError(WRONG_PASSWORD)
   if (result === 'busy') throw new ReplyError(BUSY)
   session.principal = result
+  if (!session.isEncrypted) session.listener.plainLogins++
   // The connection has logged in as another user. Cancel its subscriptions if the new user is not allowed to
   // have them.
   if (!mayStaySubscribed(result, session)) session.listener.channels.forget(session)

@@ -56,6 +56,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   readonly id: number
   readonly listener: RedisConnectionServices
   readonly remote: string
+  readonly isEncrypted: boolean
   readonly local: string
   readonly follows: boolean
   readonly openedMs: number
@@ -109,6 +110,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (!this.#working) this.queue.wake()
     })
     this.remote = formatRemoteAddress(socket)
+    this.isEncrypted = socket.encrypted === true
     this.local = formatRemoteAddress({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => this.queue.wake())

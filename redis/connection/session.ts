@@ -85,6 +85,7 @@ export interface RedisTransaction {
 export interface RedisSession extends RedisClientState {
   readonly id: number
   readonly remote: string
+  readonly isEncrypted: boolean
   readonly local: string
   readonly openedMs: number
   readonly lastCommand: string
@@ -116,6 +117,7 @@ export interface RedisListenerServices {
   readonly topology: RedisClusterTopology
   readonly access: RedisAuthenticator
   readonly statistics: RedisInfoCounters
+  plainLogins: number
   readonly settings: RedisConfigValues
   readonly version: string
   /** True if the listener forwards requests for keys of other servers. */

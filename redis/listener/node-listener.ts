@@ -1,6 +1,7 @@
 /** The Redis listener on the sockets of Node.js. */
 
 import type { AddressInfo, Server, Socket } from 'node:net'
+import { TLSSocket } from 'node:tls'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { PerAddressConnectionLimiter } from '../../transport/address-counts.ts'
 import { takeClientDescriptor } from '../../transport/descriptor-limits.ts'
@@ -19,6 +20,8 @@ export interface TcpRedisListenerOptions extends RedisListenerCoreOptions {
   readonly replicaPort?: number | null
   /** Default: null, no TLS. */
   readonly tls?: ProcessTlsCertificates | null
+  /** Whether a port with TLS now also takes plain connections. Default: never. */
+  readonly takesPlain?: () => boolean
   /** Default: half of `connectionsMax`. */
   readonly connectionsPerAddressMax?: number
 }
@@ -30,6 +33,8 @@ export class TcpRedisListener extends RedisListenerCore {
   readonly #addresses: PerAddressConnectionLimiter
   readonly #server: Server
   readonly #replicaServer: Server | null
+  /** The connections without TLS at a port that has it. */
+  readonly #plain = new Set<Socket>()
 
   constructor(options: TcpRedisListenerOptions) {
     super(options)
@@ -42,8 +47,11 @@ export class TcpRedisListener extends RedisListenerCore {
   }
 
   #createServer(follows: boolean): Server {
+    const { tls = null, takesPlain = () => false } = this.#options
     return createSocketServer({
-      tls: this.#options.tls ?? null,
+      tls,
+      takesPlain,
+      plainRefusal: '-ERR this port takes only TLS: use rediss://, or redis-cli --tls\r\n',
       admits: (socket) => this.#admits(socket),
       farewell: '-ERR max number of clients reached\r\n',
       onSocket: (socket) => {
@@ -51,6 +59,8 @@ export class TcpRedisListener extends RedisListenerCore {
         socket.setNoDelay(true)
         socket.setKeepAlive(true, KEEP_ALIVE_MS)
         socket.on('error', () => socket.destroy())
+        if (tls !== null && !(socket instanceof TLSSocket))
+          this.#plain.add(socket.once('close', () => this.#plain.delete(socket)))
         this.accept(socket, follows)
       },
     })
@@ -63,6 +73,10 @@ export class TcpRedisListener extends RedisListenerCore {
     this.port = portOf(this.#server)
     if (this.#replicaServer !== null)
       await listen(this.#replicaServer, { host, port: replicaPort ?? 0 }, onError)
+  }
+
+  closePlainConnections(): void {
+    for (const socket of this.#plain) socket.destroy()
   }
 
   /** The second port, or 0 if there is none. */

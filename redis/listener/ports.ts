@@ -41,6 +41,8 @@ export interface ClientSocket {
    */
   readonly writableLength: number
   readonly destroyed: boolean
+  /** Whether the connection uses TLS. */
+  readonly encrypted?: boolean
   on(event: 'data', listener: (chunk: Buffer) => void): void
   on(event: 'drain' | 'timeout' | 'end' | 'close', listener: () => void): void
   write(bytes: Uint8Array): void

@@ -1,6 +1,7 @@
 /**
- * The certificates of a process. They are loaded and checked at the start, and again on SIGHUP. If the new
- * files are broken, the process logs that and keeps the old ones.
+ * The certificates of a process. Those of an operator are loaded and checked at the start, and again on SIGHUP.
+ * If the new files are broken, the process logs that and keeps the old ones. Those of the cluster's own CA exist
+ * only in memory, and are renewed each day.
  */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
@@ -14,6 +15,7 @@ import type { ListenerTlsCertificates, TlsOptions } from '../../transport/tls-op
 import { createClosedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
 import { firstToExpire } from './certificate-chain.ts'
+import type { ClusterSecret } from './secret.ts'
 
 /** Paths of the files. */
 export interface TlsFilePaths {
@@ -31,6 +33,39 @@ export interface TlsFilePaths {
 const HANDSHAKE_TIMEOUT_MS = 5000
 const DAY_MS = 86_400_000
 const WARN_DAYS = 14
+/** How often the wall clock is compared with the time of the last renewal. It may have been set meanwhile. */
+const RENEWAL_CHECK_MS = 5000
+
+/** Makes a new key and its certificate. */
+type IssueCertificate = () => TlsOptions
+
+/**
+ * Returns the certificates of a process that others reach at `host`: the operator's, or else those of the CA that
+ * comes with the secret. Returns null if the process does not use TLS.
+ * @throws if a file is invalid, or the secret needs TLS and there is no certificate.
+ */
+export async function openProcessTls(
+  files: TlsFilePaths | null,
+  { secret, host, logger }: { secret: ClusterSecret | null; host: string; logger: Logger },
+): Promise<ProcessTlsCertificates | null> {
+  if (files !== null) return ProcessTlsCertificates.of(files, logger)
+  if (!secret?.tls) return null
+  if (secret.tls.ca === null)
+    throw new Error(
+      'the cluster of this secret uses TLS: give the whole cluster.secret of a node, or --tls-cert, --tls-key and --tls-ca',
+    )
+  return certificatesOfClusterCa(secret, host, logger)
+}
+
+/** Returns certificates for `host` from the CA that is derived from the secret. */
+export async function certificatesOfClusterCa(
+  secret: ClusterSecret,
+  host: string,
+  logger: Logger,
+): Promise<ProcessTlsCertificates> {
+  const ca = new (await import('./cluster-ca.ts')).ClusterCa(secret)
+  return new ProcessTlsCertificates(() => ca.issue(host), logger)
+}
 
 /**
  * The TLS certificates and key of this process. If this object is logged or turned into JSON, a placeholder
@@ -38,10 +73,11 @@ const WARN_DAYS = 14
  */
 export class ProcessTlsCertificates implements ListenerTlsCertificates {
   readonly mutual: boolean
-  readonly #files: TlsFilePaths
+  readonly #source: TlsFilePaths | IssueCertificate
   readonly #logger: Logger
   readonly #servers = new Set<TlsServer>()
-  readonly #daily: NodeJS.Timeout
+  readonly #timer: NodeJS.Timeout
+  #loadedAtMs = 0
   #reliesOnUnit = false
   #pem: TlsOptions
 
@@ -50,21 +86,34 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
    * @throws a file cannot be read, the key belongs to another certificate, or a certificate has expired. The
    * message says what to do.
    */
-  constructor(files: TlsFilePaths, logger: Logger) {
-    this.mutual = files.mutual
-    this.#files = files
+  constructor(source: TlsFilePaths | IssueCertificate, logger: Logger) {
+    const isIssued = typeof source === 'function'
+    this.mutual = !isIssued && source.mutual
+    this.#source = source
     this.#logger = logger
     this.#pem = this.#load()
     this.#warnOfExpiry()
-    this.#daily = setInterval(() => this.#warnOfExpiry(), DAY_MS).unref()
+    this.#timer = isIssued
+      ? setInterval(() => Math.abs(Date.now() - this.#loadedAtMs) > DAY_MS && this.reload(), RENEWAL_CHECK_MS)
+      : setInterval(() => this.#warnOfExpiry(), DAY_MS)
+    this.#timer.unref()
   }
 
-  /** Loads the files now and at every SIGHUP. Returns null if this process does not use TLS. */
-  static of(files: TlsFilePaths | null, logger: Logger): ProcessTlsCertificates | null {
-    if (files === null) return null
+  /** Loads the files now and at every SIGHUP. */
+  static of(files: TlsFilePaths, logger: Logger): ProcessTlsCertificates {
     const tls = new ProcessTlsCertificates(files, logger)
     process.on('SIGHUP', tls.#onHangup)
     return tls
+  }
+
+  /** The operator's files, or null if the cluster's own CA signs. */
+  get files(): TlsFilePaths | null {
+    return typeof this.#source === 'function' ? null : this.#source
+  }
+
+  /** The CA that this process trusts, in PEM. Null means those that Node.js trusts. */
+  get ca(): string | null {
+    return this.#pem.ca === undefined ? null : bufferOf(this.#pem.ca).toString()
   }
 
   readonly #onHangup = () => this.reload()
@@ -81,11 +130,13 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   }
 
   #load(): TlsOptions {
-    const pem = load(this.#files)
+    this.#loadedAtMs = Date.now()
+    if (typeof this.#source === 'function') return this.#source()
+    const pem = load(this.#source)
     if (!this.#reliesOnUnit) return pem
     if (isClusterMemberCertificate(pem.cert ?? '')) return { ...pem, unit: MEMBER_CERTIFICATE_OU }
     throw new Error(
-      `--tls-cert ${this.#files.cert}: without --secret-file its subject must have OU=${MEMBER_CERTIFICATE_OU}, by which processes of the cluster know each other`,
+      `--tls-cert ${this.#source.cert}: without --secret-file its subject must have OU=${MEMBER_CERTIFICATE_OU}, by which processes of the cluster know each other`,
     )
   }
 
@@ -110,7 +161,9 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     this.#servers.add(server)
     const refused = createClosedConnectionLogger(this.#logger, 'connection closed: no TLS')
     server.on('tlsClientError', (error: Error & { code?: string }, socket: TLSSocket) => {
-      refused(formatRemoteAddress(socket), inboundTlsFailureText(error, socket.authorizationError))
+      // A peer that merely hangs up has made no mistake. It may have found another server sooner.
+      if (error.code !== 'ECONNRESET' || socket.authorizationError)
+        refused(formatRemoteAddress(socket), inboundTlsFailureText(error, socket.authorizationError))
       socket.destroy()
     })
   }
@@ -120,9 +173,9 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     this.#servers.delete(server)
   }
 
-  /** Reads the files again. Existing connections stay as they are. */
+  /** Reads the files again, or renews the certificate. Existing connections stay as they are. */
   reload(): void {
-    const { cert } = this.#files
+    const cert = this.files?.cert
     try {
       this.#pem = this.#load()
       for (const server of this.#servers) server.setSecureContext(this.#contextOptions())
@@ -135,7 +188,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   }
 
   close(): void {
-    clearInterval(this.#daily)
+    clearInterval(this.#timer)
     process.off('SIGHUP', this.#onHangup)
     this.#servers.clear()
   }
@@ -168,7 +221,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     const days = Math.floor((Date.parse(validTo) - Date.now()) / DAY_MS)
     if (days >= WARN_DAYS) return
     this.#logger.warn(
-      { cert: this.#files.cert, subject, until: validTo, days },
+      { cert: this.files?.cert, subject, until: validTo, days },
       'the certificate expires soon: replace it, then SIGHUP',
     )
   }

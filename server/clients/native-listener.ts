@@ -176,7 +176,8 @@ export class NativeProtocolListener {
           json: this.#statusText(),
         })
       case 'ticket-request': {
-        const json = JSON.stringify(this.#server.options.ticketOf?.(principal) ?? null)
+        const { ticketOf, ca } = this.#server.options
+        const json = JSON.stringify({ ...ticketOf?.(principal), ca: ca?.() ?? null })
         return this.#server.outgoing.toClient(client, { type: 'status-reply', call, json })
       }
     }

@@ -87,13 +87,17 @@ const SCENES: Readonly<Record<string, Scene>> = {
   '## Three machines': { isUnfinished: true },
   'Give each application': { prints: /hello\nhello\n$/ },
   '## A machine fails': { before: ({ hosts }) => hosts.powerOff('10.0.0.3') },
+  '## A disk was stolen': {
+    before: (reader) => reader.type('cp data/ca.pem former.pem'),
+    after: (reader) => reader.type('test -s former.pem && ! cmp data/ca.pem former.pem'),
+  },
   '**The secret.**': { isUnfinished: true },
   '**The coordinators.**': { isUnfinished: true },
   '**To restore it,**': {
     async before(reader) {
       await forgetCluster(reader)
       await follow('## Three machines')(reader)
-      await reader.type('catenary login catenary://admin@10.0.0.1 --password-file data/admin.password')
+      await reader.type('catenary login catenarys://admin@10.0.0.1 --password-file data/admin.password')
     },
   },
   '**Replace a coordinator**': {
@@ -198,7 +202,7 @@ describe.skipIf(!isRoot)('on separate hosts', PATIENCE, () => {
       writeFileSync(join(hosts.home('10.0.0.4'), 'count.mjs'), COUNTING_CLIENT)
       const client = hosts.start(
         '10.0.0.4',
-        `node count.mjs "catenary://admin:$(cat admin.password)@${FIRST_HOST}"`,
+        `node count.mjs "catenarys://admin:$(cat admin.password)@${FIRST_HOST}"`,
       )
       const untilItCounts = async () => {
         const lines = () => client.output.split('\n').length

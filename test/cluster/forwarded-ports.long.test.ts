@@ -18,6 +18,7 @@ import {
   Run,
   refused,
   root,
+  tokenOf,
   useNodes,
 } from '../support/nodes.ts'
 
@@ -56,12 +57,12 @@ test('nodes behind forwarded ports form a cluster, and an error names the advert
   await refused(init('a', { host: '127.0.1.9', bind: INSIDE }), 'cannot reach itself at 127.0.1.9:')
   await refused(init('a', { ...a.options, 'bind-ports': '1:2' }), '1 is none of the advertised ports')
   const first = await found('a', a.options)
-  const token = directory('a').token()
+  const token = await tokenOf('a')
   await node('b', { ...b.options, join: token }).says('is ready')
   await node('c', { join: token }).says(REDUNDANT)
 
   await (await clientOf(['b'])).put('key', 'value')
-  const password = readTrimmedFile(directory('a').passwordFile) ?? ''
+  const password = readTrimmedFile(directory('a').passwordFile('admin')) ?? ''
   const redis = new Redis(directory('b').state.ports['redis-port'], '127.0.1.2', {
     username: 'admin',
     password,

@@ -17,6 +17,7 @@ import {
   directory,
   files,
   found,
+  httpPage,
   init,
   node,
   REDUNDANT,
@@ -24,13 +25,14 @@ import {
   refused,
   root,
   sessionAt,
+  tokenOf,
   useNodes,
 } from '../support/nodes.ts'
 
 useNodes()
 
 async function joined(name: string, through: string, host = '127.0.0.1'): Promise<Run> {
-  const run = node(name, { join: directory(through).token(), host })
+  const run = node(name, { join: await tokenOf(through), host })
   await run.says('is ready')
   return run
 }
@@ -102,7 +104,7 @@ test('a second cluster at the first address, with the same secret, takes no node
   await (await clientOf(['a'])).put('key', 'real')
   const [{ ports, clusterId, coordinators }, password] = [
     directory('a').state,
-    readTrimmedFile(directory('a').passwordFile) ?? '',
+    readTrimmedFile(directory('a').passwordFile('admin')) ?? '',
   ]
   await a.end('SIGKILL')
   await expect.poll(async () => (await command('node list', ['b'])).output).toMatch(/n1 .* down .* down/)
@@ -111,15 +113,23 @@ test('a second cluster at the first address, with the same secret, takes no node
   rmSync(join(root, 'a'), { recursive: true })
   mkdirSync(join(root, 'a'))
   copyFileSync(directory('b').secretFile, directory('a').secretFile)
-  writeFileSync(directory('a').passwordFile, password, { mode: 0o600 })
+  writeFileSync(directory('a').passwordFile('admin'), password, { mode: 0o600 })
   await refused(node('a', ports), 'no token was given')
   await found('a', ports)
 
   const servers = ['a', 'b', 'c'].map(addressOf)
-  await expect(connect({ servers, user: 'admin', password })).rejects.toMatchObject({ code: 'OTHER_CLUSTER' })
+  await expect(connect({ servers, tls: {}, user: 'admin', password })).rejects.toMatchObject({
+    code: 'OTHER_CLUSTER',
+  })
   expect((await command('node list', ['a', 'b', 'c'])).output).toContain('several clusters')
   for (let i = 0; i < 10; i++) {
-    await using client = await connect({ servers, user: 'admin', password, clusterId: clusterId ?? '' })
+    await using client = await connect({
+      servers,
+      tls: {},
+      user: 'admin',
+      password,
+      clusterId: clusterId ?? '',
+    })
     expect((await client.get('key'))?.text()).toBe('real')
   }
   // A session begins at a random coordinator, so repeat.
@@ -299,7 +309,7 @@ test('a node has one name in commands, logs and metrics', async () => {
   await init('a').status
   const runs = [node('a', verbose)]
   await runs[0]?.says('is ready')
-  for (const name of ['b', 'c']) runs.push(node(name, { ...verbose, join: directory('a').token() }))
+  for (const name of ['b', 'c']) runs.push(node(name, { ...verbose, join: await tokenOf('a') }))
   await runs[0]?.says(REDUNDANT)
   await untilHealthy('a')
   const texts: string[] = []
@@ -308,12 +318,9 @@ test('a node has one name in commands, logs and metrics', async () => {
     for (const name of ['n1', 'n2', 'n3']) expect(output, words).toContain(` ${name} `)
     texts.push(output)
   }
-  const login = Buffer.from(`admin:${readTrimmedFile(directory('a').passwordFile)}`).toString('base64')
   for (const name of ['a', 'b', 'c'])
-    for (const path of ['metrics', 'status']) {
-      const url = `http://127.0.0.1:${directory(name).state.ports['coordinator-http-port']}/${path}`
-      texts.push(await (await fetch(url, { headers: { authorization: `Basic ${login}` } })).text())
-    }
+    for (const path of ['/metrics', '/status'])
+      texts.push(await httpPage(name, 'coordinator-http-port', path))
   const all = [...texts, ...runs.map(({ output }) => output)].join('\n')
   expect(all).toMatch(/catenary_raft_peer_lag_entries\{member="n\d"/)
   expect(all).not.toMatch(/coordinator-\d/)

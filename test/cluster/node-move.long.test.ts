@@ -16,6 +16,7 @@ import {
   type Run,
   refused,
   root,
+  tokenOf,
   useNodes,
 } from '../support/nodes.ts'
 
@@ -28,9 +29,9 @@ const ALL = NAMES.map((name, i) => `n${i + 1}=${after(name)}`).join(',')
 
 async function threeNodes(): Promise<[Run, Run, Run]> {
   const a = await found('a')
-  const b = node('b', { join: directory('a').token(), host: before('b') })
+  const b = node('b', { join: await tokenOf('a'), host: before('b') })
   await b.says('is ready')
-  const c = node('c', { join: directory('a').token(), host: before('c') })
+  const c = node('c', { join: await tokenOf('a'), host: before('c') })
   await c.says(REDUNDANT)
   return [a, b, c]
 }
@@ -154,19 +155,18 @@ test('the only voter of two nodes with TLS moves, and the learner stays where it
   const { cert, key } = authority.sign('/CN=node')
   const tls = { 'tls-cert': cert, 'tls-key': key, 'tls-ca': authority.cert }
   const a = await found('a', tls)
-  const b = node('b', { ...tls, join: directory('a').token() })
+  const b = node('b', { ...tls, join: await tokenOf('a') })
   await b.says('2 of 3 copies')
   await (await clientOf(['a'], { ca: authority.pem })).put('key', 'value')
   await b.end('SIGTERM')
   await a.end('SIGTERM')
   const [peer = 0, client = 0] = await findFreePorts(2)
   const nodes = `n1=localhost:${peer}:${client}`
-  await refused(move('b', { nodes }), 'this node uses TLS')
   await moved('a', { ...tls, host: 'localhost', 'peer-port': peer, 'coordinator-port': client, nodes })
-  await moved('b', { ...tls, nodes })
+  await moved('b', { nodes }) // a node remembers its certificates
   node('a', { ...tls, host: 'localhost' })
-  await node('b', tls).says('2 of 3 copies')
-  await node('c', { ...tls, join: directory('a').token() }).says(REDUNDANT)
+  await node('b').says('2 of 3 copies')
+  await node('c', { ...tls, join: await tokenOf('a') }).says(REDUNDANT)
   expect((await (await clientOf(['c'], { ca: authority.pem })).get('key'))?.text()).toBe('value')
   authority.remove()
 })

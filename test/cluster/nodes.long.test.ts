@@ -20,6 +20,7 @@ import {
   rolesAt,
   root,
   sessionAt,
+  tokenOf,
   useNodes,
 } from '../support/nodes.ts'
 
@@ -32,7 +33,7 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   const a = node('a')
   await a.says('--join cat1_')
   expect(a.output).not.toMatch(/warning: c0/)
-  expect(a.output).not.toContain(readTrimmedFile(directory('a').passwordFile))
+  expect(a.output).not.toContain(readTrimmedFile(directory('a').passwordFile('admin')))
   await (await clientOf(['a'])).put('first', '1')
 
   const b = node('b', { join: token })
@@ -43,7 +44,7 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
     .toContain('not redundant: that takes 3 with a vote, not 1')
 
   // Two nodes want the last place at the same moment, through different nodes.
-  const [c, d] = [node('c', { join: token }), node('d', { join: directory('b').token() })]
+  const [c, d] = [node('c', { join: token }), node('d', { join: await tokenOf('b') })]
   await Promise.all([c.says(REDUNDANT), d.says(REDUNDANT)])
   expect([c, d].filter(({ output }) => output.includes('as a spare'))).toHaveLength(1)
   expect(await rolesAt('b')).toEqual(['1 participant', '2 participant', expect.stringMatching(/[34] part/)])
@@ -70,7 +71,7 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
 
 test('a node that is refused changes nothing, on either side', async () => {
   const [, other] = await Promise.all([found('a'), found('other')])
-  const [token, expired] = [directory('a').token(), directory('a').token(-2000)]
+  const [token, expired, foreign] = [await tokenOf('a'), await tokenOf('a', -2000), await tokenOf('other')]
   const b = node('b', { join: token })
   await b.says('is ready')
   await Promise.all([b.end('SIGTERM'), other.end('SIGTERM')])
@@ -82,7 +83,7 @@ test('a node that is refused changes nothing, on either side', async () => {
 
   await refused(node('new', { join: token.slice(0, -3) }), 'cut off')
   await refused(node('new', { join: expired }), 'has expired')
-  await refused(node('new', { join: directory('other').token() }), 'cannot reach the node')
+  await refused(node('new', { join: foreign }), 'cannot reach the node')
   await refused(node('new', { join: token, host: '0.0.0.0' }), 'cannot be dialled')
   await refused(node('new', { join: token, host: '192.0.2.1' }), 'is not an address of this machine')
   await refused(node('new', { join: token, port: directory('a').state.ports.port }), 'is in use')
@@ -116,7 +117,7 @@ test('the command of the systemd unit founds nothing in an empty directory', asy
 
 test('a learner gets no vote while another is dead, and a killed coordinator is started again', async () => {
   const a = await found('a')
-  const token = directory('a').token()
+  const token = await tokenOf('a')
   const b = node('b', { join: token })
   await b.says('is ready')
   await b.end('SIGKILL')

@@ -4,16 +4,24 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
-import { clientOf, command, directory, init, node, root, useNodes } from '../support/nodes.ts'
+import {
+  clientOf,
+  command,
+  directory,
+  httpPage,
+  init,
+  node,
+  root,
+  tokenOf,
+  useNodes,
+} from '../support/nodes.ts'
 
 useNodes()
 
 const isLinux = process.platform === 'linux'
 
 async function droppedLines(): Promise<number> {
-  const login = Buffer.from(`admin:${readTrimmedFile(directory('a').passwordFile)}`).toString('base64')
-  const url = `http://127.0.0.1:${directory('a').state.ports['http-port']}/metrics`
-  const page = await (await fetch(url, { headers: { authorization: `Basic ${login}` } })).text()
+  const page = await httpPage('a', 'http-port', '/metrics')
   return Number(/^catenary_log_lines_dropped_total (\d+)/m.exec(page)?.[1])
 }
 
@@ -51,7 +59,7 @@ test.runIf(isLinux)(
     await a.says('is ready')
     const client = await clientOf(['a'])
     await client.put('key', 'value')
-    const login = `AUTH admin ${readTrimmedFile(directory('a').passwordFile)}\r\n`
+    const login = `AUTH admin ${readTrimmedFile(directory('a').passwordFile('admin'))}\r\n`
     const sockets: Socket[] = []
     let replies = ''
     for (const [name, port] of Object.entries(directory('a').state.ports))
@@ -65,7 +73,7 @@ test.runIf(isLinux)(
       await expect.poll(() => replies).toContain('max number of clients reached')
       // These writes fill a segment of the log, so the server has to open another one.
       for (let i = 0; i < 80; i++) await client.put('large', Buffer.alloc(2 ** 20))
-      await node('b', { join: directory('a').token() }).says('2 of 3 copies')
+      await node('b', { join: await tokenOf('a') }).says('2 of 3 copies')
       expect((await command('get key', ['a'])).output).toBe('value\n')
       expect(a.output).not.toContain('EMFILE')
     } finally {

@@ -61,7 +61,7 @@ test('a restore with --overwrite does not replace the user who runs it', async (
   await Promise.all([found('old'), found('new')])
   const file = join(root, 'old', 'monday.backup')
   expect(await command(`backup take ${file}`, ['old'])).toMatchObject({ status: 0 })
-  const url = `catenary://admin:${readTrimmedFile(directory('new').passwordFile)}@${addressOf('new')}`
+  const url = `catenarys://admin:${readTrimmedFile(directory('new').passwordFile('admin'))}@${addressOf('new')}`
   const restore = new Run(['restore', file, '--tree', '--overwrite', '--url', url])
   expect([await restore.status, restore.output]).toEqual([0, expect.stringContaining('admin runs this')])
   expect(await new Run(['user', 'list', '--url', url]).status).toBe(0)

@@ -5,7 +5,7 @@ import { catenary, startCatenary } from '../cli/run-catenary.ts'
 import { startBrowser } from '../support/browser.ts'
 import { membersOf, withCluster } from '../support/cluster.ts'
 import { startNatsServer } from '../support/nats-server.ts'
-import { addressOf, directory, found, node, REDUNDANT, useNodes } from '../support/nodes.ts'
+import { addressOf, directory, found, node, REDUNDANT, tokenOf, useNodes } from '../support/nodes.ts'
 
 useNodes()
 
@@ -93,7 +93,7 @@ test('the client port of one server is enough to see the whole chain and its hea
 
 test('the cards of idle nodes have the names of the nodes, and no crossed-out lease', async () => {
   const a = await found('a')
-  for (const name of ['b', 'c']) await node(name, { join: directory('a').token() }).says('is ready')
+  for (const name of ['b', 'c']) await node(name, { join: await tokenOf('a') }).says('is ready')
   await a.says(REDUNDANT)
   const url = `catenary://${addressOf('a')}`
   const page = await openLiveView(['--connect', url, '--secret-file', directory('a').secretFile])

@@ -3,13 +3,14 @@ import { parseEnsembleConfigLines } from '../../coordinator/znodes/ensemble-rows
 import { chooseEnsembleReconcileAction, type LocalNodeInfo } from '../../launcher/node/ensemble-step.ts'
 import { authenticateJoinRequest, buildJoinRequest } from '../../launcher/node/join-messages.ts'
 import { DEFAULT_NODE_PORTS } from '../../launcher/node/node-directory.ts'
-import { createJoinToken, parseJoinToken } from '../../launcher/node/token.ts'
+import { formatJoinToken, newTokenRecord, parseJoinToken } from '../../launcher/node/token.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 
 const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
 const cluster = '0123456789abcdef'
 const address = { host: 'fd00::1', port: 8001 }
-const text = createJoinToken(secret, { cluster, usesTls: true, address })
+const fields = { ...newTokenRecord(), cluster, usesTls: true, caPin: 'ab'.repeat(16), address }
+const text = formatJoinToken(secret, fields)
 const token = parseJoinToken(text, '--join')
 const application = { host: 'fd00::2', ports: [7001], challenge: 'c', answer: 'a' }
 const coordinators = [{ id: 'coordinator-1', host: 'fd00::1', peerPort: 2881, clientPort: 2181 }]
@@ -24,9 +25,17 @@ function accepted(request: string) {
 afterEach(() => void vi.useRealTimers())
 
 describe('a token', () => {
-  test('names its cluster and a node, in one word that a shell does not change', () => {
-    expect(token).toMatchObject({ cluster, usesTls: true, address })
+  test('names its cluster, its CA and a node, in one word that a shell does not change', () => {
+    expect(token).toMatchObject(fields)
     expect(text).toMatch(/^cat1_[\w-]+$/)
+  })
+
+  test('of an earlier build can still be read, because the options of a restart may have it', () => {
+    const old = parseJoinToken(
+      'cat1_ASNFZ4mrze8AayPa0lzc0C6ZOT8tRGf7HLXk79AAMTAuMC4wLjE6ODAwMXX9ohE',
+      '--join',
+    )
+    expect(old).toMatchObject({ cluster, id: '', caPin: null, address: { host: '10.0.0.1', port: 8001 } })
   })
 
   test('is refused if it is cut off or has a wrong character anywhere', () => {
@@ -54,6 +63,7 @@ describe('the exchange of a token', () => {
     expect(ask({ cluster: 'ff'.repeat(8) })).toBe('other-cluster')
     expect(ask({}, { secret: new ClusterSecret(Buffer.from('another')), cluster })).toBe('wrong-token')
     expect(ask({ expires: token.expires + 1 })).toBe('wrong-token')
+    expect(ask({ id: newTokenRecord().id })).toBe('wrong-token')
     vi.useFakeTimers({ now: token.expires * 1000 + 1 })
     expect(ask({})).toBe('expired')
   })
@@ -65,7 +75,7 @@ describe('the exchange of a token', () => {
   })
 
   test('refuses requests and replies that are not ours', () => {
-    const empty = JSON.stringify({ cluster, expires: token.expires, publicKey: '', sealed: '' })
+    const empty = JSON.stringify({ cluster, id: token.id, expires: token.expires, publicKey: '', sealed: '' })
     for (const junk of ['', 'null', '{}', empty]) {
       expect(authenticateJoinRequest(junk, { secret, cluster })).toMatch(/no-request|wrong-token/)
       expect(buildJoinRequest(token, application).readReply(junk)).toBeNull()

@@ -106,7 +106,8 @@ describe('SCRAM-SHA-256', () => {
     const other = new Uint8Array(32).fill(2)
     expect(prove({ seen: { client: hellos, server: other } }).verdict()).toEqual({
       type: 'refused',
-      reason: 'has not seen the hellos that were said here',
+      code: 'channel-bindings-dont-match',
+      reason: expect.stringContaining('somebody is in the middle'),
     })
     // `c` is SCRAM's channel binding attribute. A man in the middle cannot replace it with the value that the
     // server expects, because the client's proof also signs `c`.

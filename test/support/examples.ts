@@ -2,7 +2,8 @@
  * Reads the examples of a Markdown page. An example is a code block in the language `sh`, `js` or `ts`.
  *
  * - A command runs on 10.0.0.1, unless it has `--host 10.0.0.N` or the comment `# on 10.0.0.N`. On a line of
- *   its own, that comment holds for the commands below it, and so does `# On every machine`.
+ *   its own, that comment holds for the commands below it, and so does `# On every machine`. `# On every node`
+ *   means the first three.
  * - A block is not run if the line above it is `<!-- not run: the reason -->`.
  */
 import { readFileSync } from 'node:fs'
@@ -60,7 +61,13 @@ export function commandsOf({ code }: Example): Command[] {
   for (const line of code.replaceAll(/\\\n\s*/g, '').split('\n')) {
     const text = line.replace(COMMENT, '').trim()
     const named = /# on (10\.0\.0\.\d)\b/i.exec(line)?.[1] ?? /--host (10\.0\.0\.\d)\b/.exec(text)?.[1]
-    const hosts = named !== undefined ? [named] : /# on every machine/i.test(line) ? HOSTS : current
+    const every = /# on every (machine|node)/i.exec(line)?.[1]
+    const hosts =
+      named !== undefined
+        ? [named]
+        : every === undefined
+          ? current
+          : HOSTS.slice(0, every === 'node' ? 3 : undefined)
     if (text === '') current = hosts
     else commands.push(...hosts.map((host) => ({ host, text })))
   }

@@ -1,15 +1,22 @@
 /** Runs `catenary node` as real processes, on loopback and free ports. */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { pino } from 'pino'
 import { afterEach, beforeEach, expect } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
+import { makeJoinToken } from '../../launcher/node/make-token.ts'
+import type { NodePorts } from '../../launcher/node/node-directory.ts'
 import { NODE_PORT_OPTION_NAMES, NodeDirectory, readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { readEnsembleAndRoster } from '../../launcher/node/roster.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
+import { httpGet } from '../../transport/http-get.ts'
 
 const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
 export const REDUNDANT = 'Any one node may fail'
@@ -104,10 +111,30 @@ export async function found(name: string, more: Options = {}): Promise<Run> {
   return run
 }
 
+export const tokenOf = (name: string, ttlMs?: number): Promise<string> =>
+  makeJoinToken(directory(name), pino({ level: 'silent' }), ttlMs)
+
+/** The first node of a test's cluster is `a`. */
+export const passwordOf = (user: 'admin' | 'app'): string =>
+  readTrimmedFile(directory('a').passwordFile(user)) ?? ''
+
+export const caOf = (name: string) => ({ ca: readFileSync(directory(name).caFile, 'utf8') })
+
+/** Reads a page of a node's http port, as the user `admin`. */
+export function httpPage(name: string, port: keyof NodePorts, path: string): Promise<string> {
+  const { host, ports } = directory(name).state
+  const authorization = buildBasicAuthHeader({ user: 'admin', password: passwordOf('admin') })
+  return new Promise((resolve, reject) => {
+    httpGet({ host, port: ports[port], path, authorization, tls: caOf(name) }, (response) =>
+      resolve(text(response)),
+    ).on('error', reject)
+  })
+}
+
 export const addressOf = (name: string): string =>
   `${directory(name).state.host}:${directory(name).state.ports.port}`
 
-/** Runs a command with the cluster's secret, through these nodes. */
+/** Runs a command with the cluster's secret, through these nodes. The secret's file turns TLS on. */
 export async function command(words: string, through: readonly string[]) {
   const url = `catenary://${through.map(addressOf).join(',')}`
   const secret = directory(through[0] ?? '').secretFile
@@ -115,10 +142,15 @@ export async function command(words: string, through: readonly string[]) {
   return { status: await run.status, output: run.output }
 }
 
-export async function clientOf(names: readonly string[], tls?: { ca: string }): Promise<Client> {
+export async function clientOf(names: readonly string[], tls: { ca?: string } = {}): Promise<Client> {
   const servers = names.map(addressOf)
-  const password = readTrimmedFile(directory('a').passwordFile) ?? ''
-  const client = await connect({ servers, user: 'admin', password, timeoutMs: 60_000, ...(tls && { tls }) })
+  const client = await connect({
+    servers,
+    user: 'admin',
+    password: passwordOf('admin'),
+    timeoutMs: 60_000,
+    tls,
+  })
   clients.push(client)
   return client
 }
@@ -126,7 +158,7 @@ export async function clientOf(names: readonly string[], tls?: { ca: string }): 
 export const sessionAt = (name: string) => ({
   members: directory(name).state.coordinators,
   clusterId: directory(name).state.clusterId,
-  access: deriveZnodeAuthAndAcl(readSecretFile(directory(name).secretFile)),
+  access: { ...deriveZnodeAuthAndAcl(readSecretFile(directory(name).secretFile)), tls: caOf(name) },
   timeoutMs: 60_000,
 })
 export const rolesAt = async (name: string) =>
@@ -134,9 +166,9 @@ export const rolesAt = async (name: string) =>
     ({ number, role }) => `${number} ${role}`,
   )
 
-export async function refused(run: Run, message: string): Promise<void> {
+export async function refused(run: Run, message: string, status = 1): Promise<void> {
   expect({ status: await run.status, output: run.output }).toEqual({
-    status: 1,
+    status,
     output: expect.stringContaining(message),
   })
 }

@@ -99,7 +99,7 @@ export class Reader {
         if (!job.isRunning) throw failure(job, 'has ended')
         return text.test(job.output)
       })
-    await untilPrinted(isNode || command.includes('catenary dev') ? /is ready/ : /\S/)
+    await untilPrinted(isNode || command.includes('catenary dev') ? /is ready|Not ready yet/ : /\S/)
     if (isNode && this.running('catenary node').length === 3) await untilPrinted(/Any one node may fail/)
     return job
   }

@@ -151,7 +151,7 @@ describe('links over TLS', () => {
     const secure = await listen(files(), ear)
     const plain = dial(secure, null)
     await plain.ear.until('a refusal', () => plain.ear.refusals.length > 0)
-    expect(plain.ear.refusals[0]?.reason).toMatch(/the server speaks TLS: give --tls-ca/)
+    expect(plain.ear.refusals[0]?.reason).toMatch(/the server speaks TLS: .* give --tls-ca/)
     await expect.poll(logged).toMatch(/it does not speak TLS, and this port does/)
     const open = await listen(null, ear)
     const client = dial(open, TRUSTING)

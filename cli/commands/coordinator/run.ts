@@ -52,6 +52,8 @@ const options = {
   ),
   // A node passes this to its coordinator after `catenary node move`.
   moved: { ...flagOption('The addresses in --members are newer than those in the log'), hidden: true },
+  // A node always passes this.
+  closed: { ...flagOption('Serve applications only if the setting zookeeper-apps says so'), hidden: true },
   'http-port': numberOptionWithDefault(
     9001,
     'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one',
@@ -203,6 +205,7 @@ function limitsOf(args: InferredOptionTypes<typeof options>): ZookeeperListenerS
     treeBytesMax: whole('max-tree-bytes', 1, Number.MAX_SAFE_INTEGER),
     fourLetterWords: words,
     ...(superDigest === undefined ? {} : { superDigest }),
+    isClosed: args.closed,
     extendedTypesEnabled: args['extended-types'],
     containerCheckMs: whole('container-check-interval'),
   }

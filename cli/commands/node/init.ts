@@ -1,8 +1,10 @@
 import { pino } from 'pino'
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
+import { openNodeTls } from '../../../launcher/node/node-tls.ts'
 import { foundCluster } from '../../../launcher/node/prepare.ts'
-import { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
 import { defineCommand } from '../../command.ts'
+import { flagOption } from '../../options/option-kinds.ts'
+import { UsageError } from '../../options/parse-values.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { printToStderr, printToStdout } from '../../output/print.ts'
 import { nodeAddressOptions, parseNodeAddressOptions } from './address-options.ts'
@@ -10,7 +12,13 @@ import { nodeAddressOptions, parseNodeAddressOptions } from './address-options.t
 export const initNodeCommand = defineCommand({
   command: 'init',
   describe: 'Found a cluster: prepare the directory of its first node, and print the token for the others',
-  options: { ...nodeAddressOptions, ...serverTlsOptions },
+  options: {
+    ...nodeAddressOptions,
+    insecure: flagOption(
+      'Found a cluster without TLS. Whoever listens on its network gets all data and all rights',
+    ),
+    ...serverTlsOptions,
+  },
   examples: {
     '$0 node init --data ./data --host 10.0.0.1': 'once, on one machine',
   },
@@ -18,14 +26,17 @@ export const initNodeCommand = defineCommand({
     'Never put this into a service or a start script: after a lost disk, it would found a second cluster.',
   handler: async (args) => {
     const address = parseNodeAddressOptions(args)
-    const tls = ProcessTlsCertificates.of(parseServerTlsOptions(args), pino({ level: 'silent' }))
+    const files = parseServerTlsOptions(args)
+    if (args.insecure && files !== null) throw new UsageError('give --insecure or --tls-cert, not both')
     const directory = new NodeDirectory(args.data)
-    await foundCluster(directory, address, tls)
+    const options = { ...address, isPlain: args.insecure, logger: pino({ level: 'silent' }) }
+    const tls = files && (await openNodeTls(directory, { ...options, tls: files }))
+    const token = await foundCluster(directory, options, tls)
     directory.close()
-    printToStderr(
-      `A new cluster is founded in ${directory.path}. Start its first node with the same options,`,
-    )
-    printToStderr('without the word init. Other machines then join with this token, for an hour:')
-    printToStdout(directory.token())
+    const kind = args.insecure ? 'without encryption ' : ''
+    printToStderr(`A new cluster ${kind}is founded in ${directory.path}.`)
+    printToStderr('`catenary node` with the same --data and --host starts its first node.')
+    printToStderr('Other machines then join with this token, for an hour:')
+    printToStdout(token)
   },
 })

@@ -1,9 +1,9 @@
 import { pino } from 'pino'
 import { type MovedNode, moveNode } from '../../../launcher/node/move-node.ts'
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
+import { openNodeTls } from '../../../launcher/node/node-tls.ts'
 import { coordinatorIdForNode, serverIdForNode } from '../../../launcher/node/roster.ts'
 import { unbracketedHost } from '../../../protocol/address.ts'
-import { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
 import { defineCommand } from '../../command.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
 import { requiredStringOption, stringOption } from '../../options/option-kinds.ts'
@@ -33,8 +33,9 @@ export const moveNodeCommand = defineCommand({
   handler: async (args) => {
     const address = parseNodeAddressOptions(args)
     const nodes = parseMovedNodes(args.nodes ?? '')
-    const tls = ProcessTlsCertificates.of(parseServerTlsOptions(args), pino({ level: 'silent' }))
     const directory = new NodeDirectory(args.data)
+    const logger = pino({ level: 'silent' })
+    const tls = await openNodeTls(directory, { ...address, tls: parseServerTlsOptions(args), logger })
     await moveNode(directory, { ...address, nodes }, tls)
     directory.close()
     const { number: own, coordinators } = directory.state

@@ -36,7 +36,8 @@ export const runNodeCommand = defineCommand({
   examples: {
     '$0 node run --data ./data --host 10.0.0.1': 'the same as without the word run',
   },
-  epilogue: 'Port 0 takes a free port. A node remembers its ports, but not --bind and --bind-ports.',
+  epilogue:
+    'Port 0 takes a free port. A node remembers its ports and that it uses TLS, but not --bind and --bind-ports.',
   handler: async (args) => {
     const { join: token, 'join-file': file, 'token-file': tokenFile = null, 'log-level': level } = args
     if (token !== undefined && file !== undefined)

@@ -6,7 +6,17 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
 import { readTrimmedFile } from '../../../launcher/node/node-directory.ts'
-import { clientOf, directory, init, node, REDUNDANT, type Run, root, useNodes } from '../../support/nodes.ts'
+import {
+  clientOf,
+  directory,
+  init,
+  node,
+  REDUNDANT,
+  type Run,
+  root,
+  tokenOf,
+  useNodes,
+} from '../../support/nodes.ts'
 import { NamespaceNetwork } from '../../torture/network.ts'
 
 useNodes()
@@ -26,7 +36,7 @@ async function startNodes(hostOf: (name: string) => string, launcher: (name: str
   for (const name of NODES) {
     const [options, setup] = [{ host: hostOf(name) }, `set -- ${launcher(name)} "$@"`]
     if (name === 'a') expect(await init(name, options, setup).status).toBe(0)
-    runs.set(name, node(name, name === 'a' ? options : { join: directory('a').token(), ...options }, setup))
+    runs.set(name, node(name, name === 'a' ? options : { join: await tokenOf('a'), ...options }, setup))
     await runs.get(name)?.says(name === 'c' ? REDUNDANT : 'is ready')
   }
   return runs
@@ -43,7 +53,7 @@ function redisAt(network: NamespaceNetwork, name: string): Redis {
     host: network.site(name).host,
     port: directory(name).state.ports['redis-port'],
     username: 'admin',
-    password: readTrimmedFile(directory('a').passwordFile) ?? '',
+    password: readTrimmedFile(directory('a').passwordFile('admin')) ?? '',
     maxRetriesPerRequest: null,
   })
   redis.on('error', () => {})

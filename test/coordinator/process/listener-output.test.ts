@@ -41,6 +41,7 @@ test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', (
       superDigest: null,
       trusted: [],
       sessionsMax: 10,
+      isClosed: false,
       extendedTypesEnabled: true,
     },
     ports: {

@@ -110,7 +110,7 @@ test('the native listener, by a password under TLS', async () => {
   await client.close()
   await expect(connect({ ...who, tls: { ca: authority.pem }, connectTimeoutMs: 1000 })).rejects.toThrow()
   const { tls: _, ...plain } = who
-  await expect(connect({ ...plain, connectTimeoutMs: 1000 })).rejects.toThrow(/speaks TLS: give --tls-ca/)
+  await expect(connect({ ...plain, connectTimeoutMs: 1000 })).rejects.toThrow(/speaks TLS: .* give --tls-ca/)
 })
 
 test('the native listener, by a URL with a password and the files of TLS', async () => {
@@ -182,7 +182,8 @@ test('certificates are loaded again at SIGHUP, once by each process', () => {
 test('http listeners; and nothing that the processes say holds a secret', async () => {
   for (const port of cluster.httpPorts.values()) {
     expect(await ask(port, '/healthz', { authorization: null })).toBe('ok\n')
-    await expect(ask(port, '/healthz', { tls: null })).rejects.toThrow()
+    expect(await ask(port, '/healthz', { tls: null, authorization: null })).toBe('ok\n')
+    await expect(ask(port, '/status', { tls: null })).rejects.toThrow()
     await expect(ask(port, '/healthz', { tls: { ca: authority.pem } })).rejects.toThrow()
     printed += await ask(port, '/status')
     printed += await ask(port, '/metrics')

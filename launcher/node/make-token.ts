@@ -1,0 +1,37 @@
+/** Makes a token on the machine of a node, from its directory. */
+import type { Logger } from '../../runtime/logger.ts'
+import { readSecretFile } from '../../runtime/security/secret.ts'
+import { openProcessTls } from '../../runtime/security/tls.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+import type { NodeDirectory } from './node-directory.ts'
+import { coordinatorClientAddresses, withTemporarySession } from './sessions.ts'
+import { newTokenRecord } from './token.ts'
+import { recordToken } from './token-list.ts'
+
+const COORDINATORS_MS = 10_000
+
+/**
+ * Returns a new token, with which other nodes join through this one.
+ * @throws if the coordinators do not answer. Before the first start of a new cluster, none is needed.
+ */
+export async function makeJoinToken(
+  directory: NodeDirectory,
+  logger: Logger,
+  ttlMs?: number,
+): Promise<string> {
+  const record = newTokenRecord(ttlMs)
+  if (directory.state.coordinator === 'founding' && directory.addFirstToken(record))
+    return directory.token(record)
+  const { coordinators, clusterId, host, tlsFiles } = directory.state
+  const secret = readSecretFile(directory.secretFile)
+  const tls = await openProcessTls(tlsFiles, { secret, host, logger })
+  const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
+  const token = await withTemporarySession(
+    { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_MS },
+    (client) => recordToken(client, { ...record, host }).then(() => directory.token(record)),
+  ).finally(() => tls?.close())
+  if (token !== null) return token
+  throw new Error(
+    `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. Most of them must run to make a token, and to join`,
+  )
+}

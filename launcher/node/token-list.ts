@@ -1,0 +1,50 @@
+/** The tokens that are valid. Each has a znode, so deleting that revokes it. No znode has a token's key. */
+import * as v from 'valibot'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { parseJsonWithSchema, type SchemaOutput } from '../../protocol/json.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { hasExpired, type TokenRecord, tokenRecordSchema } from './token.ts'
+
+/** `host` is that of the node which has made the token, and through which it joins. */
+export type ListedToken = SchemaOutput<typeof listedSchema>
+const listedSchema = v.object({ ...tokenRecordSchema.entries, host: v.string() })
+
+const pathOf = (id: string) => `${CLUSTER_ZNODE_PATHS.tokens}/${id}`
+
+const nullIfMissing = (error: unknown): null => {
+  if (isCoordinatorError(error, 'NO_NODE')) return null
+  throw error
+}
+
+/** Makes a token valid, and deletes the records of those that have expired. The call may be repeated. */
+export async function recordToken(client: CoordinatorClient, token: ListedToken): Promise<void> {
+  await client.ensurePath(CLUSTER_ZNODE_PATHS.tokens)
+  for (const { id } of (await readTokens(client)).filter(hasExpired)) await revokeToken(client, id)
+  await client.create(pathOf(token.id), JSON.stringify(token)).catch((error: unknown) => {
+    if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+  })
+}
+
+/** Returns the tokens that are valid now, the one that expires first at the beginning. */
+export const listTokens = async (client: CoordinatorClient): Promise<ListedToken[]> =>
+  (await readTokens(client)).filter((token) => !hasExpired(token)).sort((a, b) => a.expires - b.expires)
+
+/** Returns false if there is no such token. */
+export const revokeToken = async (client: CoordinatorClient, id: string): Promise<boolean> =>
+  (await client.delete(pathOf(id)).catch(nullIfMissing)) !== null
+
+/** Whether a token has its record. The answer takes account of every revocation before the call. */
+export async function isTokenRecorded(client: CoordinatorClient, { id }: TokenRecord): Promise<boolean> {
+  await client.sync(CLUSTER_ZNODE_PATHS.tokens)
+  return (await client.exists(pathOf(id))) !== null
+}
+
+async function readTokens(client: CoordinatorClient): Promise<ListedToken[]> {
+  await client.sync(CLUSTER_ZNODE_PATHS.tokens)
+  const ids = (await client.getChildren(CLUSTER_ZNODE_PATHS.tokens).catch(nullIfMissing)) ?? []
+  const znodes = await Promise.all(ids.map((id) => client.getData(pathOf(id)).catch(nullIfMissing)))
+  return znodes.flatMap(
+    (znode) => parseJsonWithSchema(listedSchema, new TextDecoder().decode(znode?.data)) ?? [],
+  )
+}

@@ -1,0 +1,174 @@
+/** What a node refuses by default, and the settings and commands that change it. */
+
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { connect as dial } from 'node:net'
+import { join } from 'node:path'
+import { Redis } from 'ioredis'
+import { expect, onTestFinished, test } from 'vitest'
+import { coordinator } from '../../client/coordinator/client.ts'
+import { connect } from '../../client/index.ts'
+import { withTemporarySession } from '../../launcher/node/sessions.ts'
+import { parseJoinToken } from '../../launcher/node/token.ts'
+import { dialSocket } from '../../transport/dial-socket.ts'
+import { CertificateAuthority } from '../support/certificates.ts'
+import {
+  addressOf,
+  caOf,
+  command,
+  directory,
+  found,
+  init,
+  node,
+  passwordOf,
+  Run,
+  refused,
+  root,
+  sessionAt,
+  tokenOf,
+  useNodes,
+} from '../support/nodes.ts'
+
+useNodes()
+
+const portOf = (name: keyof ReturnType<typeof directory>['state']['ports']) =>
+  directory('a').state.ports[name]
+const set = async (words: string) =>
+  expect(await command(`settings ${words}`, ['a'])).toMatchObject({ status: 0 })
+const as = (user: 'admin' | 'app', words: string) =>
+  new Run([...words.split(' '), `--url=catenarys://${user}:${passwordOf(user)}@${addressOf('a')}`])
+
+test('the ZooKeeper port serves applications only as far as the setting says', async () => {
+  const a = await found('a')
+  const application = (tls?: { ca: string }) => {
+    const client = coordinator({ servers: `127.0.0.1:${portOf('coordinator-port')}`, ...(tls && { tls }) })
+    onTestFinished(() => client.close())
+    return client
+  }
+  const lastZxid = () =>
+    withTemporarySession(sessionAt('a'), async (client) => (await client.getData('/')).stat.pzxid)
+  const before = await lastZxid()
+  for (const tls of [undefined, caOf('a')])
+    await expect(application(tls).create('/stranger', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
+  await a.says('--zookeeper-apps` keeps it out')
+  expect(await lastZxid()).toBe(before)
+  await refused(as('app', 'znode ls /'), 'serve only admins')
+  expect(await as('admin', 'znode ls /catenary').status).toBe(0)
+
+  await set('--zookeeper-apps tls')
+  const encrypted = application(caOf('a'))
+  await encrypted.create('/encrypted', 'x')
+  await expect(encrypted.getChildren('/catenary')).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await expect(application().create('/plain', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
+  await set('--zookeeper-apps plain')
+  const plain = application()
+  await plain.create('/plain', 'x')
+  expect((await command('health', ['a'])).output).toContain('serves applications without TLS')
+
+  await set('--zookeeper-apps off')
+  for (const client of [encrypted, plain]) await expect.poll(() => client.state).not.toBe('connected')
+})
+
+test('the Redis port takes plain connections until a setting forbids them, also after a restart', async () => {
+  const a = await found('a')
+  const redis = (more = {}) => {
+    const options = { username: 'app', password: passwordOf('app'), retryStrategy: () => null, ...more }
+    const client = new Redis(portOf('redis-port'), '127.0.0.1', options).on('error', () => {})
+    onTestFinished(() => client.disconnect())
+    return client
+  }
+  const [plain, encrypted] = [redis(), redis({ tls: caOf('a') })]
+  await plain.set('key', 'value')
+  expect(await encrypted.get('key')).toBe('value')
+  await expect(plain.flushall()).rejects.toThrow('NOPERM')
+  expect((await command('health', ['a'])).output).toContain(
+    'Redis logins without TLS since the nodes started: 1.',
+  )
+
+  const ended = once(plain, 'end')
+  await set('--plain-redis off')
+  await ended
+  expect(await encrypted.get('key')).toBe('value')
+  await a.end('SIGTERM')
+  await node('a').says('is ready')
+  const [reply] = await once(dial(portOf('redis-port'), '127.0.0.1').end('PING\r\n'), 'data')
+  expect(String(reply)).toMatch(/^-ERR this port takes only TLS/)
+})
+
+test('without TLS, the http ports answer only the checks, also beside unfinished requests to join', async () => {
+  await found('a')
+  for (let i = 0; i < 400; i++) {
+    const socket = dialSocket({ host: '127.0.0.1', port: portOf('http-port') }, caOf('a')).on(
+      'error',
+      () => {},
+    )
+    onTestFinished(() => void socket.destroy())
+    await once(socket, 'secureConnect')
+    socket.write('POST /join HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\n{')
+  }
+  for (const port of [portOf('http-port'), portOf('coordinator-http-port')]) {
+    const statusOf = async (path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).status
+    expect(await statusOf('/readyz')).toBe(200)
+    expect([await statusOf('/healthz'), await statusOf('/status'), await statusOf('/backup')]).toEqual([
+      200, 403, 403,
+    ])
+  }
+})
+
+test('tokens are listed and revoked at any node, and their uses and the changes of users are logged', async () => {
+  await init('a').status
+  const [early, a] = [await tokenOf('a'), node('a')]
+  await a.says('is ready')
+  const b = node('b', { join: early })
+  await b.says('is ready')
+  const idOf = (token: string) => parseJoinToken(token, '').id
+  expect(a.output).toMatch(
+    new RegExp(`"127.0.0.1" at 127.0.0.1:\\d+ shows the token ${idOf(early)}, and gets the secret`),
+  )
+  await refused(new Run(['node', 'token', '--data', directory('a').path, '--ttl', '169h']), '7d at most', 2)
+
+  const token = await tokenOf('b')
+  const listed = async () => JSON.parse((await command('node token list --json', ['a'])).output)
+  expect(await listed()).toHaveLength(3)
+  await refused(as('app', `node token revoke ${token}`), 'serve only admins')
+  for (const name of [token, idOf(early)])
+    expect(await as('admin', `node token revoke ${name}`).status).toBe(0)
+  await refused(as('admin', `node token revoke ${token}`), 'there is no such token')
+  expect(await listed()).toHaveLength(1)
+  for (const revoked of [early, token]) await refused(node('c', { join: revoked }), 'the token was revoked')
+
+  const file = join(root, 'a', 'ann.password')
+  writeFileSync(file, 'her password', { mode: 0o600 })
+  const changes = {
+    [`add ann read: --password-file ${file}`]: 'add the user "ann", with the grants ["read:"]',
+    'grant ann admin:': 'give the user "ann" the grants ["read:","admin:"]',
+    [`passwd ann --password-file ${file}`]: 'give the user "ann" a new password',
+    'remove ann': 'remove the user "ann"',
+  }
+  for (const [words, line] of Object.entries(changes)) {
+    expect(await as('admin', `user ${words}`).status).toBe(0)
+    await expect
+      .poll(() => (a.output + b.output).replace(/:\d+ /g, ' '))
+      .toContain(`audit: the user admin at 127.0.0.1 asks to ${line}`)
+  }
+})
+
+test('a node that has used TLS never runs without it', async () => {
+  const authority = new CertificateAuthority()
+  onTestFinished(() => authority.remove())
+  const { cert, key } = authority.sign('/CN=node')
+  await (await found('a', { 'tls-cert': cert, 'tls-key': key, 'tls-ca': authority.cert })).end('SIGTERM')
+  await refused(node('a', { insecure: 'true' }), 'Unknown argument', 2)
+  const a = node('a')
+  await a.says('is ready')
+  // A command learns the operator's CA, too.
+  expect(await as('admin', 'user list').status).toBe(0)
+  await expect(connect(`catenary://app:${passwordOf('app')}@${addressOf('a')}`)).rejects.toThrow(
+    'catenarys://',
+  )
+  const secret = `--secret-file=${directory('a').secretFile}`
+  await refused(new Run(['server', '--id=s2', `--data=${join(root, 's2')}`, secret]), 'uses TLS')
+  await a.end('SIGTERM')
+  authority.remove()
+  await refused(node('a'), 'cannot be read')
+})

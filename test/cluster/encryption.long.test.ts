@@ -1,0 +1,298 @@
+/** What an eavesdropper and an impostor get from a cluster of nodes, and how it outlives its certificates. */
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Redis } from 'ioredis'
+import { expect, onTestFinished, test } from 'vitest'
+import { connect } from '../../client/index.ts'
+import { NODE_PORT_OPTION_NAMES } from '../../launcher/node/node-directory.ts'
+import { readSecretFile } from '../../runtime/security/secret.ts'
+import { FOREIGN_CA, openImpostor } from '../support/impostor.ts'
+import {
+  addressOf,
+  caOf,
+  command,
+  directory,
+  init,
+  node,
+  passwordOf,
+  REDUNDANT,
+  Run,
+  refused,
+  root,
+  tokenOf,
+  useNodes,
+} from '../support/nodes.ts'
+
+useNodes()
+
+const NAMES = ['a', 'b', 'c']
+const NETWORK = '127.0.49'
+const hostOf = (name: string) => ({ host: `${NETWORK}.${'abcd'.indexOf(name) + 1}` })
+const [KEY, VALUE] = ['a-private-key', 'a-private-value']
+
+async function threeNodes(founding = {}, setup?: string): Promise<Run[]> {
+  const first = init('a', { ...hostOf('a'), ...founding }, setup)
+  await first.status
+  const join = /cat1_\S+/.exec(first.output)?.[0] ?? ''
+  const runs: Run[] = []
+  for (const name of NAMES) {
+    runs.push(node(name, { ...hostOf(name), ...(name !== 'a' && { join }) }, setup))
+    await runs.at(-1)?.says(name === 'c' ? REDUNDANT : 'is ready')
+  }
+  return runs
+}
+
+/** Runs a command that must succeed. */
+async function run(line: string, setup?: string): Promise<string> {
+  const ran = new Run(line.split(' '), setup)
+  expect(await ran.status, `${line}: ${ran.output}`).toBe(0)
+  return ran.output
+}
+
+const urlOf = (user: 'admin' | 'app', names = NAMES, scheme = 'catenarys') =>
+  `${scheme}://${user}:${passwordOf(user)}@${names.map(addressOf)}`
+
+const profile = () => JSON.parse(readFileSync(join(root, 'catenary', 'profile.json'), 'utf8'))
+
+/** Returns the names of the private things that are in a text, as they are or as a login of http. */
+function privateThingsIn(text: string): string[] {
+  const secret = readSecretFile(directory('a').secretFile)
+  const logins = [...text.matchAll(/Basic ([\w+/=]+)/g)].map(([, word = '']) => Buffer.from(word, 'base64'))
+  const things = {
+    key: KEY,
+    value: VALUE,
+    'password of admin': passwordOf('admin'),
+    'password of app': passwordOf('app'),
+    secret: directory('a').readSecretWord(),
+    digest: secret.coordinatorPassword,
+    'http password': secret.httpPassword,
+    ticket: profile().ticket.password,
+  }
+  return Object.entries(things).flatMap(([name, word]) => (`${text}${logins}`.includes(word) ? name : []))
+}
+
+/** Starts to record all packets of the nodes' addresses. Returns the function that ends that. */
+async function recordTraffic(): Promise<() => Promise<string>> {
+  const words = `-i lo -n -U --immediate-mode -B 262144 -w - net ${NETWORK}.0/24`.split(' ')
+  const tcpdump = spawn('tcpdump', words)
+  onTestFinished(() => void tcpdump.kill())
+  const seen = { packets: '', log: '' }
+  tcpdump.stdout.on('data', (chunk: Buffer) => (seen.packets += chunk.toString('latin1')))
+  tcpdump.stderr.on('data', (chunk) => (seen.log += chunk))
+  await expect.poll(() => seen.log).toContain('listening on lo')
+  return async () => {
+    tcpdump.kill('SIGINT')
+    await once(tcpdump, 'close')
+    expect(seen.log).toContain('\n0 packets dropped by kernel')
+    return seen.packets
+  }
+}
+
+// The plain cluster shows that the recording would find these things.
+test.runIf(process.getuid?.() === 0).for([
+  ['the default cluster', []],
+  ['a plain cluster', ['key', 'value', 'password of app', 'digest', 'http password', 'ticket']],
+] as const)(
+  'the traffic of %s during a join, a failover, a backup and commands shows %j',
+  async ([, found]) => {
+    const isPlain = found.length > 0
+    const scheme = isPlain ? 'catenary' : 'catenarys'
+    const stop = await recordTraffic()
+    const [a] = await threeNodes(isPlain ? { insecure: 'true' } : {})
+    await run(`login ${urlOf('admin', ['a'], scheme)}`)
+    await using client = await connect(urlOf('app', NAMES, scheme), { timeoutMs: 60_000 })
+    await client.put(KEY, VALUE)
+    const redis = new Redis(directory('b').state.ports['redis-port'], hostOf('b').host, {
+      username: 'app',
+      password: passwordOf('app'),
+      ...(!isPlain && { tls: caOf('c') }),
+    })
+    expect(await redis.get(KEY)).toBe(VALUE)
+    redis.disconnect()
+    expect((await run('health')).includes('The cluster is not encrypted')).toBe(isPlain)
+
+    await a?.end('SIGKILL')
+    await client.put(KEY, VALUE)
+    await node('d', { ...hostOf('d'), join: await tokenOf('b') }).says('3 of 3 copies')
+    const backup = join(root, 'd', 'backup')
+    const ann = `user add ann read: --password-file ${directory('a').passwordFile('app')}`
+    for (const line of [
+      `backup ${backup}`,
+      ann,
+      `get ${KEY}`,
+      'node remove n1',
+      'node list',
+      'settings',
+      'status',
+    ])
+      await run(line)
+    expect(await command(`backup ${backup}2`, ['b'])).toMatchObject({ status: 0 })
+
+    expect(privateThingsIn(await stop())).toEqual(found)
+    expect(privateThingsIn(readFileSync(backup, 'latin1'))).toEqual(['key', 'value'])
+  },
+)
+
+test('an impostor at each port of a stopped node learns nothing that it can use', async () => {
+  const [a, b] = await threeNodes()
+  await run(`login ${urlOf('admin', ['a'])}`)
+  const token = await tokenOf('a')
+  await a?.end('SIGTERM')
+  const { host, ports } = directory('a').state
+  // It passes everything on to the same port of another node, so that every conversation goes as far as it can.
+  const impostors = await Promise.all(
+    NODE_PORT_OPTION_NAMES.map((name) =>
+      openImpostor({ host, port: ports[name] }, { ...hostOf('b'), port: directory('b').state.ports[name] }),
+    ),
+  )
+
+  await expect(connect(urlOf('app', ['a']))).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
+  await b?.says('somebody is in the middle')
+  await using client = await connect(urlOf('app'), { timeoutMs: 60_000 })
+  await client.put(KEY, VALUE)
+  expect(await run(`get ${KEY}`)).toContain(VALUE)
+  await run('node list')
+  await refused(node('d', { ...hostOf('d'), join: token }), "is not a node of the token's cluster")
+  const copy = join(root, 'b', 'copy.secret')
+  writeFileSync(copy, directory('b').readSecretWord() ?? '', { mode: 0o600 })
+  const [secret, admin] = [
+    `--secret-file ${copy}`,
+    `--user admin --password-file ${directory('a').passwordFile('admin')}`,
+  ]
+  const coordinator = `--coordinator ${host}:${ports['coordinator-port']}`
+  for (const line of [
+    'health',
+    `znode ls /catenary ${coordinator} ${secret}`,
+    `znode ls /catenary ${coordinator} --url ${urlOf('admin', ['b'])}`,
+    `health --url catenary://${addressOf('a')} ${coordinator} ${secret}`,
+    `health --url ${urlOf('admin', ['a'], 'catenary')} ${coordinator}`,
+    `lab --connect ${host}:${ports['http-port']} ${admin}`,
+  ])
+    expect(await new Run([...line.split(' '), '--timeout=3s']).status, line).not.toBe(0)
+  const lab = new Run(`lab --port 0 --connect ${host}:${ports['coordinator-http-port']} ${secret}`.split(' '))
+  await lab.says('http://')
+  const redis = new Redis(ports['redis-port'], host, {
+    username: 'app',
+    password: passwordOf('app'),
+    tls: caOf('a'),
+  })
+  await once(redis, 'error')
+  redis.disconnect()
+
+  await expect.poll(() => impostors.filter(({ seen }) => seen.connections === 0)).toEqual([])
+  expect(privateThingsIn(impostors.map(({ seen }) => seen.text).join())).toEqual([])
+  for (const impostor of impostors) impostor.close()
+  await node('a', hostOf('a')).says(REDUNDANT)
+  expect((await client.get(KEY))?.text()).toBe(VALUE)
+})
+
+test('a learned CA serves only the login that learned it', async () => {
+  const [a, b, c] = await threeNodes()
+  await run(`login ${urlOf('app', ['a'])}`)
+  expect(profile().ca).toBe(caOf('a').ca)
+  await Promise.all([a, b, c].map((one) => one?.end('SIGTERM')))
+  // Somebody who knows the password of `app` has posed as a server, and has named another CA.
+  const { host, ports } = directory('a').state
+  const { seen } = await openImpostor({ host, port: ports['coordinator-port'] })
+  writeFileSync(join(root, 'catenary', 'profile.json'), JSON.stringify({ ...profile(), ca: FOREIGN_CA.pem }))
+  const bare = join(root, 'a', 'bare.secret')
+  writeFileSync(bare, directory('a').readSecretWord() ?? '', { mode: 0o600 })
+
+  for (const login of [`--secret-file=${bare}`, `--secret-file=${directory('a').secretFile}`])
+    expect(await new Run(['znode', 'ls', '/', '--timeout=3s', login]).status).toBe(1)
+  expect([seen.connections > 0, seen.text]).toEqual([true, ''])
+  await new Run(['znode', 'ls', '/', '--timeout=3s']).status
+  expect(seen.text).not.toBe('')
+  const unknown = `coordinator list --url ${urlOf('admin')} --coordinator ${host}:${ports['coordinator-port']}`
+  await refused(new Run(unknown.split(' ')), 'the CA of the coordinators is not known')
+})
+
+/** Returns the commands of a shell that shift the wall clock of a program, also for its OpenSSL. */
+function fakedClock(variables: string): string {
+  const library = execFileSync('faketime', ['-m', '-f', '+0', 'printenv', 'LD_PRELOAD'], { encoding: 'utf8' })
+  return `export LD_PRELOAD='${library.trim()}' FAKETIME_DONT_FAKE_MONOTONIC=1 ${variables}`
+}
+
+test('the nodes run for three years without an operator, and one of them is off all that time', async () => {
+  const clock = join(root, 'clock')
+  const faked = fakedClock(`FAKETIME_TIMESTAMP_FILE=${clock} FAKETIME_CACHE_DURATION=1`)
+  const setClock = (days: number) => {
+    writeFileSync(`${clock}.new`, `+${days}d\n`)
+    renameSync(`${clock}.new`, clock)
+  }
+  const health = async () => {
+    const ran = new Run(['health', '--json'], faked)
+    await ran.status
+    return JSON.parse(ran.output).processes.flatMap(({ certificateDays }: never) => certificateDays ?? [])
+  }
+  const fresh = (count: number) => Array(count).fill(729)
+  setClock(0)
+  const [a] = await threeNodes({}, faked)
+  const { ca } = caOf('a')
+  await run(`login ${urlOf('admin', ['b'])}?ca=${directory('a').caFile}`, faked)
+  await a?.end('SIGTERM')
+
+  for (const days of [550, 1100]) {
+    setClock(days)
+    await expect.poll(health).toEqual(fresh(4))
+    await run(`put ${KEY} ${days}`, faked)
+  }
+  await node('a', hostOf('a'), faked).says(REDUNDANT)
+  await expect.poll(health).toEqual(fresh(6))
+  expect(await run(`get ${KEY}`, faked)).toBe('1100\n')
+  expect(NAMES.map((name) => caOf(name).ca)).toEqual([ca, ca, ca])
+})
+
+test('a node whose clock is a year ahead still takes part, and health names it', async () => {
+  const [, , c] = await threeNodes()
+  await c?.end('SIGTERM')
+  await node('c', hostOf('c'), fakedClock('FAKETIME=+365d')).says(REDUNDANT)
+  await expect.poll(async () => (await command('health', ['a'])).output).toContain('n3 is 365 days ahead')
+})
+
+test('after the secret was replaced, the former one and its CA open nothing', async () => {
+  const runs = await threeNodes()
+  await run(`login ${urlOf('admin')}`)
+  await run(`put ${KEY} ${VALUE}`)
+  const [token, former, formerCa] = [await tokenOf('a'), join(root, 'a', 'former.secret'), caOf('a')]
+  await Promise.all(runs.map((one) => one.end('SIGTERM')))
+  copyFileSync(directory('a').secretFile, former)
+  for (const name of NAMES) writeFileSync(directory(name).secretFile, 'a new secret that is long enough')
+  await Promise.all(
+    NAMES.map((name) => node(name, { ...hostOf(name), 'former-secret-file': former }).says(REDUNDANT)),
+  )
+
+  await expect.poll(async () => (await command('health', ['a'])).output).toContain('all is well')
+  expect(await run('user list')).toContain('app') // the profile has learned the new CA
+  await using client = await connect(urlOf('app'), { tls: caOf('b') })
+  expect((await client.get(KEY))?.text()).toBe(VALUE)
+  await expect(connect(urlOf('app'), { tls: formerCa })).rejects.toThrow('signed by nobody')
+  await refused(node('d', { ...hostOf('d'), join: token }), "is not a node of the token's cluster")
+  const thief = join(root, 'a', 'thief.secret')
+  writeFileSync(thief, readFileSync(former, 'utf8').split('\n')[0] ?? '', { mode: 0o600 })
+  const coordinator = `${hostOf('a').host}:${directory('a').state.ports['coordinator-port']}`
+  const login = ['--secret-file', thief, '--tls-ca', directory('a').caFile, '--timeout=3s']
+  await refused(new Run(['get', KEY, '--servers', addressOf('a'), ...login]), 'as user "member"')
+  await refused(
+    new Run(['znode', 'ls', '/', '--coordinator', coordinator, ...login]),
+    'none of the coordinators',
+  )
+})
+
+test('a plain node becomes encrypted by a new secret, and keeps its data and its users', async () => {
+  await init('a', { insecure: 'true' }).status
+  const plain = node('a')
+  await plain.says('is ready')
+  await run(`put ${KEY} ${VALUE} --url ${urlOf('app', ['a'], 'catenary')}`)
+  await plain.end('SIGTERM')
+  const former = join(root, 'a', 'former.secret')
+  copyFileSync(directory('a').secretFile, former)
+  writeFileSync(directory('a').secretFile, 'tls.a new secret that is long enough')
+  const changing = node('a', { 'former-secret-file': former })
+  await changing.says('is ready')
+  await changing.end('SIGTERM')
+  await node('a').says('is ready')
+  expect(await run(`get ${KEY} --url ${urlOf('app', ['a'])}?ca=${directory('a').caFile}`)).toContain(VALUE)
+})

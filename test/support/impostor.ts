@@ -1,0 +1,48 @@
+/** Listens in the place of a process, with and without TLS, and records all that it is told. */
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { connect, createSecureContext, TLSSocket } from 'node:tls'
+import { onTestFinished } from 'vitest'
+import type { Address } from '../../protocol/transport.ts'
+import { ClusterCa } from '../../runtime/security/cluster-ca.ts'
+import { ClusterSecret } from '../../runtime/security/secret.ts'
+
+/** A CA that no cluster has. */
+export const FOREIGN_CA = new ClusterCa(new ClusterSecret(Buffer.from('the secret of an impostor')))
+
+/**
+ * Its certificate has the right name, and is signed by `FOREIGN_CA`.
+ * @param relayTo - a real port with TLS, to which it passes each conversation on.
+ */
+export async function openImpostor({ host, port }: Address, relayTo?: Address, maxVersion?: 'TLSv1.2') {
+  const { cert = '', key = '' } = FOREIGN_CA.issue(host)
+  const secureContext = createSecureContext({
+    cert: String(cert),
+    key: String(key),
+    ...(maxVersion && { maxVersion }),
+  })
+  const seen = { connections: 0, text: '' }
+  const keep = (socket: Socket) => {
+    sockets.add(socket)
+    return socket.on('error', () => socket.destroy())
+  }
+  const sockets = new Set<Socket>()
+  const server = createServer((raw) => {
+    seen.connections++
+    keep(raw).once('data', (first: Buffer) => {
+      raw.pause().unshift(first)
+      const socket = first[0] === 0x16 ? keep(new TLSSocket(raw, { isServer: true, secureContext })) : raw
+      socket.on('data', (chunk: Buffer) => (seen.text += chunk.toString('latin1'))).resume()
+      if (relayTo === undefined) return
+      const real = keep(connect({ ...relayTo, rejectUnauthorized: false }))
+      socket.pipe(real).pipe(socket)
+    })
+  })
+  await once(server.listen(port, host), 'listening')
+  const close = () => {
+    server.close()
+    for (const socket of sockets) socket.destroy()
+  }
+  onTestFinished(close)
+  return { seen, close, address: { host, port: (server.address() as AddressInfo).port } }
+}

@@ -1,0 +1,89 @@
+/** A client with a password and without a CA knows a server by its proof, which is bound to the connection. */
+import { expect, onTestFinished, test, vi } from 'vitest'
+import type { Address } from '../../protocol/transport.ts'
+import { ClusterCa } from '../../runtime/security/cluster-ca.ts'
+import { createLinkAuthentication } from '../../runtime/security/link-authentication.ts'
+import { ClusterSecret } from '../../runtime/security/secret.ts'
+import { certificatesOfClusterCa } from '../../runtime/security/tls.ts'
+import { openTcpServerTransport } from '../../transport/tcp.ts'
+import { openTcpClientTransport, type TcpTransportOptions } from '../../transport/tcp-dial.ts'
+import { FOREIGN_CA, openImpostor } from '../support/impostor.ts'
+
+const HOST = '127.0.0.1'
+const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
+const proof = createLinkAuthentication(secret, null)
+const { credentials } = proof
+const quiet = () => {}
+
+async function openServer(): Promise<Address> {
+  const secure = await certificatesOfClusterCa(secret, HOST, {
+    debug: quiet,
+    info: quiet,
+    warn: quiet,
+    error: quiet,
+  })
+  const server = await openTcpServerTransport({
+    self: 'n1',
+    cluster: 'test',
+    host: HOST,
+    port: 0,
+    secure,
+    gate: { ...proof.gate, refusalMs: 0 },
+    events: { onPayload: quiet, onDown: quiet },
+  })
+  onTestFinished(() => server.close().then(() => secure.close()))
+  return server.address
+}
+
+/** Sends a payload. Returns `up`, or why the connection has failed. */
+function dial(address: Address, options: Pick<TcpTransportOptions, 'tls' | 'credentials'>): Promise<string> {
+  return new Promise((resolve) => {
+    const events = {
+      onPayload: quiet,
+      onUp: () => resolve('up'),
+      onDown: (_: string, why: string) => resolve(why),
+    }
+    const client = openTcpClientTransport({
+      self: 'client-1',
+      cluster: 'test',
+      connectTimeoutMs: 60_000,
+      events,
+      ...options,
+    })
+    onTestFinished(() => client.close())
+    client.setAddress('@server', address)
+    client.send('@server', Buffer.from('a payload'))
+  })
+}
+
+test('a password is enough, also under another name than that of the certificate', async () => {
+  const address = await openServer()
+  expect(await dial(address, { credentials, tls: {} })).toBe('up')
+  expect(await dial(address, { credentials, tls: { servername: 'alias.example' } })).toBe('up')
+})
+
+test('without a password, or with a CA, the certificate is verified, whatever the environment says', async () => {
+  const address = await openServer()
+  vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  expect(await dial(address, { tls: {} })).toContain('signed by nobody')
+  expect(await dial(address, { credentials, tls: { ca: FOREIGN_CA.pem } })).toContain('signed by nobody')
+  // Another process has made this copy of the CA from the secret.
+  expect(await dial(address, { credentials, tls: { ca: new ClusterCa(secret).pem } })).toBe('up')
+})
+
+test('somebody in the middle cannot pass a proof on, made with TLS or without, and gets no payload', async () => {
+  const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer())
+  expect(await dial(address, { credentials, tls: {} })).toContain('somebody is in the middle')
+  expect(await dial(address, { credentials })).toContain('somebody is in the middle')
+  expect(seen.text).toContain(',p=')
+  expect(seen.text).not.toContain('a payload')
+  // The relay itself works: a client that trusts its CA lets it in.
+  expect(await dial(address, { credentials, tls: { ca: FOREIGN_CA.pem } })).toBe('up')
+})
+
+test('an unverified server without TLS 1.3 gets no proof', async () => {
+  const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer(), 'TLSv1.2')
+  expect(await dial(address, { credentials, tls: {} })).toContain('no TLS 1.3')
+  expect(seen.text).not.toContain('n=member')
+})
