@@ -6,17 +6,7 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
 import { readTrimmedFile } from '../../../launcher/node/node-directory.ts'
-import {
-  clientOf,
-  directory,
-  init,
-  node,
-  REDUNDANT,
-  type Run,
-  root,
-  tokenOf,
-  useNodes,
-} from '../../support/nodes.ts'
+import { clientOf, directory, init, node, REDUNDANT, type Run, root, useNodes } from '../../support/nodes.ts'
 import { NamespaceNetwork } from '../../torture/network.ts'
 
 useNodes()
@@ -33,10 +23,15 @@ async function openNetwork(): Promise<NamespaceNetwork> {
 /** Starts the nodes, each behind the words of `launcher`. `a` becomes the head. */
 async function startNodes(hostOf: (name: string) => string, launcher: (name: string) => string) {
   const runs = new Map<string, Run>()
+  let token = ''
   for (const name of NODES) {
     const [options, setup] = [{ host: hostOf(name) }, `set -- ${launcher(name)} "$@"`]
-    if (name === 'a') expect(await init(name, options, setup).status).toBe(0)
-    runs.set(name, node(name, name === 'a' ? options : { join: await tokenOf('a'), ...options }, setup))
+    if (name === 'a') {
+      const founding = init(name, options, setup)
+      expect(await founding.status).toBe(0)
+      token = /cat1_\S+/.exec(founding.output)?.[0] ?? ''
+    }
+    runs.set(name, node(name, name === 'a' ? options : { join: token, ...options }, setup))
     await runs.get(name)?.says(name === 'c' ? REDUNDANT : 'is ready')
   }
   return runs

@@ -183,7 +183,7 @@ test('http listeners; and nothing that the processes say holds a secret', async 
   for (const port of cluster.httpPorts.values()) {
     expect(await ask(port, '/healthz', { authorization: null })).toBe('ok\n')
     expect(await ask(port, '/healthz', { tls: null, authorization: null })).toBe('ok\n')
-    await expect(ask(port, '/status', { tls: null })).rejects.toThrow()
+    expect(await ask(port, '/status', { tls: null })).toContain('this port speaks TLS')
     await expect(ask(port, '/healthz', { tls: { ca: authority.pem } })).rejects.toThrow()
     printed += await ask(port, '/status')
     printed += await ask(port, '/metrics')
