@@ -52,8 +52,8 @@ export interface ConnectOptions {
   /**
    * Certificates in PEM for TLS: the CA that signs the servers' certificates, and a client certificate if the
    * servers ask for one. A server's certificate must contain the name or address that we connect to, or
-   * `servername`. With a password and without `ca`, a server may instead prove that it knows the user, so `{}`
-   * is enough for a cluster of nodes. Default: no TLS.
+   * `servername`. With a password and without `ca`, a server may instead prove that it knows the user, so
+   * `{}` is enough for a cluster of nodes. Default: no TLS.
    */
   readonly tls?: TlsSource
   /** Which replica answers a read. Default: `spread`, round-robin. */
@@ -129,9 +129,9 @@ const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_NATIVE_PORT}`, `localhost:${DEFAULT_
  * Connects to a store.
  *
  * @param url - `catenary://[user:password@]host[:port][,host[:port]...][/cluster-name]`, or `catenarys://`
- * for TLS, which nodes use. `?ca=FILE` names their CA. One server is enough. Default, unless `options.servers` is
- * given: the environment variable `CATENARY_URL`, or else `catenary://127.0.0.1:7001`, where `catenary dev`
- * listens.
+ * for TLS, which nodes use. `?ca=FILE` names their CA. One server is enough. Default, unless
+ * `options.servers` is given: the environment variable `CATENARY_URL`, or else `catenary://127.0.0.1:7001`,
+ * where `catenary dev` listens.
  * @param options - further options. They win over the parts of the URL.
  * @returns when a server has sent the list of servers and chains.
  * @throws {StoreError} `BAD_ARGUMENT`. `OTHER_CLUSTER`: only servers of another cluster than `clusterId` have

@@ -1,8 +1,8 @@
 /**
  * SCRAM-SHA-256 (RFC 5802, RFC 7677). The client proves that it knows a password, and the server proves that
  * it has the record of that password. Neither is sent. The proof also covers the earlier messages of both
- * sides, as channel binding (RFC 5802 §6), so they cannot be changed in transit. A client that cannot verify the
- * server's certificate also binds its proof to the TLS connection (RFC 9266), as SCRAM-SHA-256-PLUS does.
+ * sides, as channel binding (RFC 5802 §6), so they cannot be changed in transit. A client that cannot verify
+ * the server's certificate also binds its proof to the TLS connection (RFC 9266), as SCRAM-SHA-256-PLUS does.
  *
  * This file uses no sockets. Deriving a key from a password is slow, so the caller does it between two steps.
  *
@@ -91,7 +91,7 @@ const PLAIN_NONCE = 'plain.'
 const encoder = new TextEncoder()
 const utf8 = (text: string): Uint8Array => encoder.encode(text)
 
-/** What a proof covers beside its own messages. Both are null in plain SCRAM. */
+/** The data that a proof covers beside its own messages. Both are null in plain SCRAM. */
 interface Bindings {
   /**
    * Data that both sides have exchanged before the login, or null. The proof covers it (channel binding), so
@@ -99,8 +99,8 @@ interface Bindings {
    */
   readonly binding: Uint8Array | null
   /**
-   * Bytes that only the two ends of this TLS connection share. A client that gives them demands that the server
-   * has the same, so whoever is in the middle cannot pass the proof on. Default: null.
+   * Bytes that only the two ends of this TLS connection share. A client that gives them demands that the
+   * server has the same, so whoever is in the middle cannot pass the proof on. Default: null.
    */
   readonly tlsBinding?: Uint8Array | null
 }
@@ -260,7 +260,8 @@ export class ScramServer {
   /** @returns the challenge. @throws {ScramError} the text is not a valid first message. */
   onFirst(text: string): string {
     const { primitives, binding, users, nonce } = this.#options
-    // The client chooses whether to bind to TLS. The proof covers the header, so nobody can change that choice.
+    // The client chooses whether to bind to TLS. The proof covers the header, so nobody can change that
+    // choice.
     const bindings = text.startsWith(headerOf(this.#options)) ? this.#options : { binding }
     const header = headerOf(bindings)
     this.#binding = bindingText(bindings)

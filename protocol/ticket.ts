@@ -14,7 +14,10 @@ export const adminTicketSchema = v.object({
   treeId: v.nullable(v.string()),
 })
 
-/** The reply to a request for a ticket also names the CA, in PEM, by which a command knows the other listeners. */
+/**
+ * The reply to a request for a ticket also names the CA, in PEM, by which a command knows the other
+ * listeners.
+ */
 export const ticketReplyCaSchema = v.object({ ca: v.string() })
 
 /** A coordinator's verdict on a ticket. `busy` means that it has not read the users yet. */

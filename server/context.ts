@@ -117,7 +117,9 @@ export interface DataServerOptions {
   readonly coordinators?: () => readonly string[]
   /** Returns the ticket of a user who has logged in. Default: nobody gets one. */
   readonly ticketOf?: (principal: Principal) => AdminTicket | null
-  /** Returns the CA of the cluster's certificates, for a command that has logged in. Default: there is none. */
+  /**
+   * Returns the CA of the cluster's certificates, for a command that has logged in. Default: there is none.
+   */
   readonly ca?: () => string | null
   /** Returns the field `node` of the status. Absent unless the server is part of a node. */
   readonly nodeStatus?: () => { readonly plainRedisLogins: number }

@@ -92,12 +92,12 @@ export const socketConnectEventName = (tls: TlsSource | null) => (tls === null ?
 /** Whether this is a TLS connection whose server has shown a certificate that could not be verified. */
 export const isUnverified = (socket: Socket): boolean => socket instanceof TLSSocket && !socket.authorized
 
-/** What a login has to know about the TLS of its connection. */
+/** The TLS state of a connection, which a login checks. */
 export interface ConnectionTls {
   readonly isEncrypted: boolean
   /**
-   * Bytes that only the two ends of this connection share (RFC 9266). Null without TLS 1.3, because with older
-   * versions an attacker may give two connections the same keys.
+   * Bytes that only the two ends of this connection share (RFC 9266). Null without TLS 1.3, because with
+   * older versions an attacker may give two connections the same keys.
    */
   readonly tlsBinding: Uint8Array | null
 }

@@ -6,11 +6,11 @@ import { formatRemoteAddress } from '../protocol/address.ts'
 import { unidentifiedConnectionsMax } from './descriptor-limits.ts'
 import type { ListenerTlsCertificates } from './tls-options.ts'
 
-/** What a port with TLS does with a client that does not speak it. */
+/** The options of a port with TLS for clients that do not speak it. */
 interface PlainClientOptions {
   /** Whether such a client is served now. Default: never. */
   readonly takesPlain?: () => boolean
-  /** What a client is told that is not served. Default: an alert of TLS. */
+  /** The text for a client that is not served. Default: an alert of TLS. */
   readonly plainRefusal?: string
 }
 
@@ -23,8 +23,8 @@ interface SocketServerOptions extends PlainClientOptions {
    */
   readonly admits?: (socket: Socket) => boolean
   /**
-   * Text that is sent to a refused connection before it is closed. A port that takes only TLS does not send it,
-   * because it refuses before the handshake. Default: none.
+   * Text that is sent to a refused connection before it is closed. A port that takes only TLS does not send
+   * it, because it refuses before the handshake. Default: none.
    */
   readonly farewell?: string
   /** Gets each admitted connection; with TLS, after the handshake. */

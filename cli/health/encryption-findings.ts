@@ -1,7 +1,9 @@
 import { statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
 import type { CollectedClusterState } from './problems.ts'
 
-/** Says what passes the network of a cluster of nodes unencrypted. The operator has chosen or allowed that. */
+/**
+ * Says what passes the network of a cluster of nodes unencrypted. The operator has chosen or allowed that.
+ */
 export function describePlainTraffic({ servers, usesTls }: CollectedClusterState): string[] {
   const nodes = statusesOfAnsweringServers(servers).filter(({ node }) => node !== undefined)
   const options = nodes[0]?.cluster

@@ -32,8 +32,8 @@ export interface DiscoveredClusterTarget extends ClusterTarget {
 const PATIENCE_MS = 3000
 
 /**
- * Completes a target with its coordinators, its user's ticket and the CA. If no data server answers, the result has
- * what the profile remembers, and may have no coordinators.
+ * Completes a target with its coordinators, its user's ticket and the CA. If no data server answers, the
+ * result has what the profile remembers, and may have no coordinators.
  *
  * @throws {RefusedError} a data server does not accept the login.
  */
@@ -153,8 +153,8 @@ async function checkCaIsKnown(
 const needsTicket = ({ user, secret }: ClusterTarget): boolean => user !== null && secret === null
 
 /**
- * Whether the CA is taken from a data server that has proved itself by our login. Whoever knows that login could
- * name a CA of their own. So a CA that a user's password has vouched for never gets the secret.
+ * Whether the CA is taken from a data server that has proved itself by our login. Whoever knows that login
+ * could name a CA of their own. So a CA that a user's password has vouched for never gets the secret.
  */
 export const learnsCa = ({ nativeTls, user, secret, transport }: ClusterTarget): boolean =>
   transport === 'tcp' &&

@@ -12,7 +12,9 @@ import { type ConnectionSettings, resolveConnectionSettings } from './settings.t
 export interface ClusterTarget extends Omit<ConnectionSettings, 'user' | 'password' | 'secretFile' | 'tls'> {
   readonly user: PasswordCredentials | null
   readonly secret: ClusterSecret | null
-  /** TLS for the coordinators and the http listeners. They get a login as it is, so they are always verified. */
+  /**
+   * TLS for the coordinators and the http listeners. They get a login as it is, so they are always verified.
+   */
   readonly tls: TlsOptions | null
   /** TLS for the native port. Unless an option names a CA, a server may prove itself by the login instead. */
   readonly nativeTls: TlsOptions | null

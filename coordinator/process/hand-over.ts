@@ -30,12 +30,14 @@ const LATE_MS = 250
 /** A pause makes one tick late. Overload makes this many in a row late, for at least `OVERLOAD_MS`. */
 const OVERLOAD_TICKS = 5
 const OVERLOAD_MS = 3000
-/** If the load itself is too much, the next leader is overloaded, too. So a member gives way only this often. */
+/**
+ * If the load itself is too much, the next leader is overloaded, too. So a member gives way only this often.
+ */
 const GIVE_WAY_EVERY_MS = 60_000
 
 /**
- * Notices that a leader's process has too little CPU time. Its heartbeats may still be just frequent enough to
- * prevent an election, while each request waits for seconds, and a failover takes a minute.
+ * Notices that a leader's process has too little CPU time. Its heartbeats may still be just frequent enough
+ * to prevent an election, while each request waits for seconds, and a failover takes a minute.
  */
 export class LeaderOverloadDetector {
   readonly #lateMs: number

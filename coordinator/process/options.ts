@@ -79,7 +79,10 @@ export interface CoordinatorMemberSettings {
   readonly trusted?: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: (login: string) => TicketVerdict
-  /** Whether only `trusted` clients get a session, unless the cluster's settings admit applications. Default: false. */
+  /**
+   * Whether only `trusted` clients get a session, unless the cluster's settings admit applications. Default:
+   * false.
+   */
   readonly isClosed?: boolean
   /** Default: changes of users are not logged. */
   readonly describeUserChanges?: DescribeUserChanges

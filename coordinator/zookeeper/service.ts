@@ -142,7 +142,7 @@ const TRIAL_MS = 2_000
 const CLOSING_MS = 5_000
 const SWEEP_MS = 500
 /** The least time between two log lines about clients that find the port closed. */
-const STRANGER_LOG_MS = 1000
+const REFUSAL_LOG_MS = 1000
 const TICKET_BYTES_MAX = 256
 const NO_PASSWORD = new Uint8Array(16)
 
@@ -160,7 +160,7 @@ export class ZookeeperListener {
   /** Connections with output that is to be sent at the end of this event loop iteration. */
   readonly #dirty = new Set<ClientConnection>()
   readonly #sweeper: TimerHandle
-  #strangerLoggedAtMs = Number.NEGATIVE_INFINITY
+  #refusalLoggedAtMs = Number.NEGATIVE_INFINITY
   readonly traffic = new ListenerTrafficCounters()
 
   constructor(options: ListenerOptions) {
@@ -230,8 +230,8 @@ export class ZookeeperListener {
   /** Closes a connection that has not shown a `trusted` identity when it had to. */
   #turnAway(connection: ClientConnection, apps = this.#apps): void {
     connection.destroy()
-    if (mayHaveSession(connection, apps) || this.#nowMs - this.#strangerLoggedAtMs < STRANGER_LOG_MS) return
-    this.#strangerLoggedAtMs = this.#nowMs
+    if (mayHaveSession(connection, apps) || this.#nowMs - this.#refusalLoggedAtMs < REFUSAL_LOG_MS) return
+    this.#refusalLoggedAtMs = this.#nowMs
     this.#options.logger.warn(
       { remote: connection.remote },
       'a ZooKeeper client is no admin, and `catenary settings --zookeeper-apps` keeps it out',
@@ -293,9 +293,9 @@ export class ZookeeperListener {
   }
 
   /**
-   * Handles a packet of a connection that exceeds the connection limits, or finds the port closed. Its packets
-   * are only buffered until it authenticates as a process of the cluster. So a stranger causes no write. Our own
-   * clients authenticate right after the handshake.
+   * Handles a packet of a connection that exceeds the connection limits, or finds the port closed. Its
+   * packets are only buffered until it authenticates as a process of the cluster. So an unauthenticated
+   * client causes no write. Our own clients authenticate right after the handshake.
    */
   #onTrialPacket(connection: ClientConnection, packet: Uint8Array): void {
     const packets = this.#slots.heard(connection, packet)

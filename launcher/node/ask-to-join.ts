@@ -91,7 +91,9 @@ async function post(token: JoinToken, body: string, tls: ProcessTlsCertificates 
   })
 }
 
-/** Returns the CA that a port shows after its certificate. Nothing is sent, because nothing is verified yet. */
+/**
+ * Returns the CA that a port shows after its certificate. Nothing is sent, because nothing is verified yet.
+ */
 const fetchCa = ({ address }: JoinToken): Promise<X509Certificate | null> =>
   withSocket(dialSocket(address, {}, { acceptsUnverified: true }), (socket, resolve) => {
     socket.once('secureConnect', () => {

@@ -12,8 +12,8 @@ import type { NodeDirectory } from './node-directory.ts'
 /**
  * Returns the certificates of a node at `host`, or null if its cluster is plain. It writes nothing.
  *
- * @param given - the files of the options. Without them, a node takes the cluster's own CA if it has ever used
- * that, and otherwise the files of its last start.
+ * @param given - the files of the options. Without them, a node takes the cluster's own CA if it has ever
+ * used that, and otherwise the files of its last start.
  * @throws if a file is invalid, or the node needs files and knows none.
  */
 export async function openNodeTls(

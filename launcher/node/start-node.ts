@@ -181,7 +181,9 @@ async function finishMove(client: CoordinatorClient, directory: NodeDirectory): 
   directory.update({ movedFrom: null })
 }
 
-/** Creates the roster, the first users and the first tokens. A start that was interrupted here does it again. */
+/**
+ * Creates the roster, the first users and the first tokens. A start that was interrupted here does it again.
+ */
 async function finishFounding(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
   const users = await Promise.all(
     FIRST_USERS.map(async ({ name, role }) => {

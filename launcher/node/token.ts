@@ -1,6 +1,7 @@
 /**
- * The join token. It names a node to join through, pins the cluster's CA, and holds a key that is derived from
- * the cluster's secret and the token's record. It is valid while that record is in the tree (token-list.ts).
+ * The join token. It names a node to join through, pins the cluster's CA, and holds a key that is derived
+ * from the cluster's secret and the token's record. It is valid while that record is in the tree
+ * (token-list.ts).
  */
 import { createHash, randomBytes, type X509Certificate } from 'node:crypto'
 import * as v from 'valibot'
@@ -10,7 +11,7 @@ import type { Address } from '../../protocol/transport.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { deriveKey } from './encryption.ts'
 
-/** What is stored about a token. It is no secret. */
+/** The stored part of a token. It is no secret. */
 export type TokenRecord = SchemaOutput<typeof tokenRecordSchema>
 export const tokenRecordSchema = v.object({
   id: v.pipe(v.string(), v.regex(/^[\da-f]{12}$/)),
@@ -43,7 +44,9 @@ const EXPIRES_AT = CLUSTER_ID_BYTES
 const KEY_AT = EXPIRES_AT + 5
 const FLAGS_AT = KEY_AT + KEY_BYTES
 const ID_AT = FLAGS_AT + 1
-/** Tokens of earlier builds have no id. They open nothing, but may still be among the options of a restart. */
+/**
+ * Tokens of earlier builds have no id. They open nothing, but may still be among the options of a restart.
+ */
 const FLAGS = { tls: 1, id: 2, pin: 4 } as const
 
 export const caPinOf = ({ publicKey }: X509Certificate): string =>

@@ -74,7 +74,9 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly topology: RedisClusterTopology
   readonly access: RedisAuthenticator
   readonly statistics = new RedisInfoCounters()
-  /** The number of passwords that were accepted without TLS. Unlike the statistics, no client can reset it. */
+  /**
+   * The number of passwords that were accepted without TLS. Unlike the statistics, no client can reset it.
+   */
   plainLogins = 0
   readonly writesOnWay = new InFlightWriteCounter()
   readonly version: string

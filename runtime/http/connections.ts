@@ -9,13 +9,14 @@ interface Connection {
   /** The requests without an answer. */
   readonly asks: Set<IncomingMessage>
   hasAsked: boolean
-  /** Whether its client has been allowed to read more than a stranger may. */
+  /** Whether its client has passed the login, or the listener needs none. */
   isKnown: boolean
 }
 
 /**
- * Limits the connections of an http listener. If there are too many, one that is idle or has an unfinished request
- * is closed, or else one of a stranger. So nobody without a login can lock out other clients.
+ * Limits the connections of an http listener. If there are too many, one that is idle or has an unfinished
+ * request is closed, or else one of an unauthenticated client. So nobody without a login can lock out other
+ * clients.
  */
 export class HttpConnectionLimiter {
   readonly #max: number

@@ -1,6 +1,6 @@
 /**
- * Protects every http listener. It limits the connections, ends requests that do not finish, refuses the pages
- * of foreign sites, and lets only harmless paths pass without TLS.
+ * Protects every http listener. It limits the connections, ends requests that do not finish, refuses the
+ * pages of foreign sites, and lets only harmless paths pass without TLS.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { isIP, type Socket } from 'node:net'
@@ -30,8 +30,8 @@ export const PLAIN_TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
 export interface GuardedHttpOptions extends Address {
   /**
-   * Maximum number of connections. Beyond it, one that waits for no answer is closed. One address may use half
-   * of them. Default: 256.
+   * Maximum number of connections. Beyond it, one that waits for no answer is closed. One address may use
+   * half of them. Default: 256.
    */
   readonly connectionsMax?: number
   /** Default: null, no TLS. */
@@ -46,8 +46,8 @@ interface PathRules {
 }
 
 /**
- * Handles a request. `query` is the part after the question mark. `keep` says that the client is no stranger, so
- * that no new connection takes the place of this one before the answer is sent.
+ * Handles a request. `query` is the part after the question mark. `keep` says that the client has passed the
+ * login, so that no new connection takes the place of this one before the answer is sent.
  */
 export type GuardedHandler = (
   request: IncomingMessage,
@@ -113,8 +113,8 @@ export async function openGuardedHttpServer(
 }
 
 /**
- * Whether a request names a host that is not this machine. A foreign site can point its own name at 127.0.0.1,
- * and its page may then read our answers (DNS rebinding). Browsers always send the header.
+ * Whether a request names a host that is not this machine. A foreign site can point its own name at
+ * 127.0.0.1, and its page may then read our answers (DNS rebinding). Browsers always send the header.
  */
 function isForeignHost(header: string | undefined, own: string): boolean {
   if (header === undefined) return false

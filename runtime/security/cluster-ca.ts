@@ -1,7 +1,7 @@
 /**
- * The cluster's own certificate authority. Its private key is derived from the secret, and is stored nowhere. So
- * every process with the secret signs its own certificate, without asking another one, and a new secret means a
- * new CA. This module is loaded on demand, because of the size of its library.
+ * The cluster's own certificate authority. Its private key is derived from the secret, and is stored nowhere.
+ * So every process with the secret signs its own certificate, without asking another one, and a new secret
+ * means a new CA. This module is loaded on demand, because of the size of its library.
  */
 
 import {
@@ -23,8 +23,8 @@ import type { TlsOptions } from '../../transport/tls-options.ts'
 import type { ClusterSecret } from './secret.ts'
 
 /**
- * A certificate is valid from 1970 until two years after it was signed. So a node whose clock is wrong by less
- * than two years still reaches the others, and `health` can name it.
+ * A certificate is valid from 1970 until two years after it was signed. So a node whose clock is wrong by
+ * less than two years still reaches the others, and `health` can name it.
  */
 const NOT_BEFORE = new Date('1970-01-02T00:00:00Z')
 const LIFETIME_MS = 730 * 86_400_000
@@ -59,7 +59,9 @@ export class ClusterCa {
           ])
   }
 
-  /** Makes a new key, and its certificate for a host name or an address. `cert` also has the CA's certificate. */
+  /**
+   * Makes a new key, and its certificate for a host name or an address. `cert` also has the CA's certificate.
+   */
   issue(host: string): TlsOptions {
     const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
     const name = new x509.GeneralName(

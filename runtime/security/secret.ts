@@ -12,17 +12,24 @@ const BYTES_MAX = 4096
 const OPEN_TO_OTHERS = 0o066
 const SHOWN = '[secret]'
 /**
- * A secret that begins with this may only be used with TLS. The mark goes wherever the secret is copied, so no
- * wrong option makes a process show its login in plain text.
+ * A secret that begins with this may only be used with TLS. The mark goes wherever the secret is copied, so
+ * no wrong option makes a process show its login in plain text.
  */
 export const TLS_SECRET_PREFIX = 'tls.'
-/** A node writes this line below the secret, followed by the certificate of the cluster's own CA if it uses one. */
+/**
+ * A node writes this line below the secret, followed by the certificate of the cluster's own CA if it uses
+ * one.
+ */
 const TLS_LINE = '\n# This cluster uses TLS. Programs that use this file never connect without it.'
 
-/** What a secret's file says about TLS. `ca` is in PEM, and null unless the file has the cluster's own CA. */
+/**
+ * The TLS that a secret's file demands. `ca` is in PEM, and null unless the file has the cluster's own CA.
+ */
 export type RequiredTls = { readonly ca: string | null } | null
 
-/** Splits the text of a secret's file. A damaged certificate counts as missing, because a node makes it again. */
+/**
+ * Splits the text of a secret's file. A damaged certificate counts as missing, because a node makes it again.
+ */
 export function parseSecretFileText(text: string): { readonly word: string; readonly tls: RequiredTls } {
   const whole = text.trim()
   const end = whole.indexOf(whole.startsWith(TLS_SECRET_PREFIX) ? '\n' : TLS_LINE)

@@ -1,7 +1,7 @@
 /**
- * The certificates of a process. Those of an operator are loaded and checked at the start, and again on SIGHUP.
- * If the new files are broken, the process logs that and keeps the old ones. Those of the cluster's own CA exist
- * only in memory, and are renewed each day.
+ * The certificates of a process. Those of an operator are loaded and checked at the start, and again on
+ * SIGHUP. If the new files are broken, the process logs that and keeps the old ones. Those of the cluster's
+ * own CA exist only in memory, and are renewed each day.
  */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
@@ -40,8 +40,8 @@ const RENEWAL_CHECK_MS = 5000
 type IssueCertificate = () => TlsOptions
 
 /**
- * Returns the certificates of a process that others reach at `host`: the operator's, or else those of the CA that
- * comes with the secret. Returns null if the process does not use TLS.
+ * Returns the certificates of a process that others reach at `host`: the operator's, or else those of the CA
+ * that comes with the secret. Returns null if the process does not use TLS.
  * @throws if a file is invalid, or the secret needs TLS and there is no certificate.
  */
 export async function openProcessTls(

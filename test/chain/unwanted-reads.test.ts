@@ -13,7 +13,12 @@ test('reads whose clients have given up no longer wait for a silent tail', () =>
   if (!head) throw new Error('the world has no head')
   const ignore = () => {}
   const out: ReplicaOutbox = {
-    ...{ persist: ignore, send: ignore, reply: ignore, report: ignore, flushStore: ignore, note: ignore },
+    persist: ignore,
+    send: ignore,
+    reply: ignore,
+    report: ignore,
+    flushStore: ignore,
+    note: ignore,
     isWanted: (request) => request === 2,
   }
   const waiting = () => [...(head.query?.reads ?? []), ...head.waitingReads].map(({ request }) => request)

@@ -1,4 +1,4 @@
-/** What a node refuses by default, and the settings and commands that change it. */
+/** Tests what a node refuses by default, and the settings and commands that change it. */
 
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'

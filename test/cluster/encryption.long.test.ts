@@ -1,4 +1,4 @@
-/** What an eavesdropper and an impostor get from a cluster of nodes, and how it outlives its certificates. */
+/** Tests a cluster of nodes against an eavesdropper, an impostor and the end of its certificates. */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
@@ -141,7 +141,8 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
   const token = await tokenOf('a')
   await a?.end('SIGTERM')
   const { host, ports } = directory('a').state
-  // It passes everything on to the same port of another node, so that every conversation goes as far as it can.
+  // It passes everything on to the same port of another node, so that every conversation goes as far as it
+  // can.
   const impostors = await Promise.all(
     NODE_PORT_OPTION_NAMES.map((name) =>
       openImpostor({ host, port: ports[name] }, { ...hostOf('b'), port: directory('b').state.ports[name] }),

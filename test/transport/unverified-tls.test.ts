@@ -1,4 +1,6 @@
-/** A client with a password and without a CA knows a server by its proof, which is bound to the connection. */
+/**
+ * A client with a password and without a CA knows a server by its proof, which is bound to the connection.
+ */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Address } from '../../protocol/transport.ts'
 import { ClusterCa } from '../../runtime/security/cluster-ca.ts'

@@ -65,7 +65,7 @@ test('who waits for an answer stays; another network has connection slots of its
   expect(waiting.map(({ destroyed }) => destroyed)).toEqual([false, true, false, false])
 })
 
-test('a stranger who waits for an answer, or does not read it, makes room', () => {
+test('an unauthenticated client that waits for an answer, or does not read it, makes room', () => {
   const { open, ask } = listener()
   const waiting = [1, 2, 3, 4].map((port) => open(port))
   for (const socket of waiting) ask(socket, socket.remotePort === 1)
