@@ -78,6 +78,7 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
   const head = isHead(replica)
   while (log.commit.seq < commit) {
     const entry = log.commitNext()
+    hooks.beforeApply(replica, entry)
     if (replica.recounts.size === 0) store.apply(entry)
     else applyDuringRecounts(replica, entry)
     if (replica.incoming !== null) checkSnapshotIfAtEnd(replica, replica.incoming)

@@ -10,6 +10,7 @@ import { hasPastOrCurrentSlotMove } from '../protocol/chain-config.ts'
 import { type Failure, isExpired } from '../protocol/commands.ts'
 import { asSessionId } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
+import { encodeKeyEvents } from '../protocol/key-events.ts'
 import {
   resetBackgroundStepLimits,
   resetBackgroundWorkProgress,
@@ -38,7 +39,13 @@ import {
   withCollectionTombstones,
 } from './collections/collections.ts'
 import type { ClientWrite, ReplicaOutbox } from './events.ts'
-import { newExpiryState, rewindExpiryScan, withExpiryDeletions } from './expiry/expiry.ts'
+import {
+  eventsOfWrite,
+  flagIfEntryHasExpiringKeys,
+  newExpiryState,
+  rewindExpiryScan,
+  withExpiryDeletions,
+} from './expiry/expiry.ts'
 import {
   advanceReadsOfExpiredKeys,
   dropReadsOfDisconnectedClients,
@@ -61,9 +68,11 @@ import {
   retryParkedRequests,
   takeRequestsParkedForRetry,
 } from './parking/parked.ts'
-import { answerReadOnlyProgram } from './programs/program-reads.ts'
+import { keepOldValuesForLongReads } from './programs/long-reads.ts'
+import { answerReadOnlyProgram, forgetUnwantedLongReads } from './programs/program-reads.ts'
 import { refuseOrParkForUndeclaredKeys, runProgramAtHead } from './programs/program-writes.ts'
 import { noOpProgramRunner, type ProgramRunner } from './programs/programs.ts'
+import { RecentDeletions } from './programs/recent-deletions.ts'
 import { failReads, onRead } from './read-path.ts'
 import { failureForDamagedRow, runUnlessDamaged } from './recovery/damage.ts'
 import { answerScan } from './scans/strong-scan.ts'
@@ -133,6 +142,8 @@ export function createReplica(options: ReplicaOptions): Replica {
     expiry: newExpiryState(),
     collections: newCollectionsState(),
     programRunner: options.programRunner ?? noOpProgramRunner,
+    longReads: new Map(),
+    deletions: new RecentDeletions(),
     changefeed: newChangefeedState(),
     behindReads: [],
     background: newBackgroundThrottles(),
@@ -172,23 +183,26 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     return null
   },
 
-  admitOutcome(replica, write, { writes, result }, context, out) {
+  admitOutcome(replica, write, outcome, context, out) {
     const { identity, owner, command } = write
+    const { writes, result } = outcome
     if (refuseOrParkForUndeclaredKeys(replica, write, context.usedKeys, out)) return null
     if (
       identity !== null &&
       isRefused(write, validateStoredResultQuota(replica, owner, identity, result), out)
     )
       return null
+    const events = eventsOfWrite(replica, command, outcome, context.hiddenKeys)
     return {
       origin: entryOriginForWrite(write, result),
       writes: withExpiryDeletions(writes, context.hiddenKeys, replica.wallMs),
       sessions: command.type === 'open-session' ? newSessionOpeningChange(owner) : null,
+      ...(events.length > 0 && { events: encodeKeyEvents(events) }),
     }
   },
 
   entryOf(replica, epoch, seq, change) {
-    const { origin, sessions, copied, shift = newestSeqToVersionOffset(replica) } = change
+    const { origin, sessions, copied, events, shift = newestSeqToVersionOffset(replica) } = change
     if (sessions?.opens) replica.clientSessions.heard.set(asSessionId(seq), replica.nowMs)
     const writes = withCollectionTombstones(replica, change)
     return {
@@ -199,6 +213,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       sessions,
       ...(shift > 0 && { shift }),
       ...(copied !== undefined && { copied }),
+      ...(events !== undefined && { events }),
     }
   },
 
@@ -206,10 +221,16 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   onEntry(replica, entry, out) {
     flagIfEntryHasCollectionParts(replica, entry)
+    flagIfEntryHasExpiringKeys(replica, entry)
+    replica.deletions.add(entry)
     recallDelegationsForEntry(replica, entry, out)
   },
 
   durableBound: (replica) => replica.delegations.freeUpTo,
+
+  beforeApply({ longReads, store, limits }, entry) {
+    if (longReads.size > 0) keepOldValuesForLongReads(longReads, store, entry, limits)
+  },
 
   onCommit(replica, entry, isHead) {
     replica.clientSessions.dirty.remove(entry)
@@ -224,6 +245,9 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     replica.clientSessions.dirty.clear()
     refreshCleanSeqToVersionOffset(replica)
     flagIfLogHasDirtyCollectionParts(replica)
+    replica.expiry.hasExpiringKeys = null
+    replica.deletions.clear()
+    replica.longReads.clear()
   },
 
   // Hooks for acks.
@@ -265,6 +289,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     expiry.verdicts.count + behindReads.length + parked.length,
 
   abandonReads(replica, reason, out) {
+    replica.longReads.clear() // each comes back from the scheduler, and is refused or begins again
     failReads(replica, [...replica.behindReads.splice(0), ...replica.expiry.verdicts.takeAll()], reason, out)
     if (!replica.serving) failChangefeedRequests(replica, reason, out)
   },
@@ -329,6 +354,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   afterTick(replica, out) {
     dropReadsOfDisconnectedClients(replica, out)
+    forgetUnwantedLongReads(replica, out)
     timeOutWeakReads(replica, out)
     timeOutChangefeedRequests(replica, out)
     retryOrTimeOutParkedRequests(replica, out)

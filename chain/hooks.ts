@@ -33,7 +33,7 @@ export interface WriteEvaluationContext extends EvaluationContext {
   /** The keys that the write has read and that `admitVersion` has hidden, or null if there are none. */
   readonly hiddenKeys: readonly Key[] | null
   /** All keys that a program has used, or null if it has declared them all. `runProgram` sets it. */
-  usedKeys: Extract<ReadCommand, { type: 'get' }> | null
+  usedKeys: Extract<ReadCommand, { type: 'get' | 'scan' }> | null
 }
 
 /** A replica's previous configuration, and whether the replica was the head in it. */
@@ -92,6 +92,8 @@ export interface ReplicaExtensionHooks<Replica> {
    * extensions, there is no bound.
    */
   durableBound(replica: Replica): Seq
+  /** Called when an entry has committed, before it is applied to the clean store. */
+  beforeApply(replica: Replica, entry: Entry): void
   /** Called when an entry has committed and has been applied to the clean store. */
   onCommit(replica: Replica, entry: Entry, isHead: boolean): void
   /**

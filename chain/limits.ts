@@ -23,6 +23,10 @@ export interface ChainLimits {
   readonly dirtyBytesMax: number
   /** Most reads that may wait for the tail's reply, or for the replica to catch up. */
   readonly waitingReadsMax: number
+  /** Most long reads that are paused at a time. Further ones run in one piece. */
+  readonly longReadsMax: number
+  /** Most bytes of old values that are kept for the paused reads. Their replies so far may have as many. */
+  readonly longReadBytesMax: number
   /** Most delegations (keys in client caches) that one replica grants at a time. */
   readonly delegationsMax: number
   /**
@@ -125,6 +129,8 @@ export const CHAIN_LIMITS: ChainLimits = {
   dirtyEntriesMax: 65_536,
   dirtyBytesMax: 256 * 1024 * 1024,
   waitingReadsMax: 65_536,
+  longReadsMax: 16,
+  longReadBytesMax: 64 * 1024 * 1024,
   delegationsMax: 100_000,
   delegationMs: 1_000,
   scanLimitMax: 10_000,

@@ -272,6 +272,9 @@ export class InMemoryChainLog {
   get hasDirtyKeys(): boolean {
     return this.#byKey().size > 0
   }
+  get dirtyKeyCount(): number {
+    return this.#byKey().size
+  }
   dirtyKeys(): IterableIterator<Key> {
     return this.#byKey().keys()
   }

@@ -19,6 +19,7 @@ export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
 
   onEntry: doNothing,
   durableBound: () => asSeq(Number.MAX_SAFE_INTEGER),
+  beforeApply: doNothing,
   onCommit: doNothing,
   neededAfter: () => null,
   onLogReplaced: doNothing,

@@ -59,6 +59,7 @@ import { openDataServer } from '../server/process/open-data-server.ts'
 import { openServerHttpListener } from '../server/process/server-http.ts'
 import { FSYNC_BY_DURABILITY } from '../server/storage/chain-log.ts'
 import { checkTransportName, openClientTransport } from '../transport/open-client.ts'
+import { SignThread } from './signs/sign-thread.ts'
 import { checkStoresAfterDeaths, recordCleanStop } from './store-check.ts'
 
 interface ServerProcessOptions {
@@ -164,7 +165,8 @@ async function startParts(
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const source =
     options.coordinatorSource ?? ownClusterSource(options.coordinators, () => data.clusterId, logger)
-  const ports = nodeControlPlaneEnvironment(logger, access, source)
+  const signs = signThreadFor(options, tls)
+  const ports = nodeControlPlaneEnvironment(logger, access, source, tls === null ? undefined : signs.dial)
   const { cluster, memory } = await findCluster(options, ports, data)
   const { durability, replication } = cluster
   const maySetAside = options.protocolNamed(replication).rebuildsDamagedMembers === true
@@ -204,6 +206,8 @@ async function startParts(
     syncTimes,
     onReport: (chain, report) => membership?.report(chain, report),
     onHealth: (report) => membership?.reportHealth(report) === true,
+    onWorkSign: () => membership?.keepAlive(),
+    workSignCarrier: signs.carrier(cluster.clusterId),
     isHealthReported: () => membership?.isHealthReported === true,
     onReader: (isCaching) => membership?.noteReader(isCaching),
     onUnknownServer: (server) => membership?.meet(server),
@@ -212,6 +216,7 @@ async function startParts(
       onFailure(error)
     },
   })
+  programs.onWork = server.work.advance
   const http: HttpListener = await openServerHttpListener({
     server,
     cluster,
@@ -261,8 +266,16 @@ async function startParts(
   return {
     ports: { native: server.address?.port ?? null, http: http.port, redis: redis?.port ?? null },
     status: () => server.status(),
-    stop: () => stopAll({ server, membership, compactor, redis, http, tls, data, memory, logger }),
+    stop: () => stopAll({ server, membership, compactor, redis, http, signs, tls, data, memory, logger }),
   }
+}
+
+function signThreadFor(
+  { transport, clusterName: cluster, secret = null }: ServerProcessOptions,
+  tls: ProcessTlsCertificates | null,
+): SignThread {
+  const credentials = secret === null ? null : clusterMemberCredentials(secret)
+  return new SignThread({ transport, cluster, ...(credentials && { credentials }) }, tls?.dial ?? null)
 }
 
 /** Validates names and addresses before the server's data directory is created. */
@@ -290,6 +303,7 @@ function registrationOf(
     httpPort: server.httpPort,
     redisPort: advertisedPort(binding, redis?.port ?? 0),
     redisReplicaPort: advertisedPort(binding, redis?.replicaPort ?? 0),
+    ...(redis?.proxies && { isRedisProxy: true }),
     get bytes() {
       const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
       // A large disk keeps changes unwritten for seconds, and a small one does not. Without those changes,
@@ -327,6 +341,7 @@ interface Parts {
   readonly compactor: Compactor
   readonly redis: TcpRedisListener | null
   readonly http: HttpListener
+  readonly signs: SignThread
   readonly tls: ProcessTlsCertificates | null
   readonly data: DataDirectory
   readonly memory: SavedClusterState
@@ -334,7 +349,7 @@ interface Parts {
 }
 
 async function stopAll(parts: Parts): Promise<void> {
-  const { server, membership, compactor, redis, http, tls, data, memory, logger } = parts
+  const { server, membership, compactor, redis, http, signs, tls, data, memory, logger } = parts
   compactor.stop()
   server.loseSession() // stop serving before the session is closed
   await membership?.stop()
@@ -343,6 +358,7 @@ async function stopAll(parts: Parts): Promise<void> {
   if (server.storageError === null) await memory.flush()
   recordCleanStop(data.path)
   await http.close()
+  await signs.close()
   tls?.close()
   data.close()
   logger.info('data server has stopped')

@@ -195,6 +195,8 @@ export interface ServerRegistration {
    * chain's head is another server. Absent or 0 if there is no such port.
    */
   readonly redisReplicaPort?: number
+  /** Set if its Redis listener answers for all chains. */
+  readonly isRedisProxy?: boolean
   /** The failure domain. Members of one chain are spread over zones. */
   readonly zone: string
   /**

@@ -184,6 +184,11 @@ export interface ChangefeedCommand {
    */
   readonly waitMs: Millis
   /**
+   * If true, the keyspace events of each entry come before its changes, under `KEY_EVENTS_CHANGE_KEY`, and the
+   * cleanup after a trim is left out. It counts only with the empty prefix, because events name all keys.
+   */
+  readonly withEvents?: true
+  /**
    * The id of the last move of keys to or from this chain, as far as the client knows. It is used only if
    * `after` is null.
    */

@@ -71,6 +71,8 @@ export interface Entry {
    * for each item of `writes`. Watches do not report these entries.
    */
   readonly copied?: readonly Seq[]
+  /** The keyspace events that the writes alone do not show, encoded by `encodeKeyEvents`. */
+  readonly events?: Uint8Array
 }
 
 /** Returns the version that an entry gives to the keys that it writes. */
@@ -90,7 +92,7 @@ export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
 
 /** Returns the approximate size of an entry in memory, for memory limits. */
 export function entryBytes(entry: Entry): number {
-  let bytes = 120 + 8 * (entry.copied?.length ?? 0)
+  let bytes = 120 + 8 * (entry.copied?.length ?? 0) + (entry.events?.length ?? 0)
   for (const write of entry.writes) bytes += 60 + write.key.length + (write.value?.length ?? 0)
   return entry.origin === null ? bytes : bytes + bytesOfWriteResult(entry.origin.result)
 }

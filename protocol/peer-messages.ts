@@ -1,8 +1,10 @@
 /** All messages between data servers. */
+
 import type { ChainMessage } from './chain-messages.ts'
+import type { ServerId } from './ids.ts'
 import { asChainId, type Incarnation, type Millis } from './ids.ts'
 
-export type PeerMessage = ReplicaMessage | PubSubMessage | HealthProbe | HealthProbeReply
+export type PeerMessage = ReplicaMessage | PubSubMessage | HealthProbe | HealthProbeReply | WorkSign
 
 /**
  * A message between two replicas of the same shard. The server delivers it to the replica without
@@ -22,7 +24,7 @@ export interface OpaqueReplicationMessage {
 }
 
 /**
- * Carries what a Redis client has sent with PUBLISH to the subscribers at another server. It is not
+ * A message between the Redis listeners of two servers, such as what a client has sent with PUBLISH. It is not
  * replicated, and belongs to no chain.
  */
 export interface PubSubMessage {
@@ -56,6 +58,17 @@ export interface HealthProbeReply {
   readonly clock?: WallClockReading
 }
 
+/**
+ * A sign of life from a server whose event loop is held by long work, so that it answers no probes. It belongs
+ * to no chain, and extends no lease. It names its sender, because it may come over a connection of its own.
+ */
+export interface WorkSign {
+  readonly type: 'work-sign'
+  readonly server: ServerId
+  /** The receiver ignores the sign of any other incarnation than the one that it probes. */
+  readonly incarnation: Incarnation
+}
+
 export interface WallClockReading {
   readonly wallMs: Millis
   /** For how long the clock has neither jumped nor been outvoted. It is 0 while the clock is outvoted. */
@@ -66,7 +79,10 @@ export interface WallClockReading {
 export const NO_CHAIN_ID = asChainId('')
 
 export const isChainMessage = (message: PeerMessage): message is ChainMessage =>
-  message.type !== 'encoded' && message.type !== 'pubsub' && !isHealthProbeOrReply(message)
+  message.type !== 'encoded' &&
+  message.type !== 'pubsub' &&
+  message.type !== 'work-sign' &&
+  !isHealthProbeOrReply(message)
 
 export const isHealthProbeOrReply = (message: PeerMessage): message is HealthProbe | HealthProbeReply =>
   message.type === 'probe' || message.type === 'probe-reply'

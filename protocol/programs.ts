@@ -2,11 +2,13 @@
  * Encodes programs: batches of Redis commands that a chain runs atomically. A program contains the requests
  * as a Redis client sent them, and its answer contains the replies as that client will receive them.
  */
+
 import { type AccessGrant, ROLES } from './access.ts'
 import { FieldWriter } from './codec/field-writer.ts'
 import { CodecError, FieldReader } from './codec/fields.ts'
 import type { ProgramCall, ReadResult, WriteResult } from './commands.ts'
 import type { Key, Seq } from './ids.ts'
+import { asSeq } from './ids.ts'
 
 /** The arguments of a request, the name of the command included, as parts of one array of bytes. */
 export interface RedisCommandArguments {
@@ -22,8 +24,20 @@ export interface RedisCommandArguments {
   readonly area: string
 }
 
-/** The version that each key had when a Redis client sent WATCH for it, or null if the key was absent. */
-export type WatchedKeyVersions = ReadonlyMap<Key, Seq | null>
+/** The moment at which a key was found absent. */
+export interface AbsentSince {
+  /** The commit point of the read, as a version. */
+  readonly version: number
+  /** The last slot move of the chain that answered. */
+  readonly lastMove: number
+}
+
+/**
+ * The version that a key had when a Redis client sent WATCH for it, or the moment at which it was absent. Null
+ * stands for an absent key at a replica that remembers no deletions.
+ */
+export type WatchedVersion = Seq | AbsentSince | null
+export type WatchedKeyVersions = ReadonlyMap<Key, WatchedVersion>
 
 /**
  * A second writer, for programs (batches of Redis commands). The shared writer cannot be used, because it is
@@ -76,7 +90,10 @@ export function encodeProgram(
   writer.byte(protocol | bits)
   writer.list([...watched], (_, [key, version]) => {
     writer.key(key)
-    writer.count(version ?? 0)
+    writer.count(typeof version === 'number' ? version : 0)
+    if (typeof version === 'number') return
+    writer.flag(version !== null)
+    if (version !== null) for (const count of [version.version, version.lastMove]) writer.count(count)
   })
   writer.list(requests, writeArguments)
   if (grants !== undefined)
@@ -108,6 +125,16 @@ export function readProgramFlags(reader: FieldReader): ProgramFlags {
     isOfProxy: (byte & OF_PROXY) !== 0,
     mayEndEarly: (byte & MAY_END_EARLY) !== 0,
   }
+}
+
+/** Decodes the watched keys of a program, which follow its options. */
+export const readWatchedKeyVersions = (reader: FieldReader): WatchedKeyVersions =>
+  new Map(reader.list((from) => [from.key(), readWatchedVersion(from)] as const))
+
+function readWatchedVersion(reader: FieldReader): WatchedVersion {
+  const version = reader.count()
+  if (version > 0) return asSeq(version)
+  return reader.flag() ? { version: reader.count(), lastMove: reader.count() } : null
 }
 
 /**

@@ -56,6 +56,8 @@ export interface Transport {
    * including those of an incomplete payload. Absent if the transport cannot tell.
    */
   receivedBytes?(from: string): number
+  /** Notes that long work keeps a peer from answering, so that its link is not taken for a dead one. */
+  excuseSilence?(peer: string): void
   /**
    * Returns the protocol version agreed with a peer. Until the peer's versions are known, it is the oldest
    * version of this build.

@@ -7,6 +7,7 @@ import { checkArity } from './command.ts'
 import { ACL_COMMANDS } from './commands/acl.ts'
 import { BITFIELD_COMMANDS } from './commands/bitfield.ts'
 import { BIT_COMMANDS } from './commands/bits.ts'
+import { CLIENT_TASKS } from './commands/clients.ts'
 import { CLUSTER_COMMANDS } from './commands/cluster.ts'
 import { INTROSPECTION_COMMANDS } from './commands/command-table.ts'
 import { CONNECTION_COMMANDS } from './commands/connection.ts'
@@ -16,10 +17,11 @@ import { HASH_COMMANDS } from './commands/hashes.ts'
 import { KEY_COMMANDS } from './commands/keys.ts'
 import { LCS_COMMANDS } from './commands/lcs.ts'
 import { LIST_COMMANDS } from './commands/lists.ts'
-import { PUB_SUB_COMMANDS } from './commands/pub-sub.ts'
+import { PUB_SUB_COMMANDS, PUB_SUB_TASKS } from './commands/pub-sub.ts'
 import { SCAN_COMMANDS } from './commands/scanning.ts'
 import { createLuaScriptCommands } from './commands/scripts.ts'
-import { SERVER_COMMANDS } from './commands/server.ts'
+import { SENTINEL_COMMAND } from './commands/sentinel.ts'
+import { SERVER_COMMANDS, SET_EVENT_CLASSES } from './commands/server.ts'
 import { SET_ALGEBRA_COMMANDS } from './commands/set-algebra.ts'
 import { SET_COMMANDS } from './commands/sets.ts'
 import { SORTED_RANGE_COMMANDS } from './commands/sorted-ranges.ts'
@@ -28,6 +30,8 @@ import { STRING_COMMANDS } from './commands/strings.ts'
 import { TRANSACTION_COMMANDS } from './commands/transactions.ts'
 import type { SessionCommand } from './connection/session.ts'
 import { REDIS_LISTENER_LIMITS } from './listener/settings.ts'
+import type { ListenerTask } from './peers/everywhere.ts'
+import { SCRIPT_TASKS } from './peers/shared-scripts.ts'
 import { ReplyError } from './resp/reply-error.ts'
 import type { RespRequestArguments } from './resp/request-reader.ts'
 
@@ -55,7 +59,13 @@ export const REDIS_COMMANDS_BY_NAME: ReadonlyMap<string, SessionCommand> = new M
     ...ACL_COMMANDS,
     ...CLUSTER_COMMANDS,
     ...INTROSPECTION_COMMANDS,
+    SENTINEL_COMMAND,
   ].map((command) => [command.name, inOneShape(command)]),
+)
+
+/** The tasks that a proxy may give to the listeners of other servers, by name. */
+export const LISTENER_TASKS: ReadonlyMap<string, ListenerTask<unknown, unknown>> = new Map(
+  [...PUB_SUB_TASKS, ...CLIENT_TASKS, ...SCRIPT_TASKS, SET_EVENT_CLASSES].map((task) => [task.name, task]),
 )
 
 /**

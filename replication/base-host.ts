@@ -204,6 +204,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     const bytes = estimateRecordBytes(record)
     if (record.type === 'entry') this.server.scheduler.spendBytes(ENTRY_COPIES * bytes)
     this.server.space.spend(bytes)
+    this.server.work.nextStep()
     this.server.log.append(this.chain, record)
   }
 

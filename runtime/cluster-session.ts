@@ -1,8 +1,10 @@
 /**
  * Opens sessions that only the coordinators of one cluster can serve, because an address is not an identity.
  */
+
 import type { CoordinatorClient, CoordinatorOptions } from '../client/coordinator/api.ts'
 import { createNodejsSessionEnvironment } from '../client/coordinator/node-platform.ts'
+import type { CoordinatorSessionEnvironment } from '../client/coordinator/platform.ts'
 import { openCoordinatorClient } from '../client/coordinator/session-client.ts'
 import { formatAddress } from '../protocol/address.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from './cluster-znodes.ts'
@@ -12,13 +14,16 @@ import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from './cluster-znodes.ts'
  *
  * @param refusalOf - gets that id, or null if the tree has none or is closed to us. It returns why the
  * coordinator at `address` must be skipped, or null.
+ * @param dial - opens the connections. Default: sockets of this thread.
  */
 export function openClusterSession(
   options: CoordinatorOptions,
   refusalOf: (clusterId: string | null, address: string) => string | null,
+  dial?: CoordinatorSessionEnvironment['dial'],
 ): CoordinatorClient {
   return openCoordinatorClient(options, {
     ...createNodejsSessionEnvironment(options.tls ?? null),
+    ...(dial && { dial }),
     ensembleCheck: {
       path: CLUSTER_ZNODE_PATHS.cluster,
       refusalOf: (data, address) => refusalOf(clusterIdInZnodeData(data), formatAddress(address)),

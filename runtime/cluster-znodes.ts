@@ -178,6 +178,7 @@ const registrationSchema: Schema<ServerRegistration> = lenientObjectSchema({
   port: portSchema,
   httpPort: v.fallback(countSchema, 0),
   redisPort: optionalIfValid(openPort),
+  isRedisProxy: optionalIfValid(v.boolean()),
   redisReplicaPort: optionalIfValid(openPort),
   zone: v.fallback(v.string(), ''),
   site: optionalIfValid(v.pipe(v.string(), v.check(isValidNodeId))),

@@ -1,6 +1,7 @@
 import { parseCoordinatorAddresses } from '../client/coordinator/addresses.ts'
 import type { CoordinatorOptions } from '../client/coordinator/api.ts'
 import { coordinator } from '../client/coordinator/client.ts'
+import type { CoordinatorSessionEnvironment } from '../client/coordinator/platform.ts'
 import { crashOnBug } from '../client/crash-on-bug.ts'
 import { formatAddress } from '../protocol/address.ts'
 import { nodeTimers } from '../transport/node-timers.ts'
@@ -47,16 +48,18 @@ export function ownClusterSource(
 /**
  * The `ControlPlaneEnvironment` of a real Node.js process. All its sessions are opened with `access`.
  * @param source - replaces the addresses of each session.
+ * @param dial - opens the connections to those addresses. Default: sockets of this thread.
  */
 export const nodeControlPlaneEnvironment = (
   logger: Logger,
   access: CoordinatorSecurityOptions = {},
   source?: CoordinatorSource,
+  dial?: CoordinatorSessionEnvironment['dial'],
 ): ControlPlaneEnvironment => ({
   openSession: (options) =>
     source === undefined
       ? coordinator({ ...access, ...options })
-      : openClusterSession({ ...access, ...options, servers: source.addresses }, source.refusalOf),
+      : openClusterSession({ ...access, ...options, servers: source.addresses }, source.refusalOf, dial),
   timers: nodeTimers,
   logger,
   onBug: crashOnBug,

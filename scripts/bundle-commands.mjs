@@ -16,6 +16,7 @@ const PROGRAMS = {
   'module-main': 'learn/grade/module-main.ts',
   preload: 'compare/links/preload.ts',
   'relay-process': 'compare/links/relay-process.ts',
+  'sign-thread-main': 'launcher/signs/sign-thread-main.ts',
   'store-check-process': 'launcher/store-check-process.ts',
   'test-store-process': 'launcher/test-store-process.ts',
   worker: 'sim/soak/worker.ts',

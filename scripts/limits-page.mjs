@@ -116,7 +116,7 @@ const SECTIONS = {
     ['redis', 'PREFIXES_MAX', 'prefixes that one connection tracks'],
     ['redis', 'trackedBytesMax', 'the memory for tracked keys'],
     ['redis', 'NOTED_MAX', 'items that are removed from a list at once; more are deleted in the background'],
-    ['redis', 'SCRIPT_MS_MAX', 'the CPU time of all scripts of one request'],
+    ['redis', 'WORK_UNITS_MAX', 'the units of work of one request, and again those of its scripts'],
   ],
   'The coordinators': [
     ['coordinator', 'SESSIONS_MAX', 'sessions of the ensemble'],

@@ -28,7 +28,7 @@ export class ClusterView {
   readonly #chains = new Map<ChainId, ChainConfig>()
   readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
   /** Addresses of the Redis listeners. */
-  readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number }>()
+  readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number; isProxy: boolean }>()
   #map: ClusterMap | null = null
   /** The configurations that the map for clients contains. */
   readonly #shown = new Map<ChainId, ChainConfig>()
@@ -99,9 +99,15 @@ export class ClusterView {
     const listener = this.#redis.get(server)
     const sameListener = (listener?.port ?? 0) === redisPort && (listener?.replicaPort ?? 0) === replicaPort
     const samePlace = known?.zone === zone && known.site === site
-    if (samePlace && known.host === host && known.port === port && sameListener) return false
     if (redisPort === 0) this.#redis.delete(server)
-    else this.#redis.set(server, { host, port: redisPort, replicaPort })
+    else
+      this.#redis.set(server, {
+        host,
+        port: redisPort,
+        replicaPort,
+        isProxy: registration.isRedisProxy === true,
+      })
+    if (samePlace && known.host === host && known.port === port && sameListener) return false
     this.#addresses.set(server, { host, port, zone, ...(site !== undefined && { site }) })
     this.#map = null
     return true
@@ -110,6 +116,11 @@ export class ClusterView {
   /** Whether a registration of `server` has ever been seen. */
   knows(server: ServerId): boolean {
     return this.#addresses.has(server)
+  }
+
+  /** The Redis listeners of all servers that have ever been seen. */
+  get redisListeners(): ReadonlyMap<ServerId, Address & { readonly isProxy: boolean }> {
+    return this.#redis
   }
 
   /** Returns where Redis clients reach a server; null if it has no such listener. */

@@ -13,6 +13,7 @@ import type { NativeProtocolListener } from './clients/native-listener.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { DataServerEnvironment } from './environment.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
+import type { WorkSignCarrier, WorkSigns } from './health/work-signs.ts'
 import type { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
 import type { ChainConfigReceiver } from './hosting/config-receiver.ts'
 import type { DamageTracker } from './hosting/damage-tracker.ts'
@@ -56,6 +57,8 @@ export interface DataServerComponents {
   readonly configs: ChainConfigReceiver
   /** Measures the disk, the event loop and the links to other servers, for the manager. */
   readonly health: HealthMonitor
+  /** Sends signs of life during long work. */
+  readonly work: WorkSigns
   /** Watches the room on the disk, so that the chains stop growing before it is full. */
   readonly space: SpaceMonitor
   /** Limits the bytes that all chains together have in flight to another server. */
@@ -131,6 +134,12 @@ export interface DataServerOptions {
    * @returns false if the report cannot be published yet. It is then offered again at the next tick.
    */
   readonly onHealth?: (report: HealthReport) => boolean
+  /**
+   * Called with each sign of life during long work. It must keep the session with the coordinators alive. If
+   * absent, the server sends no such signs.
+   */
+  readonly onWorkSign?: (() => void) | undefined
+  readonly workSignCarrier?: WorkSignCarrier | undefined
   /** Whether the coordinators are connected, and have stored the newest health report. Default: true. */
   readonly isHealthReported?: () => boolean
   /** Whether the server refuses its clients while it is cut off. Default: true. */

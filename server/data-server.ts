@@ -20,6 +20,7 @@ import { ClusterView } from './cluster-view.ts'
 import type { DataServerComponents, DataServerOptions } from './context.ts'
 import type { DataServerEnvironment, MessageSender, ServerWal } from './environment.ts'
 import { HealthMonitor } from './health/health-monitor.ts'
+import { WorkSigns } from './health/work-signs.ts'
 import { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
 import { ChainConfigReceiver } from './hosting/config-receiver.ts'
 import { DamageTracker } from './hosting/damage-tracker.ts'
@@ -49,6 +50,7 @@ export class DataServer implements DataServerComponents {
   readonly scrubs: ScrubDriver
   readonly configs: ChainConfigReceiver
   readonly health: HealthMonitor
+  readonly work: WorkSigns
   readonly space: SpaceMonitor
   readonly shares: ChainSendQuotas
   readonly incoming: IncomingMessageDispatcher
@@ -91,6 +93,7 @@ export class DataServer implements DataServerComponents {
     this.scrubs = new ScrubDriver(this)
     this.configs = new ChainConfigReceiver(this)
     this.health = new HealthMonitor(this)
+    this.work = new WorkSigns(this)
     this.space = new SpaceMonitor(this)
     this.shares = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
     this.incoming = new IncomingMessageDispatcher(this)
@@ -194,6 +197,7 @@ export class DataServer implements DataServerComponents {
     this.native.mapHolders.onAddressesChanged()
     this.iteration.schedule()
     this.outgoing.carrier.setAddress(server, { host, port })
+    this.options.workSignCarrier?.setAddress(server, { host, port })
   }
 
   renewLease(untilMs: number, sentAtMs = Number.POSITIVE_INFINITY): void {

@@ -138,6 +138,8 @@ export interface DurableStoreCallbacks {
    * @param key - the key that cannot be read, if that is known.
    */
   onDamage(reason: string, key?: Key | null): void
+  /** Called while the store applies or encodes writes, with the units of that work (`health/work-signs.ts`). */
+  onWork?(units: number): void
 }
 
 /**
@@ -199,6 +201,8 @@ export interface MessageSender {
   waitingBytes?(to: string): number
   /** Returns how many bytes have arrived from this server. Absent: payloads always arrive in one piece. */
   receivedBytes?(from: ServerId): number
+  /** See `Transport.excuseSilence`. */
+  excuseSilence?(server: ServerId): void
   /** Pauses or resumes reading from a client. Absent if the network has no backpressure. */
   setPaused?(client: string, isPaused: boolean): void
   /** Breaks the link with a client that has sent something wrong, or too much. */

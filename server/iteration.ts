@@ -75,6 +75,7 @@ export class ServerIterationDriver {
     this.#isScheduled = false
     this.#carryOut()
     scheduler.endIteration()
+    this.#server.work.endIteration()
   }
 
   /** Ends this iteration at once, and stops all further iterations and ticks. */
@@ -92,14 +93,17 @@ export class ServerIterationDriver {
   #carryOut(): void {
     const touched = this.#touched
     this.#touched = []
-    const { durability, log, replicas, peers } = this.#server
+    const { durability, log, replicas, peers, work } = this.#server
     // With this policy the log is never synced, so a record counts as durable once it is written. The
     // messages that are sent below may already report records as durable. So write the log before sending
     // them.
     if (durability.policy === 'never') log.write()
     for (const { config } of touched) if (config !== null) replicas.remember(config)
+    work.nextStep()
     this.#flushReplicas(touched)
+    work.nextStep()
     this.#send()
+    work.nextStep()
     log.write()
     // Apply committed entries to the stores only now, after the ack has been sent to the predecessor.
     for (const { store } of touched) store.endIteration()
@@ -163,7 +167,9 @@ export class ServerIterationDriver {
     if (options.rests === false || !replicas.areIdle || scrubs.order !== null) this.#wake()
     else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)
     health.onTick(stepMs, this.#tickMs)
+    this.#server.work.onTick()
     this.#server.local.onTick(stepMs)
+    this.#server.peers.onTick(stepMs)
   }
 
   get #isResting(): boolean {

@@ -25,11 +25,6 @@ const BUDGET_MS = 20
  */
 const SLICE_MS = 5
 /**
- * The longest time that one unit of a client's work (a *piece*) may take. Each piece must limit itself,
- * because the scheduler cannot interrupt it.
- */
-export const WORK_UNIT_MS_MAX = 100
-/**
  * The head start of a queue that has been idle: it runs before the busy queues until it has used this much
  * time.
  */

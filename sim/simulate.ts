@@ -274,6 +274,8 @@ function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterAndWork
   return {
     ...drawShape(rng, options),
     replicationFactor: rng.pick([2, 2, 3]),
+    // Scripts may list keys only in a cluster of one chain.
+    chains: options.chains ?? rng.fork('chains').pick([1, 2, 2, 2]),
     clients: options.clients ?? 2,
     thinkMs: [50, 1500],
     hashes: false,
@@ -375,6 +377,7 @@ async function live(
   const expiring = redis === null ? startExpiryWorkload(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
+  redis?.onBegun()
   done.faultsFromSeconds = beganUs / 1e6
   try {
     await cluster.seconds(plan.durationMs / 1000)
@@ -390,7 +393,7 @@ async function live(
     await checkLiveness(cluster)
   }
   nemesis.heal()
-  redis?.onHealed()
+  redis?.onHealed(plan)
   const isWhole = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
   // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was
   // ordered.

@@ -19,6 +19,8 @@ export interface LinkActivityObserver {
 const SIGN_OF_LIFE_MS = 250
 /** This allows for a peer whose process pauses, and for several retransmissions by TCP. */
 const SILENCE_MS_MIN = 3000
+/** A peer that says in another way that it is busy may be silent for this much longer. */
+const EXCUSED_MS_MAX = 30_000
 
 /** Returns how long a connection may stay silent. Its handshake has taken at least two round trips. */
 export const silenceLimitMs = (handshakeMs: number): number => Math.round(SILENCE_MS_MIN + 2 * handshakeMs)
@@ -30,6 +32,7 @@ export class SilenceDetector implements LinkActivityObserver {
   readonly #onSilent: () => void
   /** The time of the oldest write since which nothing has arrived, or null. */
   #unansweredSinceMs: number | null = null
+  #excusedAtMs = Number.NEGATIVE_INFINITY
   #timer: TimerHandle | null = null
 
   constructor(loop: Loop, limitMs: number, onSilent: () => void) {
@@ -47,6 +50,11 @@ export class SilenceDetector implements LinkActivityObserver {
     this.#unansweredSinceMs = null
   }
 
+  /** Notes that long work keeps the peer from answering. */
+  excuse(): void {
+    this.#excusedAtMs = this.#loop.timers.nowMs()
+  }
+
   stop(): void {
     this.#unansweredSinceMs = null
     this.#timer?.cancel()
@@ -61,7 +69,8 @@ export class SilenceDetector implements LinkActivityObserver {
   #look(): void {
     this.#timer = null
     if (this.#unansweredSinceMs === null) return
-    const leftMs = this.#unansweredSinceMs + this.#limitMs - this.#loop.timers.nowMs()
+    const excusedMs = Math.min(Math.max(0, this.#excusedAtMs - this.#unansweredSinceMs), EXCUSED_MS_MAX)
+    const leftMs = this.#unansweredSinceMs + excusedMs + this.#limitMs - this.#loop.timers.nowMs()
     if (leftMs > 0) return this.#lookIn(leftMs)
     // Mutant: silence-unnoticed
     this.#onSilent()

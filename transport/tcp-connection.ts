@@ -191,6 +191,10 @@ export class TcpConnection {
     if (this.#failure === '' && this.waitingBytes === 0) this.#socket.write(SIGN_OF_LIFE)
   }
 
+  excuseSilence(): void {
+    if (this.#activity instanceof SilenceDetector) this.#activity.excuse()
+  }
+
   /** Gives the next step of the handshake the whole of `helloTimeoutMs`. */
   restartHandshakeTimer(): void {
     if (!this.#over) this.#helloTimer.refresh()

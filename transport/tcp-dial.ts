@@ -105,6 +105,10 @@ export class OutboundTcpTransport implements Transport {
     return this.links.get(to)?.waitingBytes ?? 0
   }
 
+  excuseSilence(peer: string): void {
+    this.links.get(peer)?.excuseSilence()
+  }
+
   versionOf(peer: string): number {
     return this.agreedWith(this.links.get(peer)?.versions ?? null)
   }
@@ -231,6 +235,10 @@ class TcpLink {
     this.#waitingBytes += payload.length
     this.#dialSoon()
     return true
+  }
+
+  excuseSilence(): void {
+    this.#connection?.excuseSilence()
   }
 
   #dialSoon(): void {

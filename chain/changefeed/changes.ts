@@ -4,6 +4,7 @@
  * behind only delivers them late. The client keeps its own position. So a replica stores only the waiting
  * request, and a slow client costs it nothing.
  */
+
 import { decodeCollectionPartKey } from '../../protocol/collections.ts'
 import {
   type ChangefeedCommand,
@@ -15,6 +16,7 @@ import {
 } from '../../protocol/commands.ts'
 import { entryVersion } from '../../protocol/entry.ts'
 import {
+  asMillis,
   type LogPosition,
   type Millis,
   NO_EPOCH,
@@ -22,13 +24,14 @@ import {
   type RequestId,
   type Seq,
 } from '../../protocol/ids.ts'
+import { KEY_EVENTS_CHANGE_KEY } from '../../protocol/key-events.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { refuseOrParkIfNotSlotOwner } from '../slots/slot-owner.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
 import { clientPositionToLogPosition, logPositionToClientPosition } from '../slots/version-clock.ts'
 import { isLeaseValid, ownMemberRecord, type Replica } from '../state.ts'
-import { writesForChangefeed } from './visible-writes.ts'
+import { isTrimStep, writesForChangefeed } from './visible-writes.ts'
 
 /** A changefeed request that waits for changes after the position `after`. */
 export interface WaitingChangefeedRequest {
@@ -76,6 +79,7 @@ const LOOKED_AT_IN_ITERATION = 2048
  * one for every 8 writes in it.
  */
 const WRITES_PER_ENTRY = 8
+const NEVER = asMillis(0)
 
 export function onChangefeedRequest(
   replica: Replica,
@@ -208,6 +212,13 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
     if (move !== null) break
     if (entry.copied !== undefined) continue
     const seq = entryVersion(entry)
+    if (command.withEvents && command.prefix === '') {
+      if (isTrimStep(entry.writes)) continue
+      const { events: value } = entry
+      if (value !== undefined)
+        changes.push({ key: KEY_EVENTS_CHANGE_KEY, seq, epoch, value, expiresAtWallMs: NEVER })
+      bytes += value?.length ?? 0
+    }
     for (const { key, value, expiresAtWallMs } of writesForChangefeed(entry.writes)) {
       const named = decodeCollectionPartKey(key)?.key ?? key
       if (!named.startsWith(command.prefix)) continue

@@ -75,6 +75,6 @@ function withNotesApplied(writes: readonly KeyWrite[]): readonly KeyWrite[] {
 }
 
 /** Whether these are the writes of a background step after a trim: a trim record, and no root. */
-const isTrimStep = (writes: readonly KeyWrite[]): boolean =>
+export const isTrimStep = (writes: readonly KeyWrite[]): boolean =>
   writes.every(({ key }) => isReservedKey(key)) &&
   writes.some(({ key }) => key.startsWith(TRIM_RECORD_KEY_PREFIX))

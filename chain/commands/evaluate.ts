@@ -11,6 +11,7 @@ import type {
 import type { KeyWrite } from '../../protocol/entry.ts'
 import { asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import type { KeyEvent } from '../../protocol/key-events.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
 import { validateMutationLimits } from './validation.ts'
@@ -19,6 +20,8 @@ import { validateMutationLimits } from './validation.ts'
 export interface CommandOutcome {
   readonly writes: readonly KeyWrite[]
   readonly result: WriteResult
+  /** The keyspace events of a program. */
+  readonly events?: readonly KeyEvent[] | undefined
 }
 
 /** The state that evaluation may read. */
@@ -38,7 +41,9 @@ export interface EvaluationContext {
   /** Whether the entry will store the result, so that a retry can get it. */
   readonly keepsResult: boolean
   /** Runs a program, such as a batch of Redis commands, on this state. Returns its writes and its reply. */
-  call(call: ProgramCall): { readonly writes: readonly Mutation[]; readonly reply: Uint8Array }
+  call(
+    call: ProgramCall,
+  ): Pick<CommandOutcome, 'events'> & { readonly writes: readonly Mutation[]; readonly reply: Uint8Array }
 }
 
 const NEVER = asMillis(0)
@@ -273,7 +278,7 @@ const AROUND_VALUE_BYTES = 16 * 1024
  * entry.
  */
 function called(call: ProgramCall, context: EvaluationContext): CommandOutcome {
-  const { writes, reply } = context.call(call)
+  const { writes, reply, events } = context.call(call)
   const refusal = validateMutationLimits(writes, context.limits)
   const replyBytesMax = context.keepsResult
     ? context.limits.valueBytesMax + AROUND_VALUE_BYTES
@@ -286,5 +291,6 @@ function called(call: ProgramCall, context: EvaluationContext): CommandOutcome {
   return {
     writes: writesOf(writes, context),
     result: { type: 'read-back', applied: true, version: context.seq, reads: [answer] },
+    events,
   }
 }

@@ -4,17 +4,21 @@
  * reads one (`withExpiryDeletions`), or when a replica asks about one for a read (`expiry-reads.ts`).
  */
 
+import type { WriteCommand } from '../../protocol/commands.ts'
 import { isExpired } from '../../protocol/commands.ts'
 import type { Entry, KeyWrite } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Millis } from '../../protocol/ids.ts'
+import type { KeyEvent } from '../../protocol/key-events.ts'
+import { MILLIS_MAX } from '../../protocol/limits.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
+import type { CommandOutcome } from '../commands/evaluate.ts'
 import type { ReplicaOutbox, WaitingRead } from '../events.ts'
 import { orIfDamaged } from '../recovery/damage.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { ExpiryIndexEntry } from '../store/clean-store.ts'
 import { EXPIRY_INDEX_START } from '../store/memory-store.ts'
-import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
+import { appendAtHead, newestVersionOfKey, versionToOverwrite } from '../write-path.ts'
 import { ReadsAwaitingExpiryCheck } from './reads-awaiting-verdict.ts'
 
 interface KeyExpiry {
@@ -24,6 +28,8 @@ interface KeyExpiry {
    * point were deleted, or belong to other chains.
    */
   expiryFrom: ExpiryIndexEntry
+  /** Whether any key may have a time to live. Null until the store has been asked. */
+  hasExpiringKeys: boolean | null
 }
 
 declare module '../state.ts' {
@@ -35,6 +41,7 @@ declare module '../state.ts' {
 export const newExpiryState = (): KeyExpiry => ({
   verdicts: new ReadsAwaitingExpiryCheck(),
   expiryFrom: EXPIRY_INDEX_START,
+  hasExpiringKeys: null,
 })
 
 /** The index of expiries is read in pages of this many keys. */
@@ -129,3 +136,51 @@ export function isHeadWithKeyExpiringSoon(replica: Replica): boolean {
     orIfDamaged(() => store.expired(asMillis(wallMs + limits.stallMs), 1, expiry.expiryFrom), []).length > 0
   )
 }
+
+export function flagIfEntryHasExpiringKeys({ expiry }: Replica, { writes }: Entry): void {
+  if (expiry.hasExpiringKeys !== true && writes.some(expires)) expiry.hasExpiringKeys = true
+}
+
+const expires = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== 0
+
+/**
+ * Returns the events of a write: `expired` for each key that it has found or replaced after the key's end, and
+ * then those of its program. A write that replaces such a key would otherwise hide that it has expired.
+ *
+ * @param found - the expired keys that the write has read.
+ */
+export function eventsOfWrite(
+  replica: Replica,
+  command: WriteCommand,
+  { writes, events = NO_EVENTS }: CommandOutcome,
+  found: readonly Key[] | null,
+): readonly KeyEvent[] {
+  // A program has read each key that it writes.
+  const mayReplace = command.type !== 'call' && mayHaveExpiringKeys(replica)
+  const replaced = mayReplace ? writesOverExpiredKeys(replica, writes) : NO_EVENTS
+  if (found === null && replaced.length === 0)
+    return events.length === writes.length && areImplied(events, writes) ? NO_EVENTS : events
+  const expired = new Set([...(found ?? []), ...replaced.map(({ key }) => key)])
+  return [...Array.from(expired, (key) => ({ key, name: 'expired' })), ...events]
+}
+
+const NO_EVENTS = [] as const
+
+const writesOverExpiredKeys = (replica: Replica, writes: readonly KeyWrite[]): KeyWrite[] =>
+  writes.filter(({ key }) => isExpired(versionToOverwrite(replica, key), replica.wallMs))
+
+/** Whether the writes show their events by themselves, as those of MSET do, so that the entry needs none. */
+const areImplied = (events: readonly KeyEvent[], writes: readonly KeyWrite[]): boolean =>
+  writes.every(({ key, value, expiresAtWallMs }, i) => {
+    return value !== null && expiresAtWallMs === 0 && events[i]?.name === 'set' && events[i].key === key
+  })
+
+/** Whether any key may have a time to live. If not, a write need not look at the value that it replaces. */
+function mayHaveExpiringKeys(replica: Replica): boolean {
+  replica.expiry.hasExpiringKeys ??= findsExpiringKey(replica)
+  return replica.expiry.hasExpiringKeys
+}
+
+const findsExpiringKey = ({ store, log }: Replica): boolean =>
+  orIfDamaged(() => store.expired(asMillis(MILLIS_MAX), 1).length > 0, true) ||
+  [...log.dirtyKeys()].some((key) => log.newestDirtyVersion(key)?.write.expiresAtWallMs !== 0)

@@ -1,12 +1,15 @@
+import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { ProgramCall } from '../../protocol/commands.ts'
 import type { Seq } from '../../protocol/ids.ts'
 import type { CleanStoreRead, ReplicaOutbox } from '../events.ts'
 import { holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
-import { mayAnswerLocally, toWaitingRead } from '../read-path.ts'
-import { admitReadIfSlotOwner, isAboutToOwnMovedKeys } from '../slots/slot-owner.ts'
+import { mayAnswerLocally, scheduleReadAnswer, toWaitingRead } from '../read-path.ts'
+import { admitReadIfSlotOwner, isAboutToOwnMovedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
-import { type ProgramRunner, runReadOnlyProgram } from './programs.ts'
+import { absentKeyHistory } from './absent-keys.ts'
+import { LongRead, type LongReads, mayPauseRead } from './long-reads.ts'
+import { type ProgramRunner, readOnlyProgramAnswer, runReadOnlyProgram } from './programs.ts'
 import {
   UndeclaredKeyCollector,
   type UsedKeysReadCommand,
@@ -16,6 +19,7 @@ import {
 declare module '../state.ts' {
   interface ReplicaExtensionState {
     readonly programRunner: ProgramRunner
+    readonly longReads: LongReads
   }
 }
 
@@ -27,11 +31,48 @@ export function answerReadOnlyProgram(
   at: Seq,
   out: ReplicaOutbox,
 ): void {
+  const paused = replica.longReads.size === 0 ? undefined : replica.longReads.get(read.request)
+  if (paused !== undefined) return resumeLongRead(replica, read, paused, out)
   const used = new UndeclaredKeyCollector(call, replica.config)
   const expired: StoredItem[] = []
-  const answer = runReadOnlyProgram(call, replica, at, used, (item) => expired.push(item))
+  const outcome = runReadOnlyProgram(call, replica, {
+    at,
+    undeclared: used,
+    absentKeys: () => absentKeyHistory(replica),
+    mayPause: out.defer !== undefined && mayPauseRead(replica.longReads, replica.limits),
+    onExpired: (item) => expired.push(item),
+    isOwn: () => ownedKeyFilter(replica),
+  })
   if (isDiscarded(replica, read, used.all, out) || holdReadIfKeyExpired(replica, read, expired)) return
-  out.reply(read.request, answer)
+  if (outcome.paused === undefined)
+    out.reply(read.request, readOnlyProgramAnswer(outcome, at, replica.limits))
+  else pauseLongRead(replica, read, new LongRead(outcome.paused, at), out)
+}
+
+/** Lets the read come back through the scheduler, like one that has waited for the tail. */
+function pauseLongRead(replica: Replica, read: CleanStoreRead, long: LongRead, out: ReplicaOutbox): void {
+  replica.longReads.set(read.request, long)
+  scheduleReadAnswer(replica, read, out)
+}
+
+function resumeLongRead(replica: Replica, read: CleanStoreRead, long: LongRead, out: ReplicaOutbox): void {
+  const { store, limits, longReads } = replica
+  longReads.delete(read.request)
+  if (long.failure !== null) return out.reply(read.request, long.failure)
+  const outcome = long.program.resume({
+    newest: (key) => long.get(store, key),
+    newestFrom: (options) => long.scan(store, options, limits.pageBytesMax),
+    mayPause: mayPauseRead(longReads, limits),
+  })
+  if (outcome.paused === undefined)
+    return out.reply(read.request, readOnlyProgramAnswer(outcome, long.at, limits))
+  long.program = outcome.paused
+  pauseLongRead(replica, read, long, out)
+}
+
+/** Drops the paused reads whose clients have left, or have been answered in another way. */
+export function forgetUnwantedLongReads({ longReads }: Replica, out: ReplicaOutbox): void {
+  for (const request of longReads.keys()) if (out.isWanted?.(request) === false) longReads.delete(request)
 }
 
 /**
@@ -50,7 +91,7 @@ function isDiscarded(
     replica.waitingReads.push(toWaitingRead(replica, read))
     return true
   }
-  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, all.keys))
+  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, keysOfCommand(all)))
   if (refusal !== null) out.reply(read.request, refusal)
   return refusal !== null || admitReadIfSlotOwner(replica, read, out, all) === null
 }

@@ -1,4 +1,5 @@
 /** A program that writes runs at the head, on the newest versions, like any other write. */
+import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { ProgramCall, VersionedValue } from '../../protocol/commands.ts'
 import type { Key, Millis, Seq } from '../../protocol/ids.ts'
 import type { ClientWrite, ReplicaOutbox } from '../events.ts'
@@ -7,7 +8,15 @@ import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
 import { isAboutToOwnMovedKeys, refuseOrParkIfNotSlotOwner } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
-import type { ProgramOutcome, ProgramStoreView, UndeclaredKeyAccess } from './programs.ts'
+import { absentKeyHistory } from './absent-keys.ts'
+import type {
+  AbsentKeyHistory,
+  ProgramKeyPage,
+  ProgramOutcome,
+  ProgramPageOptions,
+  ProgramStoreView,
+  UndeclaredKeyAccess,
+} from './programs.ts'
 import {
   UndeclaredKeyCollector,
   type UsedKeysReadCommand,
@@ -47,9 +56,17 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
     return this.#context.newest(key)
   }
 
-  newestFrom(options: { prefix: Key; after: Key | null; limit: number }): readonly StoredItem[] {
+  newestFrom(options: ProgramPageOptions): readonly StoredItem[] {
     const { log } = this.#replica
     return scanPageWithDirtyVersions(this.#replica, options, (key) => log.newestDirtyVersion(key)).items
+  }
+
+  keysFrom(options: ProgramPageOptions): ProgramKeyPage {
+    return { items: this.newestFrom(options), passed: this.#replica.log.dirtyKeyCount }
+  }
+
+  absentKeys(): AbsentKeyHistory {
+    return absentKeyHistory(this.#replica)
   }
 }
 
@@ -65,7 +82,7 @@ export function refuseOrParkForUndeclaredKeys(
   out: ReplicaOutbox,
 ): boolean {
   if (all === null) return false
-  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, all.keys))
+  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, keysOfCommand(all)))
   if (refusal !== null) out.reply(write.request, refusal)
   return refusal !== null || refuseOrParkIfNotSlotOwner(replica, write, out, all)
 }

@@ -5,25 +5,31 @@
  * discarded. That is safe, because a run has no effect by itself: the head has not appended an entry yet, and
  * the reply has not been sent.
  */
+
 import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Failure, ProgramCall, ReadCommand } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
+import { asKey } from '../../protocol/ids.ts'
 import { countSlots, rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import { newFailure, validateReadFields } from '../commands/validation.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { UndeclaredKeyAccess } from './programs.ts'
 
 /**
- * A `get` command that lists all keys that a program has really used. The replica runs its usual checks on
- * this command, because the program's own request may not list all of them.
+ * A command that reads all keys that a program has really used. The replica runs its usual checks on this
+ * command, because the program's own request may not list all of them.
  */
-export type UsedKeysReadCommand = Extract<ReadCommand, { type: 'get' }>
+export type UsedKeysReadCommand = Extract<ReadCommand, { type: 'get' | 'scan' }>
+
+const SCAN_OF_ALL_KEYS = { type: 'scan', prefix: asKey(''), after: null, limit: 1 } as const
 
 /** Collects the keys that one run of a program, such as a Lua script, uses without having declared them. */
 export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
   readonly #call: ProgramCall
   readonly #config: ChainConfig | null
   #keys: Set<Key> | null = null
+  #usesAll = false
 
   constructor(call: ProgramCall, config: ChainConfig | null) {
     this.#call = call
@@ -40,8 +46,14 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
     this.#keys.add(key)
   }
 
+  // Mutant: listed-keys-unchecked
+  useAll(): void {
+    this.#usesAll = true
+  }
+
   /** All keys that the run has used, or null if it has used only declared keys. */
   get all(): UsedKeysReadCommand | null {
+    if (this.#usesAll) return SCAN_OF_ALL_KEYS
     return this.#keys === null ? null : { type: 'get', keys: [...this.#keys] }
   }
 }
@@ -58,7 +70,8 @@ export function validateKeysUsedByProgram(
   { config, limits }: { readonly config: ChainConfig | null; readonly limits: ChainLimits },
   areToCome = false,
 ): Failure | null {
-  const isHere = areToCome || all.keys.every((key) => rangesContainSlot(config?.slots ?? [], slotOfKey(key)))
+  const isHere =
+    areToCome || keysOfCommand(all).every((key) => rangesContainSlot(config?.slots ?? [], slotOfKey(key)))
   const message = 'the script has used a key of another chain, and was undone; give all keys one {tag}'
   return validateReadFields(all, limits) ?? (isHere ? null : newFailure('CROSS_CHAIN', message))
 }

@@ -4,7 +4,7 @@ import type { CleanStoreRead, ReplicaOutbox } from '../events.ts'
 import { cutPageAtExpiredKey, holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
 import { countOwnedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
-import { SCAN_SKIPPED_KEYS_MAX, scanPageOfClientVisibleKeys } from './newest-page.ts'
+import { SCAN_SKIPPED_KEYS_MAX, scanPageOfClientVisibleKeys } from './visible-keys.ts'
 
 /** Answers a scan with one page of the clean store, whose commit point is `at`. */
 export function answerScan(

@@ -68,6 +68,10 @@ export class CoordinatorConnection {
     this.#link.write(frame)
   }
 
+  keepAlive(ping: Uint8Array): void {
+    if (!this.#closed) this.#link.keepAlive?.(ping)
+  }
+
   close(reason: string, isLate = false): void {
     if (this.#closed) return
     this.#closed = true

@@ -49,6 +49,11 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
       }
       socket.write(bytes)
     },
+    keepAlive() {
+      if (!corked) return
+      socket.uncork()
+      socket.cork()
+    },
     destroy: () => socket.destroy(),
   }
 }

@@ -71,6 +71,11 @@ export function openCoordinatorClient(
   return client
 }
 
+/** Keeps a session alive from inside long work, which holds the event loop. Call it many times a second. */
+export function keepSessionAlive(client: CoordinatorClient): void {
+  if (client instanceof SessionClient) client.keepAlive()
+}
+
 class SessionClient implements CoordinatorClient {
   readonly #session: CoordinatorSession
   readonly #chroot: string
@@ -99,6 +104,10 @@ class SessionClient implements CoordinatorClient {
 
   onState(listener: (state: CoordinatorState) => void): Stop {
     return this.#session.onState(listener)
+  }
+
+  keepAlive(): void {
+    this.#session.keepAlive()
   }
 
   renew(): void {

@@ -77,6 +77,9 @@ export class CoordinatorSession {
   #firstTries: number
   #redial: TimerHandle | null = null
   #heartbeat: TimerHandle | null = null
+  /** When the heartbeat last ran, and whether long work has held the event loop since. */
+  #beatAtMs = 0
+  #wasHeld = false
   #xid = 0
   /** Requests without an answer, in order. */
   #sent: Exchange[] = []
@@ -186,6 +189,16 @@ export class CoordinatorSession {
     const { request, done } = this.#auths.add({ scheme, auth }, this.#isOpen)
     if (this.#isOpen) this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     return done
+  }
+
+  /** Pings from inside long work, during which no timer runs and no reply is read. */
+  keepAlive(): void {
+    const connection = this.#connection
+    this.#wasHeld = true
+    if (connection === null || !this.#isOpen) return
+    const ping = encodeRequest(RESERVED_XIDS.ping, { type: 'ping' })
+    if (this.#platform.timers.nowMs() - connection.sentAtMs >= this.#timeoutMs / 8) connection.send(ping)
+    connection.keepAlive(ping)
   }
 
   renew(): void {
@@ -442,7 +455,11 @@ export class CoordinatorSession {
     const connection = this.#connection
     if (!connection) return
     const nowMs = this.#platform.timers.nowMs()
-    if (nowMs - connection.receivedAtMs > (this.#timeoutMs * 2) / 3) {
+    // What has arrived during long work has not been read yet, so that time is judged at the next beat.
+    const readUntilMs = this.#wasHeld ? this.#beatAtMs : nowMs
+    this.#beatAtMs = nowMs
+    this.#wasHeld = false
+    if (readUntilMs - connection.receivedAtMs > (this.#timeoutMs * 2) / 3) {
       // The coordinator has been silent for two thirds of the session timeout. Give up now, so that there is
       // time to reach another one before the session expires.
       connection.close(`silent for ${Math.round(nowMs - connection.receivedAtMs)} ms`)

@@ -136,6 +136,7 @@ function nextSteps({ directory, isLoopback, showsToken }: ReporterParts): string
     'Later, add the addresses of the other nodes with commas, so that they can start while this one is down.',
     `Redis clients without cluster mode connect to any node${usesTls && ca ? `, with the CA ${ca}` : ''}:`,
     `  redis${usesTls ? 's' : ''}://app:${encodeURIComponent(password)}@${redis}`,
+    'To survive the loss of a node, they take all nodes as sentinels. The name of the master is `mymaster`.',
     '',
     ...forCommands,
   ].join('\n')

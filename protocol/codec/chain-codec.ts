@@ -92,6 +92,7 @@ const KIND = {
   'scrub-ended': 27,
   probe: 30,
   'probe-reply': 31,
+  'work-sign': 32,
 } as const satisfies Record<PeerMessage['type'], number>
 
 /**
@@ -113,6 +114,10 @@ function writeChainItem(to: FieldWriter, { chain, message }: PeerMessageWithChai
   to.name(chain)
   to.byte(KIND[message.type])
   if (isHealthProbeOrReply(message)) return writeProbe(to, message)
+  if (message.type === 'work-sign') {
+    to.name(message.server)
+    return to.count(message.incarnation)
+  }
   if (!isChainMessage(message)) return to.bytes(message.payload)
   to.count(message.epoch)
   writeChainMessage(to, message)
@@ -334,6 +339,12 @@ function readPeerMessage(reader: FieldReader): PeerMessage {
   const kind = reader.byte()
   if (kind === KIND.encoded) return { type: 'encoded', payload: reader.bytes() }
   if (kind === KIND.pubsub) return { type: 'pubsub', payload: reader.bytes() }
+  if (kind === KIND['work-sign'])
+    return {
+      type: 'work-sign',
+      server: asServerId(reader.name()),
+      incarnation: asIncarnation(reader.count()),
+    }
   if (kind === KIND.probe || kind === KIND['probe-reply']) return readProbe(reader, kind)
   return readChainMessage(reader, kind)
 }

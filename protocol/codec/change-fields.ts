@@ -12,13 +12,22 @@ export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedComma
   to.count(command.limit)
   to.millis(command.waitMs)
   to.count(command.lastMove ?? 0)
+  to.flag(command.withEvents === true)
 }
 
 export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
   const prefix = reader.key()
   const after = reader.flag() ? readLogPosition(reader) : null
   const [limit, waitMs, lastMove] = [reader.count(), reader.millis(), reader.count()]
-  return { type: 'changes', prefix, after, limit, waitMs, lastMove }
+  return {
+    type: 'changes',
+    prefix,
+    after,
+    limit,
+    waitMs,
+    lastMove,
+    ...(reader.flag() && { withEvents: true }),
+  }
 }
 
 export function writeChangefeedPage(to: FieldWriter, { next, changes }: ChangefeedPage): void {

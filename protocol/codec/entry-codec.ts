@@ -23,11 +23,12 @@ import { CodecError, FieldReader, throwUnknownKind, UndecodableMessageError } fr
 export const NO_ORIGIN_SESSION_ID = 0
 /**
  * Bits of an entry's flag byte, which say how the entry changes the table of client sessions. 0 means no
- * change. The same byte has one more bit, `MOVES`. It is set if the entry has the fields `shift` and
- * `copied`, which are needed only after keys have moved between chains.
+ * change. The same byte has two more bits. `MOVES` is set if the entry has the fields `shift` and `copied`,
+ * which are needed only after keys have moved between chains. `EVENTS` is set if it has `events`.
  */
 const SESSIONS = { some: 1, opens: 2, expired: 4, owner: 8 } as const
 const MOVES = 16
+const EVENTS = 32
 
 /** The position of the entry that is being read or was read last, for error messages. */
 let begunEpoch = NO_EPOCH
@@ -160,7 +161,7 @@ function readEntry(reader: FieldReader): Entry {
   // Fast path: most entries change no client session. Build such an entry without the object spread below,
   // which allocates more memory.
   if (changes === NO_CHANGES) return { epoch, seq, origin, writes, sessions: null }
-  return { epoch, seq, origin, writes, ...changes }
+  return Object.assign({ epoch, seq, origin, writes }, changes)
 }
 
 export function writeEntryOrigin(to: FieldWriter, origin: EntryOriginRequest): void {
@@ -193,18 +194,20 @@ export const readKeyWrite = (reader: FieldReader): KeyWrite => ({
   expiresAtWallMs: reader.millis(),
 })
 
-type EntryChanges = Pick<Entry, 'sessions' | 'shift' | 'copied'>
+type EntryChanges = Pick<Entry, 'sessions' | 'shift' | 'copied' | 'events'>
 
-function writeSessionChange(to: FieldWriter, { sessions, shift = 0, copied }: EntryChanges): void {
+function writeSessionChange(to: FieldWriter, { sessions, shift = 0, copied, events }: EntryChanges): void {
   const moves = shift === 0 && copied === undefined ? 0 : MOVES
-  if (sessions === null) to.byte(moves)
+  const more = moves | (events === undefined ? 0 : EVENTS)
+  if (sessions === null) to.byte(more)
   else {
     const { opens = false, expired = null, owner = null } = sessions
     const bits = SESSIONS.some | (opens ? SESSIONS.opens : 0) | (expired === null ? 0 : SESSIONS.expired)
-    to.byte(moves | bits | (owner === null ? 0 : SESSIONS.owner))
+    to.byte(more | bits | (owner === null ? 0 : SESSIONS.owner))
     if (owner !== null) to.text(owner)
     if (expired !== null) to.list(expired, writeSessionId)
   }
+  if (events !== undefined) to.bytes(events)
   if (moves === 0) return
   to.count(shift)
   to.flag(copied !== undefined)
@@ -214,7 +217,7 @@ function writeSessionChange(to: FieldWriter, { sessions, shift = 0, copied }: En
 function readSessionChange(reader: FieldReader): EntryChanges {
   const bits = reader.byte()
   if (bits === 0) return NO_CHANGES
-  if (bits > 31) return throwUnknownKind('session change', bits)
+  if (bits > 63) return throwUnknownKind('session change', bits)
   const sessions: SessionTableChange | null =
     (bits & SESSIONS.some) === 0
       ? null
@@ -223,10 +226,11 @@ function readSessionChange(reader: FieldReader): EntryChanges {
           ...((bits & SESSIONS.opens) !== 0 && { opens: true }),
           ...((bits & SESSIONS.expired) !== 0 && { expired: reader.list(readSessionId) }),
         }
-  if ((bits & MOVES) === 0) return { sessions }
+  const changes = (bits & EVENTS) === 0 ? { sessions } : { sessions, events: reader.bytes() }
+  if ((bits & MOVES) === 0) return changes
   const shift = reader.count()
   return {
-    sessions,
+    ...changes,
     ...(shift > 0 && { shift }),
     ...(reader.flag() && { copied: reader.list(readSeq) }),
   }

@@ -2,6 +2,7 @@
  * Permissions at this listener. Users have roles on key prefixes, and refusals use the error messages of
  * Redis's ACLs.
  */
+
 import { hasRoleOnPrefix, isAdmin, type Principal, type Role } from '../../protocol/access.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { extractCommandKeys, fullCommandName, type RedisCommand } from '../command.ts'
@@ -12,6 +13,7 @@ import {
 } from '../connection/client-state.ts'
 import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
 import { globLiteralPrefix } from '../keys/glob.ts'
+import { isSentinelChannel, isSentinelPattern } from '../peers/sentinel-channels.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /** The reason why a command is not allowed. */
@@ -119,6 +121,8 @@ export const mayPublish = (principal: Principal, channel: string): boolean =>
 export function maySubscribe(principal: Principal, kind: SubscriptionKind, channel: string): boolean {
   // Every user may subscribe to invalidations, because a client receives them only for keys that it may read.
   if (kind === 'channels' && channel === CACHE_INVALIDATION_CHANNEL) return true
+  if (kind === 'channels' ? isSentinelChannel(channel) : kind === 'patterns' && isSentinelPattern(channel))
+    return true
   const begins = kind === 'patterns' ? globLiteralPrefix(channel) : channel
   return hasRoleOnPrefix(principal, 'read', areaOfEvents(begins, kind === 'patterns') ?? asKey(begins))
 }

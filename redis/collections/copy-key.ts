@@ -1,3 +1,4 @@
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
@@ -6,8 +7,11 @@ import { HashOrSetCollection } from './hash-or-set.ts'
 import { RedisList, replaceKeyWithList } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
 
-/** The maximum number of members of a copied collection. All must fit into one log entry. */
-const COPIED_MAX = 10_000
+/** No log entry holds more members than this. A smaller collection is copied if the limit on work allows it. */
+const COPIED_MAX = CHAIN_LIMITS.writesPerEntryMax
+
+export const POINTER_KEY_ADVICE =
+  'A collection is copied member by member. Leave a large one under its name, and keep that name in a pointer key, which SET changes at once'
 
 /**
  * Copies a key's value and time to live to another key. A collection is copied member by member, because
@@ -23,7 +27,9 @@ export function copyKey(space: ProgramKeyspace, from: Key, to: Key): void {
   if (root === null) return space.put(to, source.value, expiry)
   const [size = 0] = root.counts
   if (size > COPIED_MAX)
-    throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
+    throw new ReplyError(
+      `ERR this key has ${size} members, and one request may add at most ${COPIED_MAX}. ${POINTER_KEY_ADVICE}`,
+    )
   if (root.type === 'zset') new SortedSet(space, from, root).copyTo(to)
   else if (root.type === 'list')
     replaceKeyWithList(space, to, new RedisList(space, from, root).between(0, size))

@@ -33,8 +33,6 @@ const CHUNK_BYTES_MAX = 8192
 const [CHUNK_ITEMS_MIN, CHUNK_ITEMS_MAX] = [4, 64]
 /** The units of work for passing an item in a chunk, and for decoding or encoding one. */
 const [COST_OF_PASSED, COST_OF_CODED] = [1 / 64, 1 / 8]
-/** The time limit is checked after this many lookups, because each of them may wait for the disk. */
-const LOOKUPS_BETWEEN_LOOKS = 64
 
 /**
  * The stored items of one list, by their numbers (`protocol/list-layout.ts`). It shows watchers nothing,
@@ -51,7 +49,6 @@ export class ListItemStorage {
   #chunkItems: number
   /** The encoded items of a list without chunks. Until `close`, they may exceed the limits of a body. */
   #body: Uint8Array
-  #lookups = 0
   readonly #parts: CollectionPartKeys
 
   constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
@@ -240,7 +237,6 @@ export class ListItemStorage {
   }
 
   #part(suffix: string): Uint8Array | null {
-    if (++this.#lookups % LOOKUPS_BETWEEN_LOOKS === 0) this.#space.lookAtTime()
     return this.#space.item(this.#keyOf(suffix))?.value ?? null
   }
 

@@ -99,8 +99,7 @@ function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): 
 }
 
 /**
- * Reading and writing this many bits counts as one unit of work. The work of a request is limited (see
- * `COST_MAX` in space.ts).
+ * Reading and writing this many bits counts as one unit of work.
  */
 const BITS_PER_UNIT = 6
 

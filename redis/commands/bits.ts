@@ -35,7 +35,7 @@ const setBit: KeyspaceCommandHandler = (space, args, reply) => {
   value.set(before)
   const byte = value[at] ?? 0
   value[at] = wanted === '1' ? byte | mask : byte & ~mask
-  space.put(key, value, EXPIRY_UNCHANGED)
+  if (value[at] !== before[at]) space.put(key, value, EXPIRY_UNCHANGED)
   reply.integer((byte & mask) === 0 ? 0 : 1)
 }
 
@@ -63,14 +63,18 @@ function rangeOf(args: RespRequestArguments, index: number, bytes: number): Rang
 /** Number of set bits for each value of a byte. */
 const COUNTS = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
 
+/** The work on a long value is counted as it advances, for this many bytes at a time. */
+const COUNTED_AT_ONCE = 64 * 1024
+
 const bitCount: KeyspaceCommandHandler = (space, args, reply) => {
   const value = space.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(0)
   if (args.count === 3 || args.count > 5) throwSyntaxError()
   const { first, last } = rangeOf(args, 2, value.length)
-  space.spendOnEachByte(Math.max(0, last - first) / 8)
   let count = 0
   for (let at = first; at <= last; ) {
+    if (at === first || at % (8 * COUNTED_AT_ONCE) === 0)
+      space.spendOnEachByte(Math.min(COUNTED_AT_ONCE, (last - at) / 8))
     if (at % 8 === 0 && at + 7 <= last) {
       count += COUNTS[value[at >> 3] ?? 0] ?? 0
       at += 8
@@ -88,6 +92,7 @@ const bitPosition: KeyspaceCommandHandler = (space, args, reply) => {
   const { first, last } = rangeOf(args, 3, value.length)
   const dull = wanted === 1 ? 0 : 0xff
   for (let at = first; at <= last; ) {
+    if (at > first && at % (8 * COUNTED_AT_ONCE) === 0) space.spendOnEachByte(COUNTED_AT_ONCE)
     if (at % 8 === 0 && value[at >> 3] === dull) at += 8
     else if (bitAt(value, at) === wanted) return reply.integer(at)
     else at++
@@ -112,13 +117,15 @@ const bitOperation: KeyspaceCommandHandler = (space, args, reply) => {
   const sources: Uint8Array[] = []
   for (let i = 3; i < args.count; i++) sources.push(space.get(readKeyArgument(args, i))?.value ?? EMPTY)
   const length = sources.reduce((most, source) => Math.max(most, source.length), 0)
-  space.spendOnEachByte(length * sources.length)
+  space.spendBytes(length)
   const result = new Uint8Array(length)
-  for (let at = 0; at < length; at++) {
-    let byte = sources[0]?.[at] ?? 0
-    for (let i = 1; i < sources.length; i++) byte = operation?.(byte, sources[i]?.[at] ?? 0) ?? 0
-    result[at] = operation === undefined ? ~byte : byte
-  }
+  result.set(sources[0] ?? EMPTY)
+  for (const source of operation === undefined ? sources : sources.slice(1))
+    for (let at = 0; at < length; at++) {
+      if (at % COUNTED_AT_ONCE === 0) space.spendOnEachByte(Math.min(COUNTED_AT_ONCE, length - at))
+      const byte = source[at] ?? 0
+      result[at] = operation === undefined ? ~byte : operation(result[at] as number, byte)
+    }
   if (length === 0) space.delete(readKeyArgument(args, 2))
   else space.put(readKeyArgument(args, 2), result, EXPIRY_NEVER)
   reply.integer(length)

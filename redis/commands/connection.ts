@@ -1,4 +1,5 @@
 /** Commands on the connection itself. */
+
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { DEFAULT_USER } from '../access/logins.ts'
 import { mayStaySubscribed } from '../access/permissions.ts'
@@ -11,15 +12,16 @@ import {
   type SessionCommand,
   type SessionCommandHandler,
 } from '../connection/session.ts'
-import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../keys/databases.ts'
+import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
 import { chainRoutesVisibleToSession } from '../keys/key-listing.ts'
 import { REDIS_VERSION } from '../listener/settings.ts'
 import { parseInt64Argument, parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { describeClient, killClients, listClients } from './clients.ts'
 import { commandWithSubcommands, replyOk, replyZero, type SubcommandTable } from './subcommands.ts'
-import { invalidationRedirectClientId, TRACKING_SUBCOMMANDS } from './tracking.ts'
+import { TRACKING_SUBCOMMANDS } from './tracking.ts'
 
 /** Longest name of a client or library. */
 const NAME_BYTES_MAX = 1024
@@ -103,102 +105,6 @@ function clientName(args: RespRequestArguments, index: number): string {
   return name
 }
 
-function describe(session: RedisSession): string {
-  const now = session.listener.ports.timers.nowMs()
-  const { channels, patterns, shardChannels } = session.subscriptions
-  const fields: Record<string, string | number> = {
-    id: session.id,
-    addr: session.remote,
-    laddr: session.local,
-    fd: session.id,
-    name: session.name,
-    age: Math.floor((now - session.openedMs) / 1000),
-    idle: Math.floor((now - session.lastActiveMs) / 1000),
-    flags: flagsOf(session),
-    db: splitDatabaseKey(session.area).database,
-    sub: channels.size,
-    psub: patterns.size,
-    ssub: shardChannels.size,
-    multi: session.multi.isOpen ? session.multi.calls.length : -1,
-    qbuf: session.inputBytes,
-    'qbuf-free': 0,
-    'argv-mem': 0,
-    'multi-mem': 0,
-    rbs: 0,
-    rbp: 0,
-    obl: session.heldBytes,
-    oll: 0,
-    omem: session.heldBytes,
-    'tot-mem': session.inputBytes + session.heldBytes,
-    events: 'r',
-    cmd: session.lastCommand,
-    user: session.principal?.name ?? '(unauthenticated)',
-    redir: invalidationRedirectClientId(session),
-    resp: session.protocol,
-  }
-  return Object.entries(fields)
-    .map(([name, value]) => `${name}=${value}`)
-    .join(' ')
-}
-
-function flagsOf(session: RedisSession): string {
-  const flags = `${session.isSubscribed ? 'P' : ''}${session.multi.isOpen ? 'x' : ''}${session.readOnly ? 'r' : ''}`
-  return flags === '' ? 'N' : flags
-}
-
-const killClients: SessionCommandHandler = (session, args, reply) => {
-  const { sessions } = session.listener
-  if (args.count === 3) {
-    const found = [...sessions].find(({ remote }) => remote === args.text(2))
-    if (found === undefined) throw new ReplyError('ERR No such client')
-    closeSession(session, found)
-    return reply.ok()
-  }
-  if (args.count % 2 !== 0) throwSyntaxError()
-  let skipMe = true
-  const tests: ((other: RedisSession) => boolean)[] = []
-  for (let i = 2; i < args.count; i += 2) {
-    const [option, value] = [args.upper(i), args.text(i + 1)]
-    if (option === 'ID') {
-      const id = parseInt64OrNull(value)
-      if (id === null || id < 1n) throw new ReplyError('ERR client-id should be greater than 0')
-      tests.push((other) => BigInt(other.id) === id)
-    } else if (option === 'ADDR') tests.push((other) => other.remote === value)
-    else if (option === 'LADDR') tests.push((other) => other.local === value)
-    else if (option === 'USER') tests.push((other) => other.principal?.name === value)
-    else if (option === 'SKIPME' && /^(yes|no)$/i.test(value)) skipMe = /^yes$/i.test(value)
-    else if (option === 'TYPE' && /^(normal|master|replica|slave|pubsub)$/i.test(value))
-      tests.push(() => /^normal$/i.test(value))
-    else throwSyntaxError()
-  }
-  const found = [...sessions].filter(
-    (other) => tests.every((test) => test(other)) && !(skipMe && other === session),
-  )
-  for (const other of found) closeSession(session, other)
-  reply.integer(found.length)
-}
-
-/** Closes the connection `other`. A client that closes its own connection still gets the reply. */
-function closeSession(session: RedisSession, other: RedisSession): void {
-  if (other === session) other.end()
-  else other.kill()
-}
-
-const listClients: SessionCommandHandler = (session, args, reply) => {
-  let shown = [...session.listener.sessions]
-  if (args.count > 2 && args.upper(2) === 'ID') {
-    const ids = new Set(
-      Array.from({ length: args.count - 3 }, (_, i) => Number(parseInt64Argument(args, i + 3))),
-    )
-    shown = shown.filter(({ id }) => ids.has(id))
-  } else if (args.count === 4 && args.upper(2) === 'TYPE') {
-    if (!/^(normal|master|replica|slave|pubsub)$/i.test(args.text(3)))
-      throw new ReplyError(`ERR Unknown client type '${args.text(3)}'`)
-    if (!/^normal$/i.test(args.text(3))) shown = []
-  } else if (args.count > 2) throwSyntaxError()
-  reply.verbatim(shown.map((each) => `${describe(each)}\n`).join(''))
-}
-
 const onOff: SessionCommandHandler = (_, args, reply) => {
   if (!/^(on|off)$/i.test(args.text(2))) throwSyntaxError()
   reply.ok()
@@ -224,7 +130,7 @@ const CLIENT: SubcommandTable = {
       reply.ok()
     },
   },
-  info: { arity: 2, serve: (session, _, reply) => reply.verbatim(`${describe(session)}\n`) },
+  info: { arity: 2, serve: (session, _, reply) => reply.verbatim(`${describeClient(session)}\n`) },
   list: { arity: -2, serve: listClients },
   kill: { arity: -3, serve: killClients },
   'no-evict': { arity: 3, serve: onOff },

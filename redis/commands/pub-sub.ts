@@ -1,11 +1,13 @@
 /** PUBLISH, SUBSCRIBE and related commands. */
+
 import { asKey } from '../../protocol/ids.ts'
 import { mayPublish, mayStaySubscribed, maySubscribe } from '../access/permissions.ts'
-import type { KeyspaceCommandHandler } from '../command.ts'
-import type { SubscriptionKind } from '../connection/client-state.ts'
+import type { KeyspaceCommandHandler, RedisRequest } from '../command.ts'
+import type { RedisClientState, SubscriptionKind } from '../connection/client-state.ts'
 import type { RedisListenerServices, RedisSession, SessionCommand } from '../connection/session.ts'
 import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
-import { TimeSliceClock } from '../programs/time-slice-clock.ts'
+import { type ListenerTask, serveEverywhere } from '../peers/everywhere.ts'
+import type { WorkMeter } from '../programs/work-meter.ts'
 import { canMatchKeyspaceEventChannel, encodePubSubMessageForServers } from '../pubsub/channels.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -14,7 +16,20 @@ import { commandWithSubcommands, type Subcommand, type SubcommandTable } from '.
 
 /** The maximum number of subscriptions of each kind for one connection. */
 const SUBSCRIPTIONS_MAX = 10_000
-const TOO_MANY_TO_SHOW = 'ERR there are too many subscriptions to look at them in one request'
+/** The units of work for looking at a name or a subscriber, and the characters that are compared for one unit. */
+const [COST_OF_NAME, COST_OF_SUBSCRIBER, COMPARISONS_PER_UNIT] = [1 / 4, 1 / 64, 256]
+
+/** Whether a request subscribes to keyspace events, so that the change feed has to begin first. */
+export function needsChangeFeed({
+  command,
+  args,
+}: {
+  readonly command: { readonly name: string }
+  readonly args: RedisRequest['args']
+}): boolean {
+  const kind = command.name === 'subscribe' ? 'channels' : command.name === 'psubscribe' ? 'patterns' : null
+  return kind !== null && args.texts(1).some((channel) => canMatchKeyspaceEventChannel(kind, channel))
+}
 
 function confirm(
   session: RedisSession,
@@ -61,8 +76,8 @@ function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
     // change just after the confirmation could produce no event.
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
-      const hearsEvents = args.texts(1).some((channel) => canMatchKeyspaceEventChannel(kind, channel))
-      const begun = mayWait && hearsEvents ? listener.changes.untilBegun() : null
+      const begun =
+        mayWait && needsChangeFeed({ command: { name }, args }) ? listener.changes.untilBegun() : null
       if (begun === null) return subscribeAll(session, args, reply)
       return begun.then(() => (later) => {
         listener.answer(later, () => subscribeAll(session, args, later))
@@ -99,48 +114,86 @@ const checkShard = (listener: RedisListenerServices, channel: string) =>
 const mayKnow = ({ principal }: RedisSession, kind: SubscriptionKind, name: string): boolean =>
   principal !== null && maySubscribe(principal, kind, name)
 
-/**
- * Lists the channels that match `pattern` and have subscribers at the client's port. Channels to which the
- * user may not subscribe are left out.
- */
-function heardBy(session: RedisSession, kind: SubscriptionKind, pattern = '*'): string[] {
-  const clock = new TimeSliceClock(session.listener.ports)
-  const names: string[] = []
-  for (const name of session.listener.channels.names(session, kind)) {
-    if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
-    if (mayKnow(session, kind, name) && (pattern === '*' || matchesGlob(pattern, name))) names.push(name)
-  }
-  return names
+/** Counts subscribers. A cluster client sees each of a server's two ports as a node of its own. */
+function countAtPort(
+  clients: ReadonlySet<RedisClientState> | undefined,
+  asker: RedisSession | null,
+  meter: WorkMeter,
+): number {
+  if (clients === undefined || asker === null || asker.listener.proxies) return clients?.size ?? 0
+  meter.spend(clients.size * COST_OF_SUBSCRIBER)
+  let count = 0
+  for (const { follows } of clients) if (follows === asker.follows) count++
+  return count
 }
 
-const listed = (kind: SubscriptionKind): Subcommand => ({
-  arity: -2,
-  serve: (session, args, reply) => {
-    const pattern = args.count > 2 ? readGlobPatternArgument(args, 2) : '*'
-    reply.texts(heardBy(session, kind, pattern))
+/** Lists the channels or patterns that have subscribers, and whose names match `pattern`. */
+const LIST_NAMES: ListenerTask<{ kind: SubscriptionKind; pattern: string }, string[]> = {
+  name: 'list-subscriptions',
+  run({ channels }, { kind, pattern }, meter, asker) {
+    const names: string[] = []
+    for (const [name, clients] of channels.subscribersOf(kind)) {
+      meter.spend(COST_OF_NAME + (pattern.length * name.length) / COMPARISONS_PER_UNIT)
+      if ((pattern === '*' || matchesGlob(pattern, name)) && countAtPort(clients, asker, meter) > 0)
+        names.push(name)
+    }
+    return names
+  },
+}
+
+const COUNT_SUBSCRIBERS: ListenerTask<{ kind: SubscriptionKind; names: string[] }, number[]> = {
+  name: 'count-subscribers',
+  run: ({ channels }, { kind, names }, meter, asker) =>
+    names.map((name) => countAtPort(channels.subscribersOf(kind).get(name), asker, meter)),
+}
+
+export const PUB_SUB_TASKS = [LIST_NAMES, COUNT_SUBSCRIBERS]
+
+/** Creates a subcommand that shows the names with subscribers, except those that the user may not subscribe to. */
+const listed = (
+  kind: SubscriptionKind,
+  arity: number,
+  show: (names: string[], reply: ReplyWriter) => void,
+): Subcommand => ({
+  arity,
+  serve: (session, args, reply, mayWait) => {
+    const input = { kind, pattern: args.count > 2 ? readGlobPatternArgument(args, 2) : '*' }
+    return serveEverywhere(session, { task: LIST_NAMES, input, mayWait }, reply, (lists, to) =>
+      show(
+        [...new Set(lists.flat())].filter((name) => mayKnow(session, kind, name)),
+        to,
+      ),
+    )
   },
 })
 
 const counted = (kind: SubscriptionKind): Subcommand => ({
   arity: -2,
-  serve: (session, args, reply) => {
+  serve: (session, args, reply, mayWait) => {
     const names = args.texts(2)
-    const clock = new TimeSliceClock(session.listener.ports)
-    reply.array(2 * names.length)
-    for (const name of names) {
-      if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
-      reply.text(name)
-      reply.integer(mayKnow(session, kind, name) ? session.listener.channels.count(session, kind, name) : 0)
-    }
+    return serveEverywhere(
+      session,
+      { task: COUNT_SUBSCRIBERS, input: { kind, names }, mayWait },
+      reply,
+      (lists, to) => {
+        to.array(2 * names.length)
+        for (const [i, name] of names.entries()) {
+          to.text(name)
+          to.integer(
+            mayKnow(session, kind, name) ? lists.reduce((sum, counts) => sum + (counts[i] ?? 0), 0) : 0,
+          )
+        }
+      },
+    )
   },
 })
 
 const PUBSUB: SubcommandTable = {
-  channels: listed('channels'),
-  shardchannels: listed('shardChannels'),
+  channels: listed('channels', -2, (names, reply) => reply.texts(names)),
+  shardchannels: listed('shardChannels', -2, (names, reply) => reply.texts(names)),
   numsub: counted('channels'),
   shardnumsub: counted('shardChannels'),
-  numpat: { arity: 2, serve: (session, _, reply) => reply.integer(heardBy(session, 'patterns').length) },
+  numpat: listed('patterns', 2, (names, reply) => reply.integer(names.length)),
 }
 
 /**
@@ -196,6 +249,6 @@ export const PUB_SUB_COMMANDS: readonly SessionCommand[] = [
     ...commandWithSubcommands('pubsub', PUBSUB),
     flags: ['pubsub', 'loading', 'stale'],
     group: 'pubsub',
-    summary: 'Shows the subscriptions at this server.',
+    summary: 'Shows the subscriptions.',
   },
 ]

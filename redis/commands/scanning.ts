@@ -1,6 +1,7 @@
 /**
  * Commands on the whole keyspace, such as KEYS and SCAN. keyspace.ts decides which keys a connection sees.
  */
+
 import type { RawChainScanItem } from '../../client/scan.ts'
 import { sleep } from '../../client/sleep.ts'
 import { decodeCollectionRoot } from '../../protocol/collections.ts'
@@ -33,16 +34,17 @@ import {
   type ScanCursorTable,
   type ScanPosition,
 } from '../keys/scan-cursors.ts'
+import { readScanCursor, readScanOptions } from '../keys/scan-options.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
+import { parseInt64OrNull } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { callStoreAsPromise } from '../routing/client-adapter.ts'
+import { countKeysInScript, listKeysInScript, scanInScript } from './script-listings.ts'
 
 const DELETE_KEYS = 500
 const DELETE_RETRY_MS = 50
-const COUNT = 10
 /**
  * The page size when searching for the key at which a SCAN continues. It is small, because that key is nearly
  * always close to the last position that this server remembers.
@@ -83,27 +85,6 @@ async function keys(session: RedisSession, args: RespRequestArguments): Promise<
     reply.array(count)
     if (count > 0) reply.relay(found.written)
   }
-}
-
-interface ScanOptions {
-  readonly pattern: string | null
-  readonly count: number
-  readonly type: string | null
-}
-
-function scanOptions(args: RespRequestArguments): ScanOptions {
-  let [pattern, count, type]: [string | null, number, string | null] = [null, COUNT, null]
-  for (let i = 2; i < args.count; i += 2) {
-    const option = args.upper(i)
-    if (i + 1 >= args.count) throwSyntaxError()
-    if (option === 'COUNT') {
-      count = parseIntegerArgument(args, i + 1)
-      if (count < 1) throwSyntaxError()
-    } else if (option === 'MATCH') pattern = readGlobPatternArgument(args, i + 1)
-    else if (option === 'TYPE') type = args.lower(i + 1)
-    else throwSyntaxError()
-  }
-  return { pattern, count, type }
 }
 
 /**
@@ -163,9 +144,8 @@ async function positionOf(
 async function scan(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
   const { listener, principal } = session
   if (principal === null) return sayPage('0', [])
-  const cursor = args.text(1)
-  if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new ReplyError('ERR invalid cursor')
-  const { pattern, count, type } = scanOptions(args)
+  const cursor = readScanCursor(args)
+  const { pattern, count, type } = readScanOptions(args)
   const cursors = listener.cursorsOf(principal)
   const position = await positionOf(session, cursor, cursors)
   const shown: string[] = []
@@ -280,8 +260,22 @@ const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as
 const FLUSH = { flags: ['write'], group: 'server', arity: -1, isQueued: () => false } as const
 
 export const SCAN_COMMANDS: readonly SessionCommand[] = [
-  { ...SCAN, name: 'keys', arity: 2, summary: 'Finds the keys that match a pattern.', serve: keys },
-  { ...SCAN, name: 'scan', arity: -2, summary: 'Reads the next keys of a scan.', serve: scan },
+  {
+    ...SCAN,
+    name: 'keys',
+    arity: 2,
+    summary: 'Finds the keys that match a pattern.',
+    serve: keys,
+    run: listKeysInScript,
+  },
+  {
+    ...SCAN,
+    name: 'scan',
+    arity: -2,
+    summary: 'Reads the next keys of a scan.',
+    serve: scan,
+    run: scanInScript,
+  },
   { ...SCAN, name: 'randomkey', arity: 1, summary: 'Picks any key.', serve: randomKey },
   {
     name: 'dbsize',
@@ -293,6 +287,7 @@ export const SCAN_COMMANDS: readonly SessionCommand[] = [
     isQueued: ({ proxies }) => !proxies,
     serve: (session, _, reply, mayWait) =>
       mayWait ? countKeys(session) : countInTransaction(session, reply),
+    run: countKeysInScript,
   },
   { ...FLUSH, name: 'flushall', summary: 'Deletes every key.', serve: flush },
   { ...FLUSH, name: 'flushdb', summary: 'Deletes every key of a database.', serve: flush },

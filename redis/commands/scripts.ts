@@ -14,10 +14,12 @@ import {
 } from '../command.ts'
 import type { SessionCommand } from '../connection/session.ts'
 import { parseScriptFlags } from '../lua/shebang.ts'
-import { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
+import { askOthersIfPossible, runTaskHere, serveEverywhere } from '../peers/everywhere.ts'
+import { FLUSH_SCRIPTS, HAS_SCRIPTS, KEEP_SCRIPT, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { runCommandInProgram } from '../programs/run-command.ts'
 import type { ScriptCacheAndInterpreter } from '../programs/script-cache.ts'
+import { ERR_TOO_MUCH_LUA, WorkMeter } from '../programs/work-meter.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
@@ -92,7 +94,7 @@ function run(
   }
   const words = args.texts(3)
   const script = { source, keys: words.slice(0, given.length), args: words.slice(given.length), isAllowed }
-  scripts.interpreter.run(script, call, reply, space.scriptTime)
+  scripts.interpreter.run(script, call, reply, space.luaMeter)
 }
 
 /**
@@ -167,27 +169,35 @@ const SCRIPT: SubcommandTable = {
   load: {
     arity: 3,
     serve: ({ listener, principal, multi }, args, reply) => {
-      const { scripts, ports } = listener.host
-      const source = args.text(2)
-      scripts.interpreter.load(source, multi.loadTime ?? new ScriptCpuTimeBudget(ports.scriptTimer))
-      reply.text(scripts.keep(source, principal === null ? '' : sessionOwnerName(principal)))
+      const { host } = listener
+      const input = { source: args.text(2), owner: principal === null ? '' : sessionOwnerName(principal) }
+      host.scripts.interpreter.load(input.source, multi.meter ?? new WorkMeter(host, ERR_TOO_MUCH_LUA))
+      reply.text(host.scripts.keep(input.source, input.owner))
+      if (listener.proxies) listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
     },
   },
   exists: {
     arity: -3,
-    serve: ({ listener }, args, reply) => {
-      reply.array(args.count - 2)
-      for (let i = 2; i < args.count; i++)
-        reply.integer(listener.host.scripts.sourceOf(args.lower(i)) === undefined ? 0 : 1)
+    serve: (session, args, reply, mayWait) => {
+      const { listener } = session
+      const hashes = args.texts(2).map((hash) => hash.toLowerCase())
+      const show = (others: boolean[][]) => (to: ReplyWriter) => {
+        const lists = [runTaskHere(listener, HAS_SCRIPTS, hashes, session), ...others]
+        to.array(hashes.length)
+        for (const i of hashes.keys()) to.integer(lists.some((has) => has[i]) ? 1 : 0)
+      }
+      if (!mayWait || !hashes.some((hash) => mayFindScriptElsewhere(listener, hash))) return show([])(reply)
+      return askOthersIfPossible(listener, HAS_SCRIPTS, hashes).then(show)
     },
   },
   flush: {
     arity: -2,
-    serve: ({ listener }, args, reply) => {
+    serve: (session, args, reply, mayWait) => {
       if (args.count > 3 || (args.count === 3 && !/^(a?sync)$/i.test(args.text(2))))
         throw new ReplyError('ERR SCRIPT FLUSH only support SYNC|ASYNC option')
-      listener.host.scripts.forgetAll()
-      reply.ok()
+      return serveEverywhere(session, { task: FLUSH_SCRIPTS, input: null, mayWait }, reply, (_, to) =>
+        to.ok(),
+      )
     },
   },
   kill: alwaysFailingSubcommand(2, 'NOTBUSY No scripts in execution right now.'),

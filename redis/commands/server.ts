@@ -6,6 +6,7 @@ import {
 } from '../connection/session.ts'
 import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
 import { REDIS_VERSION } from '../listener/settings.ts'
+import { type ListenerTask, serveEverywhere } from '../peers/everywhere.ts'
 import { normalizeKeyspaceEventFlags } from '../pubsub/keyspace-events.ts'
 import { parseFloatOrNaN } from '../resp/numbers.ts'
 import { ReplyError } from '../resp/reply-error.ts'
@@ -33,6 +34,14 @@ const NO_EVENT_CLASS =
 const NO_EVENTS =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - there are no keyspace events with this --replication"
 
+export const SET_EVENT_CLASSES: ListenerTask<string, void> = {
+  name: 'set-event-classes',
+  changes: true,
+  run({ events }, classes) {
+    events.classes = classes
+  },
+}
+
 const CONFIG: SubcommandTable = {
   get: {
     arity: -3,
@@ -46,9 +55,10 @@ const CONFIG: SubcommandTable = {
   },
   set: {
     arity: -4,
-    serve: ({ listener }, args, reply) => {
+    serve: (session, args, reply, mayWait) => {
+      const { listener } = session
       const { settings } = listener
-      let { classes } = listener.events
+      let classes: string | null = null
       for (let i = 2; i < args.count; i += 2) {
         const name = args.lower(i)
         const value = settings.get(name)
@@ -66,8 +76,10 @@ const CONFIG: SubcommandTable = {
             `ERR CONFIG SET failed (possibly related to argument '${name}') - can't set immutable config`,
           )
       }
-      listener.events.classes = classes
-      reply.ok()
+      if (classes === null) return reply.ok()
+      return serveEverywhere(session, { task: SET_EVENT_CLASSES, input: classes, mayWait }, reply, (_, to) =>
+        to.ok(),
+      )
     },
   },
   resetstat: {

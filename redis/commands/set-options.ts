@@ -82,6 +82,7 @@ export function parseExpiryArgument(
   { wallMs, name }: { readonly wallMs: number; readonly name: string },
 ): Exclude<Expiry, { type: 'keep' }> {
   const ms = parseInt64Argument(args, index) * BigInt(unitMs)
+  clampExpiryTime(ms, name) // the time alone must fit, too
   const at = clampExpiryTime(ms + BigInt(relative ? Math.floor(wallMs) : 0), name)
   if (relative && ms > 0n) return { type: 'span', ms: asMillis(Math.min(Number(ms), MILLIS_MAX)) }
   return { type: 'set', atWallMs: asMillis(relative ? 1 : Math.max(1, at)) }

@@ -76,8 +76,7 @@ const move: KeyspaceCommandHandler = (space, args, reply) => {
   if (isThere && from !== to) {
     source.delete(name)
     source.close()
-    target.set(name, EMPTY_MEMBER_VALUE)
-    target.close()
+    if (target.get(name) === null && target.set(name, EMPTY_MEMBER_VALUE)) target.close()
   }
   reply.integer(isThere ? 1 : 0)
 }

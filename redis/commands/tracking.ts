@@ -1,7 +1,7 @@
 /** The subcommands of CLIENT for client-side caching. */
 
 import type { ClientTrackingOptions } from '../connection/client-state.ts'
-import type { RedisSession, SessionCommandHandler } from '../connection/session.ts'
+import type { RedisListenerServices, RedisSession, SessionCommandHandler } from '../connection/session.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -11,6 +11,10 @@ import type { SubcommandTable } from './subcommands.ts'
 /** The maximum number of prefixes of one connection. Each new prefix is compared with all others. */
 const PREFIXES_MAX = 1000
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
+
+const AT_THIS_NODE = ' at this node; open both connections at the same node, or use RESP3 without REDIRECT'
+const isOneOfSeveral = ({ proxies, store }: RedisListenerServices): boolean =>
+  proxies && store.peers.list().length > 0
 
 /** Reads the options of CLIENT TRACKING ON. @throws {ReplyError} they exclude each other. */
 function modeOf(session: RedisSession, args: RespRequestArguments): ClientTrackingOptions {
@@ -24,7 +28,9 @@ function modeOf(session: RedisSession, args: RespRequestArguments): ClientTracki
       redirect = parseIntegerArgument(args, i + 1)
       const { principal, listener } = session
       if (![...listener.sessions].some((other) => other.id === redirect && other.principal === principal))
-        throw new ReplyError('ERR The client ID you want redirect to does not exist')
+        throw new ReplyError(
+          `ERR The client ID you want redirect to does not exist${isOneOfSeveral(listener) ? AT_THIS_NODE : ''}`,
+        )
       i++
     } else if (option === 'PREFIX' && value !== null) {
       prefixes.push(value)
@@ -118,7 +124,7 @@ const setCaching: SessionCommandHandler = (session, args, reply) => {
 export const invalidationRedirectClientId = ({ tracking }: RedisSession): number =>
   tracking === null ? -1 : (tracking.redirect ?? 0)
 
-function flagsOf({ tracking, caching }: RedisSession): string[] {
+function flagsOf({ tracking, caching, isRedirectBroken }: RedisSession): string[] {
   if (tracking === null) return ['off']
   const { broadcast, opt, noLoop } = tracking
   return [
@@ -127,6 +133,7 @@ function flagsOf({ tracking, caching }: RedisSession): string[] {
     ...(opt === null ? [] : [`opt${opt}`]),
     ...(caching === null ? [] : [`caching-${caching}`]),
     ...(noLoop ? ['noloop'] : []),
+    ...(isRedirectBroken ? ['broken_redirect'] : []),
   ]
 }
 

@@ -1,5 +1,6 @@
 import { asSeq, type Key } from '../../protocol/ids.ts'
 import { COMMAND_KEY_BYTES_MAX, totalKeyCostBytes } from '../../protocol/limits.ts'
+import type { WatchedVersion } from '../../protocol/programs.ts'
 import { findPermissionRefusal } from '../access/permissions.ts'
 import {
   extractCommandKeys,
@@ -11,36 +12,42 @@ import {
   type RedisRequest,
   readKeyArguments,
 } from '../command.ts'
-import type { ExecutedBatchResult, RedisSession, SessionCommand } from '../connection/session.ts'
+import type {
+  DeferredReply,
+  ExecutedBatchResult,
+  RedisSession,
+  SessionCommand,
+  SessionCommandHandler,
+} from '../connection/session.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
-import { TimeSliceClock } from '../programs/time-slice-clock.ts'
+import { WORK_UNITS_MAX, WorkMeter } from '../programs/work-meter.ts'
 import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
+import { needsChangeFeed } from './pub-sub.ts'
 
-const TOO_LONG = 'ERR this transaction has taken too long; this command was not carried out'
+const TOO_LONG = `ERR the commands of this transaction that are not on keys have reached the limit of ${WORK_UNITS_MAX} units of work; this one was not carried out. Send it outside MULTI`
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
 /**
- * Reads the version of each key for WATCH, or 0 for an absent key. Only the function `watch` sees this reply;
- * it is not sent to the client.
+ * Reads the version of each key for WATCH, or 0 for an absent key. They are followed by the commit point and
+ * the last slot move, if the replica remembers deletions. This reply is not sent to the client.
  */
-const readVersions: KeyspaceCommandHandler = (space, args, reply) =>
-  reply.simple(
-    readKeyArguments(args, 1)
-      .map((key) => space.item(key)?.version ?? 0)
-      .join(' '),
-  )
+const readVersions: KeyspaceCommandHandler = (space, args, reply) => {
+  const versions = readKeyArguments(args, 1).map((key) => space.item(key)?.version ?? 0)
+  const { absentKeys } = space
+  reply.simple(`${versions.join(' ')}${absentKeys === null ? '' : `,${space.seq},${absentKeys.lastMove}`}`)
+}
 
-/** Returns the versions that `readVersions`, the first request of `done`, has read. It writes no reply. */
-function versionsIn(done: ExecutedBatchResult, reply: ReplyWriter): number[] {
+/** Returns what `readVersions`, the first request of `done`, has read. It writes no reply. */
+function versionsIn(done: ExecutedBatchResult, reply: ReplyWriter): WatchedVersion[] {
   const begun = reply.length
   done.show(0, reply)
-  const text = reply.written.toString('latin1', begun + 1)
+  const [versions = '', at, lastMove] = reply.written.toString('latin1', begun + 1).split(',')
   reply.rewind(begun)
-  return text.split(' ').map(Number)
+  const absent = at === undefined ? null : { version: Number(at), lastMove: Number(lastMove) }
+  return versions.split(' ').map((version) => (Number(version) === 0 ? absent : asSeq(Number(version))))
 }
 
 function watch(session: RedisSession, args: RespRequestArguments): void {
@@ -53,7 +60,7 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
     throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
   const show = (done: ExecutedBatchResult, reply: ReplyWriter) => {
     const versions = versionsIn(done, reply)
-    for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ? asSeq(versions[i]) : null)
+    for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ?? null)
     reply.ok()
   }
   session.pipeline.addTransaction({
@@ -64,7 +71,7 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
   })
 }
 
-/** Returns the keys of a read that are watched, and were absent at their WATCH. */
+/** Returns the keys of a read that were absent at their WATCH, at a replica that remembers no deletions. */
 export const watchedKeysThatWereAbsent = (
   { multi }: RedisSession,
   command: RedisCommand,
@@ -75,8 +82,8 @@ export const watchedKeysThatWereAbsent = (
     : extractCommandKeys(command, args).filter((key) => multi.watched.get(key) === null)
 
 /**
- * Runs a read together with a check of whether its `absent` keys exist by now. An absent key has no version,
- * so EXEC alone would miss this:
+ * Runs a read together with a check of whether its `absent` keys exist by now. With Raft, the replicas remember
+ * no deletions, so EXEC alone would miss this:
  * 1. The client watches x, which is absent.
  * 2. Another client creates x, and our client reads it.
  * 3. x is deleted. EXEC finds x absent again, although the transaction rests on the value that was read.
@@ -94,10 +101,19 @@ export function submitReadWithAbsentKeyCheck(
     isTracked: isNextReadCachedByClient(session),
     show: (done, reply) => {
       const versions = versionsIn(done, reply)
-      for (const [i, key] of absent.entries()) if (versions[i]) session.multi.noteChange(key)
+      for (const [i, key] of absent.entries())
+        if (typeof versions[i] === 'number') session.multi.noteChange(key)
       done.show(1, reply)
     },
   })
+}
+
+/** A transaction that subscribes to keyspace events first waits for the change feed, as SUBSCRIBE does. */
+const execOnceFed: SessionCommandHandler = (session) => {
+  const { multi, listener } = session
+  const begun = multi.calls.some(needsChangeFeed) ? listener.changes.untilBegun() : null
+  if (begun === null) return exec(session)
+  return begun.then((): DeferredReply => () => exec(session))
 }
 
 function exec(session: RedisSession): void {
@@ -135,22 +151,31 @@ function showAll(
 ): void {
   reply.array(calls.length)
   const begun = reply.length
-  session.multi.loadTime = new ScriptCpuTimeBudget(session.listener.ports.scriptTimer)
-  const clock = new TimeSliceClock(session.listener.ports)
+  const meter = new WorkMeter(session.listener.host, TOO_LONG)
+  session.multi.meter = meter
   let shown = 0
   for (const { command, args } of calls)
     session.listener.answer(reply, () => {
-      if (command.serve === undefined) done.show(shown++, reply)
-      else if (reply.length - begun > REDIS_LISTENER_LIMITS.outputBytesMax)
+      if (command.serve === undefined) return done.show(shown++, reply)
+      if (reply.length - begun > REDIS_LISTENER_LIMITS.outputBytesMax)
         throw new ReplyError(
           `ERR the replies of a transaction have at most ${REDIS_LISTENER_LIMITS.outputBytesMax} bytes`,
         )
-      else if (clock.isOver) throw new ReplyError(TOO_LONG)
-      else command.serve(session, args, reply, false)
+      meter.spend(
+        (command.flags.includes('fast') && command.name !== 'client' ? 1 : COST_OF_SLOW_COMMAND) +
+          args.count / 4,
+      )
+      const before = reply.length
+      command.serve(session, args, reply, false)
+      meter.units += (reply.length - before) / REPLY_BYTES_PER_UNIT // the next command is refused, not this one
     })
-  session.multi.loadTime = null
+  meter.rest()
+  session.multi.meter = null
   session.caching = null
 }
+
+/** The units of work for a command such as INFO, and the bytes of its reply that count as one more. */
+const [COST_OF_SLOW_COMMAND, REPLY_BYTES_PER_UNIT] = [100, 32]
 
 /** Checks permissions once more, because they may have changed. @throws {ReplyError} one is missing. */
 function refuseWhatHasChanged({ principal }: RedisSession, calls: readonly RedisRequest[]): void {
@@ -205,7 +230,7 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     arity: 1,
     flags: ['noscript', 'loading', 'stale'],
     summary: 'Carries a transaction out.',
-    serve: exec,
+    serve: execOnceFed,
   },
   {
     ...BASE,

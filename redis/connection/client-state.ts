@@ -38,6 +38,8 @@ export abstract class RedisClientState {
   readOnly = false
   /** The options of CLIENT TRACKING, or null if tracking is off. */
   tracking: ClientTrackingOptions | null = null
+  /** True if an invalidation was lost, because the connection that it was redirected to had closed. */
+  isRedirectBroken = false
   /**
    * The argument of the last CLIENT CACHING command. It decides whether the keys that the next command reads
    * are tracked for client-side caching.
@@ -48,6 +50,8 @@ export abstract class RedisClientState {
     patterns: new Set(),
     shardChannels: new Set(),
   }
+  /** The client's address and port. */
+  abstract readonly remote: string
   abstract principal: Principal | null
   abstract readonly closed: boolean
   /**

@@ -14,6 +14,7 @@ import { databaseKeyPrefix } from '../keys/databases.ts'
 import type { ClientSocket } from '../listener/ports.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-clients.ts'
+import { fetchScript, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
 import { lookUpCommand } from '../registry.ts'
 import { ReplyError, RespProtocolError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
@@ -33,6 +34,8 @@ import { checkCommandAllowedWhileSubscribed } from './session.ts'
 const QUIT_GRACE_MS = 500
 /** While reads are gathered into a batch, the time slice is checked after this many bytes of them. */
 const UNCHECKED_BYTES = 4096
+/** Reading a request counts as one unit of work for this many arguments, or bytes. */
+const [ARGUMENTS_PER_UNIT, BYTES_PER_UNIT] = [4, 1024]
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
@@ -72,6 +75,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #answer: DeferredReply | null = null
   /** The next request, while it waits for earlier requests to finish. */
   #held: RespRequestArguments | null = null
+  #hasAskedForScript = false
   #broken: string | null = null
   /** Whether the client has closed its sending side. */
   #hasSentAll = false
@@ -280,7 +284,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * @returns false if that request has not finished yet.
    */
   #skip(reply: ReplyWriter): boolean {
-    if (this.#replies !== 'all-but-next') return true
+    if (this.#replies !== 'all-but-next' || this.#held !== null) return true
     this.pipeline.close()
     if (this.pipeline.hasMore) return true
     if (!this.#isIdle) return false
@@ -354,11 +358,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    */
   #take(args: RespRequestArguments, reply: ReplyWriter): boolean {
     let admitted: RedisCommand | null = null
+    this.listener.host.onWork(args.count / ARGUMENTS_PER_UNIT + args.byteLength / BYTES_PER_UNIT)
     try {
       const command = lookUpCommand(args)
       this.listener.admit(this, command, args)
       checkCommandAllowedWhileSubscribed(this, command, args)
       admitted = command
+      if (command.complete !== undefined && this.#waitsForScript(args)) return false
       if (this.multi.isOpen && !MultiExecState.isAtOnce(command))
         return this.#isIdle && this.#queue(command, args, reply)
       const done =
@@ -384,12 +390,24 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     }
   }
 
+  /** Lets an EVALSHA wait, once, while this proxy asks the other servers for its script. */
+  #waitsForScript(args: RespRequestArguments): boolean {
+    if (this.#hasAskedForScript || !this.listener.proxies) return false
+    const hash = args.lower(1)
+    if (!mayFindScriptElsewhere(this.listener, hash)) return false
+    if (!this.#isIdle) return true
+    this.#hasAskedForScript = true
+    this.#start(fetchScript(this.listener, hash).then(() => () => {}))
+    return true
+  }
+
   /**
    * Counts a request in the statistics, and clears the choice made with CLIENT CACHING. That choice applies
    * only to the next command other than CLIENT, or to the whole next transaction.
    */
   #taken(isClient: boolean): true {
     this.listener.statistics.commands++
+    this.#hasAskedForScript = false
     if (!isClient && !this.multi.isOpen) this.caching = null
     return true
   }
@@ -428,7 +446,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     // A client that has switched replies off still gets push messages, which include subscription
     // confirmations.
     if (this.#isSilent && name.endsWith('subscribe')) {
-      this.say((message) => serve(this, args, message, false))
+      this.say((message) => {
+        const task = serve(this, args.keep(), message, true)
+        if (task instanceof Promise) this.#start(task.then((answer) => () => this.say(answer)))
+      })
       return true
     }
     const begun = reply.length
@@ -506,6 +527,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     const reply = new ReplyWriter(256)
     reply.protocol = this.protocol
     write(reply)
+    if (reply.length === 0) return
     this.#socket.write(reply.written)
     if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
     else if (this.#socket.writableLength > 0) this.listener.unread.look(this)

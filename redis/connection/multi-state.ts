@@ -1,9 +1,11 @@
 /** The commands that a connection has queued since MULTI, and the keys that it watches. */
-import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
+
+import { asSeq, type Key } from '../../protocol/ids.ts'
 import { totalKeyCostBytes } from '../../protocol/limits.ts'
+import type { WatchedVersion } from '../../protocol/programs.ts'
 import type { RedisCommand, RedisRequest } from '../command.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import type { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
+import type { WorkMeter } from '../programs/work-meter.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
@@ -18,14 +20,14 @@ const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
 
 export class MultiExecState<Known extends RedisCommand> {
   isOpen = false
-  /** The time budget that all SCRIPT LOAD commands of the current EXEC share. Null outside EXEC. */
-  loadTime: ScriptCpuTimeBudget | null = null
+  /** Counts the work of the commands that the listener itself runs for EXEC. Null outside EXEC. */
+  meter: WorkMeter | null = null
   /** True if a command could not be queued. EXEC then fails. */
   isSpoilt = false
   calls: RedisRequest<Known>[] = []
   bytes = 0
   #argumentCount = 0
-  readonly watched = new Map<Key, Seq | null>()
+  readonly watched = new Map<Key, WatchedVersion>()
   watchedBytes = 0
 
   static isAtOnce(command: RedisCommand): boolean {
@@ -64,7 +66,7 @@ export class MultiExecState<Known extends RedisCommand> {
   }
 
   /** A key that is watched already keeps its first version. */
-  watch(key: Key, version: Seq | null): void {
+  watch(key: Key, version: WatchedVersion): void {
     if (this.watched.has(key)) return
     this.watched.set(key, version)
     this.watchedBytes += totalKeyCostBytes([key])

@@ -5,6 +5,7 @@
  * Requests are executed in order, but share the chain's round trips. Consecutive reads form one batch, and so
  * see one snapshot. Consecutive writes are in flight together, and small reads may be between them.
  */
+
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
 import { ERRORS } from '../../protocol/errors.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
@@ -22,11 +23,12 @@ import {
   storeResultToBatchOutcome,
 } from '../programs/store-operations.ts'
 import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
-import { ERR_REQUEST_TOO_COSTLY, ReplyError } from '../resp/reply-error.ts'
+import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { OrderedWriteQueue } from '../routing/redis-store.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
+import { withAdvice } from './refusal-advice.ts'
 import { type ConnectionInputOffsets, PipelinedWriteOrderGuard } from './refused-writes.ts'
 import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
 import { failureToRedisError } from './store-errors.ts'
@@ -52,24 +54,9 @@ interface Batch extends GrowingWork {
   held: ReplyMemoryReservation | null
   /** The error replies for the refused requests that directly follow this batch. */
   refusals: string[] | null
-  /**
-   * Counts how often this read was sent again. A read of a large collection can pause and return unfinished
-   * (long-reads.ts).
-   */
-  tries: number
 }
 
 const REFUSALS_IN_ROW_MAX = 16
-/**
- * A read of a large collection is sent again each time that it pauses, and fails after this many tries. The
- * limit is high, because a proxy may spread its tries over all replicas.
- */
-const TRIES_MAX = 48
-/**
- * If a collection changes during a long read of it, the read must restart. That counts as this many tries
- * toward `TRIES_MAX`.
- */
-const TRIES_PER_CHANGE = 12
 
 export class CommandPipeline {
   readonly #session: RedisSession
@@ -196,7 +183,6 @@ export class CommandPipeline {
     if (first === undefined) return true
     if (!first.isSent) this.#send(first)
     if (first.outcome === null) return first.isAtHead && first.transaction === null
-    if (isUnfinished(first, first.outcome)) return this.#tryAgain(first)
     if (maySucceedApart(first, first.outcome)) {
       first.held?.end()
       const { requests, chain, isTracked } = first
@@ -215,21 +201,9 @@ export class CommandPipeline {
     return true
   }
 
-  /**
-   * Prepares to resend a read of a large collection that came back unfinished (long-reads.ts). After too many
-   * tries, the read is refused instead.
-   */
-  #tryAgain(batch: Batch): true {
-    batch.held?.end()
-    batch.held = null
-    batch.tries += batch.outcome?.type === 'changed' ? TRIES_PER_CHANGE : 1
-    batch.isSent = batch.tries >= TRIES_MAX
-    batch.outcome = batch.isSent ? { type: 'refused', reason: ERR_REQUEST_TOO_COSTLY } : null
-    return true
-  }
-
   /** @throws {ReplyError} another server has the keys, or the request must not overtake a refused write. */
   #route(command: Pick<RedisCommand, 'flags'>, keys: readonly Key[]): RedisChainRoute {
+    this.#listener.host.onWork(keys.length)
     this.#refused.check(keys)
     try {
       return this.#listener.routeFor(this.#session, command, keys)
@@ -320,6 +294,7 @@ export class CommandPipeline {
     const { store, writesOnWay, heldReplies } = this.#listener
     const chain = batch.chain as ChainId
     batch.isSent = true
+    this.#listener.host.onWork(batch.keys.length)
     if (batch.isAtHead) {
       const command = batchToStoreWriteCommand(batch, session)
       const user = session.principal
@@ -374,7 +349,7 @@ export class CommandPipeline {
     const listener = this.#listener
     const { requests, transaction } = batch
     const begun = reply.length
-    if (outcome.type === 'refused') listener.refuse(reply, outcome.reason)
+    if (outcome.type === 'refused') listener.refuse(reply, withAdvice(outcome.reason, requests))
     else if (outcome.type === 'failure')
       for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
         this.#showFailure(batch, keys[0] ?? null, outcome, reply)
@@ -395,7 +370,7 @@ export class CommandPipeline {
   #showFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
     const text = failureToRedisError(failure, key, this.#listener.topology)
     if (key !== null && requests.some(({ command }) => isWriteCommand(command))) this.#refused.note(text, key)
-    this.#listener.refuse(reply, text)
+    this.#listener.refuse(reply, withAdvice(text, requests))
   }
 
   #showOne({ requests }: Batch, index: number, done: ExecutedBatchResult, reply: ReplyWriter): void {
@@ -438,7 +413,6 @@ function batchOf(
     outcome: null,
     held: null,
     refusals: null,
-    tries: 0,
   }
 }
 
@@ -447,9 +421,6 @@ function restOf({ requests: all, chain, isTracked }: Batch, answered: number): B
   const requests = all.slice(answered)
   return batchOf({ requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked }, chain)
 }
-
-const isUnfinished = ({ transaction }: Batch, outcome: BatchOutcome): boolean =>
-  transaction === null && (outcome.type === 'changed' || (outcome.type === 'done' && outcome.count === 0))
 
 /**
  * True if a failed batch of reads should be retried as separate reads. The batch may have failed only because

@@ -13,6 +13,8 @@ import type { RedisListenerRuntime } from '../listener/ports.ts'
 import type { PendingReplyMemory } from '../listener/reply-memory.ts'
 import type { RedisConfigValues } from '../listener/settings.ts'
 import type { RedisInfoCounters } from '../listener/statistics.ts'
+import type { PeerRequests } from '../peers/peer-requests.ts'
+import type { Sentinel } from '../peers/sentinel.ts'
 import type { SharedProgramServices } from '../programs/program-host.ts'
 import type { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
 import type { PubSubBroker } from '../pubsub/channels.ts'
@@ -84,7 +86,6 @@ export interface RedisTransaction {
 
 export interface RedisSession extends RedisClientState {
   readonly id: number
-  readonly remote: string
   readonly isEncrypted: boolean
   readonly local: string
   readonly openedMs: number
@@ -132,6 +133,8 @@ export interface RedisListenerServices {
   cursorsOf(principal: Principal): ScanCursorTable
   readonly commands: ReadonlyMap<string, SessionCommand>
   readonly channels: PubSubBroker
+  readonly peerRequests: PeerRequests
+  readonly sentinel: Sentinel
   readonly heldReplies: PendingReplyMemory
   readonly writesOnWay: InFlightWriteCounter
   readonly events: { classes: string }

@@ -4,7 +4,7 @@
  */
 
 import { type Principal, sessionOwnerName } from '../../protocol/access.ts'
-import type { Key } from '../../protocol/ids.ts'
+import type { Key, ServerId } from '../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { UserQuotas } from '../../transport/user-quotas.ts'
@@ -14,12 +14,16 @@ import { isWriteCommand, type RedisCommand } from '../command.ts'
 import { RedisClientConnection, type RedisConnectionServices } from '../connection/connection.ts'
 import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
 import { ScanCursorTable } from '../keys/scan-cursors.ts'
+import { runTaskHere } from '../peers/everywhere.ts'
+import { decodeListenerMessage } from '../peers/messages.ts'
+import { PeerRequests } from '../peers/peer-requests.ts'
+import { Sentinel } from '../peers/sentinel.ts'
 import type { SharedProgramServices } from '../programs/program-host.ts'
 import { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
 import { PubSubBroker } from '../pubsub/channels.ts'
 import { KeyspaceEventPublisher } from '../pubsub/keyspace-events.ts'
 import { ClientCacheTracking } from '../pubsub/tracking.ts'
-import { REDIS_COMMANDS_BY_NAME } from '../registry.ts'
+import { LISTENER_TASKS, REDIS_COMMANDS_BY_NAME } from '../registry.ts'
 import { ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
@@ -90,6 +94,8 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly #isOpen: boolean
   readonly #cursors = new WeakMap<Principal, ScanCursorTable>()
   readonly channels: PubSubBroker
+  readonly peerRequests: PeerRequests
+  readonly sentinel: Sentinel
   readonly changes: KeyChangeFeedFollower
   readonly events: KeyspaceEventPublisher
   readonly tracking: ClientCacheTracking
@@ -101,7 +107,8 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly #owners = new Map<RedisClientConnection, string>()
   readonly #options: RedisListenerCoreOptions
   readonly #connections = new Map<number, RedisClientConnection>()
-  #nextId = 1
+  /** The ids of clients count up from a random number, so that no two servers give out the same one. */
+  #nextId: number
   /** Becomes true once this server knows which server has each hash slot. It never becomes false again. */
   #knowsCluster = false
 
@@ -122,7 +129,13 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.store = options.store
     this.topology = new RedisClusterTopology(options.store)
     this.access = options.access ?? UNRESTRICTED_AUTHENTICATOR
-    this.channels = new PubSubBroker((payload) => options.store.tellOthers(payload), options.store.scheduler)
+    const { store } = options
+    this.#nextId = this.#randomStart()
+    this.channels = new PubSubBroker(store, this.ports, this.#randomStart())
+    this.peerRequests = new PeerRequests(store, this.#randomStart(), (name, input) =>
+      this.#runTask(name, input),
+    )
+    this.sentinel = new Sentinel(store, this.channels)
     this.proxies = options.proxies ?? false
     this.changes = new KeyChangeFeedFollower(this)
     this.events = new KeyspaceEventPublisher(this)
@@ -132,7 +145,10 @@ export class RedisListenerCore implements RedisConnectionServices {
       bytesMax: options.trackedBytesMax ?? REDIS_LISTENER_LIMITS.trackedBytesMax,
     })
     this.changes.listeners.push(this.events, this.tracking)
-    options.store.onTold = (payload) => this.channels.onTold(payload)
+    store.peers.listen({
+      onTold: (payload, from) => this.#onTold(payload, from),
+      onTick: (ms) => this.#onTick(ms),
+    })
     options.store.onCutOff = () => {
       for (const connection of this.#connections.values()) connection.endAfterReplies()
     }
@@ -141,6 +157,37 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.version = options.version
     this.onProtocolError = options.onProtocolError
     this.onBug = options.onBug
+  }
+
+  /** Returns a number below 2^52. Counting up from two of them, a million steps meet with a chance of 1 in 2 billion. */
+  #randomStart(): number {
+    return 1 + Number(Buffer.from(this.ports.randomBytes(8)).readBigUInt64BE() >> 12n)
+  }
+
+  #onTold(payload: Uint8Array, from: ServerId): void {
+    const message = decodeListenerMessage(payload)
+    if (message === null) this.channels.onTold(payload)
+    else if (message.type === 'counts') this.channels.remote.onCounts(from, message)
+    else if (message.type === 'request') this.peerRequests.onRequest(from, message)
+    else this.peerRequests.onAnswer(from, message)
+  }
+
+  #onTick(stepMs: number): void {
+    this.channels.onTick(stepMs)
+    this.peerRequests.onTick(stepMs)
+    if (this.proxies) this.sentinel.onTick()
+  }
+
+  /** Carries out a task for the listener of another server. @throws {ReplyError} it has failed. */
+  #runTask(name: string, input: unknown): unknown {
+    const task = LISTENER_TASKS.get(name)
+    if (task === undefined)
+      throw new ReplyError(`ERR ${this.store.id} runs a version that lacks this command`)
+    try {
+      return runTaskHere(this, task, input, null)
+    } catch (error) {
+      throw this.host.errorFor(error)
+    }
   }
 
   get settings(): RedisConfigValues {
@@ -207,7 +254,9 @@ export class RedisListenerCore implements RedisConnectionServices {
     const { principal } = connection
     const { cutOff } = this.store
     if (cutOff !== null && principal !== null && !command.flags.includes('no_auth')) {
-      connection.endAfterReplies()
+      // redis-py asks the next sentinel if a connection breaks, but not after an error.
+      if (command.name === 'sentinel') connection.kill()
+      else connection.endAfterReplies()
       throw new ReplyError(`CLUSTERDOWN ${cutOff}; ask another server`)
     }
     if (principal !== null && this.#isOpen) return

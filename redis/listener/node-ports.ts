@@ -2,8 +2,6 @@ import { randomBytes } from 'node:crypto'
 import { getHeapStatistics } from 'node:v8'
 import { residentBytes } from '../../runtime/resident-bytes.ts'
 import { nodeEventLoop } from '../../transport/node-timers.ts'
-import { nodeScriptTimer } from '../lua/node-script-timer.ts'
-import { threadCpuTimeMs } from '../lua/thread-time.ts'
 import type { ProcessInfo, RedisListenerRuntime } from './ports.ts'
 
 /**
@@ -14,8 +12,6 @@ export const nodeJsRedisListenerRuntime: RedisListenerRuntime = {
   ...nodeEventLoop,
   rng: { next: () => Math.random() },
   randomBytes: (count) => randomBytes(count),
-  cpuMs: () => threadCpuTimeMs(),
-  scriptTimer: nodeScriptTimer,
   processFacts,
 }
 

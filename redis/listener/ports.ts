@@ -4,15 +4,11 @@
  */
 import type { ClientRng } from '../../client/core/events.ts'
 import type { EventLoop } from '../../protocol/timers.ts'
-import type { ScriptTimer } from '../lua/script-timer.ts'
 
 export interface RedisListenerRuntime extends EventLoop {
   readonly rng: ClientRng
   /** Returns cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array
-  /** CPU time that this thread has used. */
-  cpuMs(): number
-  readonly scriptTimer: ScriptTimer
   processFacts(): ProcessInfo
 }
 

@@ -170,6 +170,10 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\r': '\\r',
 }
 const ESCAPED = /["\\/\0-\x1f\x7f]/g
+/** The units of work for a value or a field name, and for each byte of an escaped text. */
+const [COST_OF_VALUE, COST_OF_BYTE] = [0.6, 1 / 256]
+/** The units of work for each byte that escaping adds. */
+const COST_OF_ESCAPE = 0.05
 /** Long texts are escaped in chunks of this size, because a regular expression cannot be interrupted. */
 const ESCAPED_AT_ONCE = 16 * 1024
 const escaped = (c: string) => ESCAPES[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`
@@ -189,6 +193,7 @@ class JsonWriter {
   value(depth: number): string {
     const { api } = this.#lua
     const type = api.lua_type(this.#thread, -1)
+    this.#lua.spend(COST_OF_VALUE)
     if (type === LUA_TYPE.string) return this.#string(-1)
     if (type === LUA_TYPE.number) return this.#number(-1)
     if (type === LUA_TYPE.boolean) return api.lua_toboolean(this.#thread, -1) === 1 ? 'true' : 'false'
@@ -205,8 +210,12 @@ class JsonWriter {
   #string(index: number): string {
     const text = this.#lua.text(this.#thread, index)
     let result = '"'
-    for (let at = 0; at < text.length; at += ESCAPED_AT_ONCE)
-      result += text.slice(at, at + ESCAPED_AT_ONCE).replace(ESCAPED, escaped)
+    for (let at = 0; at < text.length; at += ESCAPED_AT_ONCE) {
+      const plain = text.slice(at, at + ESCAPED_AT_ONCE)
+      const chunk = plain.replace(ESCAPED, escaped)
+      this.#lua.spend(plain.length * COST_OF_BYTE + (chunk.length - plain.length) * COST_OF_ESCAPE)
+      result += chunk
+    }
     return `${result}"`
   }
 
@@ -272,6 +281,7 @@ class JsonWriter {
       const type = api.lua_type(thread, -2)
       if (type !== LUA_TYPE.string && type !== LUA_TYPE.number)
         this.#refuse(-2, 'table key must be a number or string')
+      this.#lua.spend(COST_OF_VALUE)
       const key = type === LUA_TYPE.string ? this.#string(-2) : `"${this.#number(-2)}"`
       fields = this.#joined(fields, `${key}:${this.value(depth)}`)
       api.lua_settop(thread, -2)

@@ -5,6 +5,8 @@ import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 
 /** Tables that are nested more deeply become nil, so that encoding a cyclic table terminates. */
 const NESTING_MAX = 16
+/** The units of work for packing a value, and for unpacking one. */
+const [COST_OF_PACKED, COST_OF_UNPACKED] = [0.8, 0.2]
 
 export const createLuaCmsgpackLibrary = (lua: LuaVm): LuaLibrary => ({
   _NAME: 'cmsgpack',
@@ -49,6 +51,7 @@ class Packer {
   /** Writes the value on top of the stack and removes it. */
   value(depth: number): string {
     const { api } = this.#lua
+    this.#lua.spend(COST_OF_PACKED)
     const text = this.#written(api.lua_type(this.#thread, -1), depth)
     api.lua_settop(this.#thread, -2)
     this.#lua.checkSize(text.length)
@@ -196,6 +199,7 @@ class Unpacker {
     const thread = this.#thread
     const advice = 'too many return values at once; use unpack_one or unpack_limit instead.'
     api.luaL_checkstack(thread, 3, this.#lua.name(advice))
+    this.#lua.spend(COST_OF_UNPACKED)
     const type = this.#unsigned(1)
     if (type < 0x80) api.lua_pushnumber(thread, type)
     else if (type < 0x90) this.#map(type & 15)

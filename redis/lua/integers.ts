@@ -3,7 +3,6 @@
  * integer have 64. In WebAssembly they all have 32. So the arguments of Lua's library functions are converted
  * here first, and the functions never convert a script's number themselves.
  */
-import { makeInterruptible } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
@@ -73,21 +72,24 @@ function converting(
 }
 
 const UNSIGNED = /^[ \t-\r]*([+-]?)([0-9a-z]+)[ \t-\r]*(?:\0|$)/i
+/** The units of work for parsing a number, and the bytes that count as one more. */
+const [COST_OF_NUMBER, MATCHED_BYTES_PER_UNIT] = [2, 16]
 
 /** Implements `tonumber`. For a base other than 10, it parses the text like `strtoul`. */
 export function wrapLuaTonumber(lua: LuaVm, ofLua: LuaFunction): LuaFunction {
   const decimal = withArgumentsCastToInt(lua, ofLua, 2)
-  const other = makeInterruptible(lua, (thread) => {
+  const other: LuaFunction = (thread) => {
     const base = readLuaIntArgument(lua, thread, 2)
     const text = lua.argumentText(thread, 1)
     if (base < 2 || base > 36) return lua.refuse(thread, 2, 'base out of range')
+    lua.spend(COST_OF_NUMBER + text.length / MATCHED_BYTES_PER_UNIT)
     const [, sign, digits = ''] = UNSIGNED.exec(text) ?? []
     const number = unsignedOf(base === 16 ? digits.replace(/^0x/i, '') : digits, base)
     if (number === null) lua.api.lua_pushnil(thread)
     else if (number > UNSIGNED_LONG_MAX) lua.api.lua_pushnumber(thread, Number(UNSIGNED_LONG_MAX))
     else lua.api.lua_pushnumber(thread, Number(sign === '-' ? BigInt.asUintN(64, -number) : number))
     return 1
-  })
+  }
   return (thread) => (readLuaIntArgument(lua, thread, 2, 10) === 10 ? decimal : other)(thread)
 }
 

@@ -1,13 +1,15 @@
 /** Runs the Lua scripts of all clients, as Redis 7 does. */
-import { ReplyError } from '../resp/reply-error.ts'
+import type { WorkMeter } from '../programs/work-meter.ts'
+import { ReplyError, ScriptLimitError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { LuaScriptInvocation, RedisCallHandler } from './redis-library.ts'
-import { LuaSandbox, type LuaSandboxOptions } from './sandbox.ts'
+import { LuaSandbox } from './sandbox.ts'
 import { parseScriptFlags, ScriptRefusedError } from './shebang.ts'
-import { type ScriptCpuTimeBudget, ScriptLimitError } from './time-budget.ts'
 import { LuaPanic } from './web-assembly.ts'
 
 const MIB = 1024 * 1024
+/** The units of work for making a new Lua instance. */
+const COST_OF_INSTANCE = 2000
 
 const MEMORY_BYTES_MAX = 64 * MIB
 /**
@@ -26,15 +28,15 @@ const BYTES_PER_SCRIPT = 1024
  * itself is compiled then. To avoid that delay, call `load` with any script in advance.
  */
 export class LuaScriptInterpreter {
-  readonly #options: LuaSandboxOptions
+  readonly #memoryBytesMax: number
   #environment: LuaSandbox | null = null
   /** Compiled scripts by their source, the least recently used first. */
   readonly #scripts = new Map<string, number>()
   #sourceBytes = 0
   #latest = ''
 
-  constructor(options: Partial<LuaSandboxOptions> = {}) {
-    this.#options = { memoryBytesMax: MEMORY_BYTES_MAX, ...options }
+  constructor({ memoryBytesMax = MEMORY_BYTES_MAX } = {}) {
+    this.#memoryBytesMax = memoryBytesMax
   }
 
   /**
@@ -42,24 +44,19 @@ export class LuaScriptInterpreter {
    *
    * @throws {ReplyError} the script does not compile. The message is that of Redis.
    */
-  load(source: string, budget: ScriptCpuTimeBudget): void {
-    this.#guarded(budget, (environment) => this.#compiled(environment, source))
+  load(source: string, meter: WorkMeter): void {
+    this.#guarded(meter, (environment) => this.#compiled(environment, source))
   }
 
   /**
    * Runs a script and writes its reply. Exceptions from `call` propagate to the caller.
    *
-   * @throws {ScriptLimitError} the script has used up its time or its memory.
+   * @throws {BatchAbortedError} the script has done too much work, or has used up its memory.
    * @throws {ReplyError} the script has failed. The message is that of Redis.
    */
-  run(
-    script: LuaScriptInvocation,
-    call: RedisCallHandler,
-    reply: ReplyWriter,
-    budget: ScriptCpuTimeBudget,
-  ): void {
+  run(script: LuaScriptInvocation, call: RedisCallHandler, reply: ReplyWriter, meter: WorkMeter): void {
     const start = reply.length
-    const error = this.#guarded(budget, (environment) => {
+    const error = this.#guarded(meter, (environment) => {
       const compiled = this.#compiled(environment, script.source)
       try {
         return environment.run(compiled, script, call, reply)
@@ -75,13 +72,14 @@ export class LuaScriptInterpreter {
    * Runs `action` in the Lua instance. A JavaScript exception that passes through Lua leaves the instance
    * unusable, so the next script then gets a new one.
    */
-  #guarded<T>(budget: ScriptCpuTimeBudget, action: (environment: LuaSandbox) => T): T {
-    this.#environment ??= new LuaSandbox(this.#options)
+  #guarded<T>(meter: WorkMeter, action: (environment: LuaSandbox) => T): T {
+    if (this.#environment === null) meter.announce(COST_OF_INSTANCE)
+    this.#environment ??= new LuaSandbox(this.#memoryBytesMax)
     const environment = this.#environment
-    environment.lua.begin(budget)
+    environment.lua.begin(meter)
     try {
       const result = action(environment)
-      environment.lua.budget = null
+      environment.lua.meter = null
       if (environment.lua.memoryBytes > KEPT_MEMORY_BYTES_MAX) this.#restart()
       return result
     } catch (thrown) {

@@ -12,6 +12,9 @@ const SINGLE: Readonly<Record<string, string>> = {
 }
 const WORDS: Readonly<Record<string, string>> = { true: 'T_BOOLEAN', false: 'T_BOOLEAN', null: 'T_NULL' }
 
+/** The units of work for a token or an escape sequence, and the bytes that are matched for one unit. */
+const [COST_OF_TOKEN, MATCHED_BYTES_PER_UNIT] = [0.25, 256]
+
 const WHITESPACE = /[ \t\n\r]*/y
 const WORD = /true|false|null/y
 /** Matches what C parses as a number, which is more than JSON allows. */
@@ -76,13 +79,16 @@ export class JsonToLuaParser {
   #take(pattern: RegExp): RegExpExecArray | null {
     pattern.lastIndex = this.#at
     const match = pattern.exec(this.#text)
-    if (match !== null) this.#at = pattern.lastIndex
+    if (match === null) return null
+    this.#lua.spend((pattern.lastIndex - this.#at) / MATCHED_BYTES_PER_UNIT)
+    this.#at = pattern.lastIndex
     return match
   }
 
   /** Reads the next token. For an invalid token, the token's name is the error message. */
   #next(): void {
-    this.#take(WHITESPACE)
+    this.#lua.spend(COST_OF_TOKEN)
+    if (this.#text.charCodeAt(this.#at) <= 32) this.#take(WHITESPACE)
     this.#start = this.#at
     const first = this.#text[this.#at] ?? '\0'
     const single = SINGLE[first]
@@ -127,6 +133,7 @@ export class JsonToLuaParser {
         return
       }
       if (next === '\0') return this.#wrong('unexpected end of string')
+      this.#lua.spend(COST_OF_TOKEN)
       if (this.#text[this.#at + 1] === 'u') {
         const character = this.#readCodePoint()
         if (character === null) return this.#wrong('invalid unicode escape code')
@@ -149,6 +156,7 @@ export class JsonToLuaParser {
   #readCodePoint(): string | null {
     const [, high, low] = this.#take(SURROGATES) ?? this.#take(CODE_UNIT) ?? []
     if (high === undefined) return null
+    this.#lua.spend(4 * COST_OF_TOKEN)
     const units = [high, low].filter((unit) => unit !== undefined).map((unit) => Number.parseInt(unit, 16))
     return Buffer.from(String.fromCharCode(...units), 'utf8').toString('latin1')
   }

@@ -1,5 +1,5 @@
 /** Libraries for scripts, written in JavaScript. */
-import { LUA_GLOBALS_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
+import { LUA_GLOBALS_INDEX, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 /** The entries of a library. Null becomes the pointer that represents JSON's `null`. */
@@ -12,7 +12,7 @@ export function registerLuaLibraries(lua: LuaVm, libraries: Readonly<Record<stri
   const { api, main } = lua
   const entries = Object.values(libraries).flatMap((library) => Object.values(library))
   const functions = entries.filter((entry) => typeof entry === 'function')
-  let next = lua.addFunctions(functions.map((func) => timed(lua, func)))
+  let next = lua.addFunctions(functions.map((func) => counted(lua, func)))
   for (const [name, library] of Object.entries(libraries)) {
     pushLibrary(lua, name)
     for (const [key, entry] of Object.entries(library)) {
@@ -27,69 +27,15 @@ export function registerLuaLibraries(lua: LuaVm, libraries: Readonly<Record<stri
   }
 }
 
-/**
- * Wraps a function so that each call checks the time limit. Lua's instruction counter does not cover work in
- * JavaScript.
- */
-const timed =
+const COST_OF_CALL = 0.2
+
+/** Wraps a function so that each call counts as work. Lua's own counter does not cover JavaScript. */
+const counted =
   (lua: LuaVm, func: LuaFunction): LuaFunction =>
   (thread) => {
-    lua.checkTime()
+    lua.spend(COST_OF_CALL)
     return func(thread)
   }
-
-/**
- * Wraps a library function so that the script's timeout can interrupt it. The function must not call script
- * code or a Redis command, so that an interruption can damage only this Lua instance.
- *
- * Calls with small arguments run without the timeout. Setting up the timeout would cost many times more than
- * the call, and on a busy machine it could fire although the call is short.
- */
-export const makeInterruptible =
-  (lua: LuaVm, func: LuaFunction): LuaFunction =>
-  (thread) =>
-    lua.budget === null || hasSmallArguments(lua, thread)
-      ? func(thread)
-      : lua.budget.interruptible(() => func(thread))
-
-/** Lets the timer interrupt every function of a library. */
-export const makeLibraryInterruptible = (lua: LuaVm, library: LuaLibrary): LuaLibrary =>
-  Object.fromEntries(
-    Object.entries(library).map(([name, entry]) => [
-      name,
-      typeof entry === 'function' ? makeInterruptible(lua, entry) : entry,
-    ]),
-  )
-
-const SMALL_BYTES = 8 * 1024
-const BYTES_PER_VALUE = 16
-
-function hasSmallArguments(lua: LuaVm, thread: number): boolean {
-  let left = SMALL_BYTES
-  for (let i = lua.api.lua_gettop(thread); i > 0 && left >= 0; i--) left = without(lua, thread, i, left)
-  return left >= 0
-}
-
-/** Subtracts the size of a value on the stack from `bytes`. It stops early once the result is negative. */
-function without(lua: LuaVm, thread: number, index: number, bytes: number): number {
-  const { api } = lua
-  const type = api.lua_type(thread, index)
-  let left = bytes - BYTES_PER_VALUE
-  if (type === LUA_TYPE.string) {
-    lua.string(thread, index)
-    return left - lua.stringLength
-  }
-  if (type !== LUA_TYPE.table) return left
-  if (api.lua_checkstack(thread, 2) === 0) return -1
-  const top = api.lua_gettop(thread)
-  api.lua_pushnil(thread)
-  while (left >= 0 && api.lua_next(thread, index) !== 0) {
-    left = without(lua, thread, top + 2, without(lua, thread, top + 1, left))
-    api.lua_settop(thread, top + 1)
-  }
-  api.lua_settop(thread, top)
-  return left
-}
 
 /** Pushes the table of a library, and creates the table if it does not exist. */
 function pushLibrary(lua: LuaVm, name: string): void {

@@ -20,6 +20,8 @@ type Field = (typeof FIELDS)[number]
 
 /** The number of stack slots that one level of a nested reply needs. */
 const SLOTS = 5
+/** The units of work for a value of the reply. */
+const COST_OF_VALUE = 0.2
 
 export class LuaToRespConverter {
   readonly #lua: LuaVm
@@ -53,6 +55,7 @@ export class LuaToRespConverter {
   #value(): void {
     const { api } = this.#lua
     const thread = this.#thread
+    this.#lua.spend(COST_OF_VALUE)
     switch (api.lua_type(thread, -1)) {
       case LUA_TYPE.string:
         this.#bulk()
@@ -75,6 +78,7 @@ export class LuaToRespConverter {
 
   #bulk(): void {
     const at = this.#lua.string(this.#thread, -1)
+    this.#lua.spendBytes(this.#lua.stringLength)
     this.#reply.bulk(this.#lua.buffer.subarray(at, at + this.#lua.stringLength))
   }
 

@@ -1,9 +1,11 @@
 /**
- * One Lua instance with its memory. A script that has used up its time is ended by a JavaScript exception.
+ * One Lua instance with its memory. A script that has done too much work is ended by a JavaScript exception.
  * Lua's `pcall` cannot catch that exception, and the instance is unusable afterwards.
  */
+
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { type ScriptCpuTimeBudget, ScriptLimitError } from './time-budget.ts'
+import type { WorkMeter } from '../programs/work-meter.ts'
+import { ScriptLimitError } from '../resp/reply-error.ts'
 import {
   addToFunctionTable,
   instantiateLua,
@@ -43,6 +45,7 @@ const COMPILED = '\x1b'
 
 const FIRST_SCRATCH_BYTES = 64 * 1024
 const SHORT_BYTES = 64
+const BYTES_PER_UNIT = 1024
 
 export class LuaVm {
   readonly api: LuaCApi
@@ -58,8 +61,8 @@ export class LuaVm {
    * and then reset their settings.
    */
   scripts = 0
-  /** The remaining time of the current script, or null while this instance is being set up. */
-  budget: ScriptCpuTimeBudget | null = null
+  /** Counts the work of the current script. Null between two scripts. */
+  meter: WorkMeter | null = null
   readonly #instance: LuaWasmInstance
   #words: Uint32Array
   #scratch: number
@@ -72,7 +75,7 @@ export class LuaVm {
     this.#instance = instantiateLua({
       memoryBytesMax,
       hasGrown: () => this.#view(),
-      checkTime: () => this.checkTime(),
+      spend: (units) => this.spend(units),
     })
     const { api, memory } = this.#instance
     this.api = api
@@ -96,27 +99,30 @@ export class LuaVm {
   }
 
   /** Prepares the next script. */
-  begin(budget: ScriptCpuTimeBudget): void {
+  begin(meter: WorkMeter): void {
     this.scripts++
-    this.budget = budget
-    budget.check()
+    this.meter = meter
+    meter.spend(0)
   }
 
-  /** @throws {ScriptLimitError} the script has no time left. */
-  checkTime(): void {
-    this.budget?.check()
+  /** Counts units of work. @throws {BatchAbortedError} the script has done too much. */
+  spend(units: number): void {
+    this.meter?.spend(units)
+  }
+
+  /** Counts the work of copying or hashing bytes. */
+  spendBytes(bytes: number): void {
+    this.meter?.spend(bytes / BYTES_PER_UNIT)
   }
 
   /**
    * Must be called before JavaScript works on a string. @throws {ScriptLimitError} the string is too long.
    */
   checkSize(bytes: number): void {
-    if (bytes <= SHORT_BYTES) return
     if (bytes > TEXT_BYTES_MAX)
       throw new ScriptLimitError(
         `ERR the script needs a string of more than ${TEXT_BYTES_MAX} bytes; no key was changed`,
       )
-    this.checkTime()
   }
 
   /** Makes functions callable from Lua. @returns the address of the first; the others follow. */
@@ -142,6 +148,7 @@ export class LuaVm {
 
   /** Returns the address of a scratch buffer, for bytes that are passed to Lua immediately. */
   #room(bytes: number): number {
+    if (bytes > SHORT_BYTES) this.spendBytes(bytes)
     if (bytes > this.#scratchBytes) {
       this.api.free(this.#scratch)
       this.#scratch = this.api.malloc(bytes)
@@ -232,6 +239,7 @@ export class LuaVm {
 
   #read(at: number, length: number): string {
     this.checkSize(length)
+    this.spendBytes(length)
     return this.buffer.toString('latin1', at, at + length)
   }
 

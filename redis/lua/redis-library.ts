@@ -33,6 +33,8 @@ export type RedisCallHandler = (args: RespRequestArguments, protocol: 2 | 3) => 
 
 /** Arguments up to this total size use a shared buffer, and need no allocation. */
 const ARGUMENTS_BYTES = 16 * 1024
+/** The units of work for calling a command, for an argument that is a number, and for a hash. */
+const [COST_OF_COMMAND, COST_OF_NUMBER, COST_OF_HASH] = [1, 0.3, 3]
 const [LOG_LEVEL_MAX, REPLICATE_ALL] = [3, 3]
 const WRONG_ARGUMENTS = 'wrong number or type of arguments'
 
@@ -152,11 +154,13 @@ export class LuaRedisLibrary {
     const args = this.#args
     const count = lua.api.lua_gettop(thread)
     if (count === 0) return 'Please specify at least one argument for this redis lib call'
+    lua.spend(COST_OF_COMMAND)
     args.clear()
     let bytes = 0
     for (let i = 1; i <= count; i++) {
       if (lua.api.lua_type(thread, i) === LUA_TYPE.number) {
         // Convert the number to text ourselves, because Lua would keep only 14 digits.
+        lua.spend(COST_OF_NUMBER)
         lua.pushText(thread, formatDouble(lua.api.lua_tonumber(thread, i)))
         lua.api.lua_replace(thread, i)
       }
@@ -166,6 +170,7 @@ export class LuaRedisLibrary {
       bytes += lua.stringLength
     }
     lua.checkSize(bytes)
+    lua.spendBytes(bytes)
     this.#copyArguments(bytes)
     return null
   }
@@ -211,6 +216,8 @@ export class LuaRedisLibrary {
     // An argument that is neither a string nor a number counts as the empty string.
     const at = lua.string(thread, 1)
     lua.checkSize(lua.stringLength)
+    lua.spend(COST_OF_HASH)
+    lua.spendBytes(2 * lua.stringLength)
     lua.pushText(thread, sha1(lua.buffer.subarray(at, at + lua.stringLength)))
     return 1
   }

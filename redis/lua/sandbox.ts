@@ -1,12 +1,13 @@
 /** A Lua instance that runs scripts one after another. No script can leave state behind for the next. */
 
 import { sha1 } from '../programs/sha1.ts'
+import { ScriptLimitError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { createLuaStandardLibraryOverrides, openStandardLibraries } from './base-library.ts'
 import { createLuaBitLibrary } from './bit.ts'
 import { createLuaCjsonLibrary } from './cjson.ts'
 import { createLuaCmsgpackLibrary } from './cmsgpack.ts'
-import { type LuaLibrary, makeLibraryInterruptible, registerLuaLibraries } from './library.ts'
+import { type LuaLibrary, registerLuaLibraries } from './library.ts'
 import { LuaToRespConverter } from './lua-to-reply.ts'
 import { LUA_GLOBALS_INDEX, LUA_REGISTRY_INDEX, LUA_TYPE, LuaVm } from './lua-vm.ts'
 import { LuaReadOnlyTableGuard } from './read-only-tables.ts'
@@ -15,7 +16,6 @@ import { pushSingleFieldTable } from './reply-to-lua.ts'
 import { withoutShebang } from './shebang.ts'
 import { createLuaStringLibraryOverrides, wrapNativeStringFunctions } from './string-library.ts'
 import { createLuaStructLibrary } from './struct.ts'
-import { ScriptLimitError } from './time-budget.ts'
 
 /** The stack indexes of the values that stay on the main thread's stack between scripts. */
 const [ON_ERROR, REAL_GLOBALS, KEYS, ARGV, SEALED_GLOBALS] = [1, 2, 3, 4, 5]
@@ -24,12 +24,6 @@ const KEPT = SEALED_GLOBALS
 /** The size of Lua 5.1's C struct `lua_Debug`, and the byte offsets of three of its fields. */
 const [DEBUG_BYTES, WHAT, SOURCE, LINE] = [100, 12, 16, 20]
 const NOT_ENOUGH_MEMORY = 4
-
-export interface LuaSandboxOptions {
-  readonly memoryBytesMax: number
-  /** Creates additional libraries, for tests. */
-  readonly moreLibraries?: (lua: LuaVm) => Readonly<Record<string, LuaLibrary>>
-}
 
 /** The libraries that are implemented in JavaScript. */
 const ownLibraries = (lua: LuaVm): Readonly<Record<string, LuaLibrary>> => ({
@@ -48,7 +42,7 @@ export class LuaSandbox {
   /** The location of the error that ended the script, in Redis's format. */
   #location = ''
 
-  constructor({ memoryBytesMax, moreLibraries }: LuaSandboxOptions) {
+  constructor(memoryBytesMax: number) {
     this.lua = new LuaVm(memoryBytesMax)
     const { lua } = this
     const { api, main } = lua
@@ -59,11 +53,7 @@ export class LuaSandbox {
     const sealed = new LuaReadOnlyTableGuard(lua)
     registerLuaLibraries(lua, this.#redis.libraries())
     registerLuaLibraries(lua, createLuaStandardLibraryOverrides(lua, sealed))
-    const own = Object.entries({ ...ownLibraries(lua), ...moreLibraries?.(lua) })
-    registerLuaLibraries(
-      lua,
-      Object.fromEntries(own.map(([name, library]) => [name, makeLibraryInterruptible(lua, library)])),
-    )
+    registerLuaLibraries(lua, ownLibraries(lua))
     registerLuaLibraries(lua, { string: wrapNativeStringFunctions(lua) })
     api.lua_pushcclosure(main, lua.addFunctions([(thread) => this.#onError(thread)]), 0)
     sealed.sealGlobals()
@@ -167,6 +157,7 @@ export class LuaSandbox {
       if (api.lua_isstring(main, -1) === 1) text = lua.line(main, -1)
     }
     if (this.#location === '') return text
+    lua.spendBytes(source.length)
     const name = sha1(Buffer.from(source, 'latin1'))
     return `${text} script: ${name}, on ${this.#location}.`
   }

@@ -41,6 +41,8 @@ export function createLuaStringLibraryOverrides(lua: LuaVm): LuaLibrary {
 /** A directive of a format: flags, width, precision and conversion, as far as Lua accepts them. */
 const DIRECTIVE = /%(?:%|([-+ #0]{0,5})(?!0)(\d{0,2})(?:\.(\d{0,2}))?([^-+ #0-9.]))/g
 
+const COST_OF_DIRECTIVE = 0.5
+
 interface Directive {
   readonly flags: string
   readonly width: number
@@ -66,6 +68,7 @@ function format(lua: LuaVm, thread: number, ofLua: LuaFunction): number {
   const text = lua.argumentText(thread, 1)
   let [changed, copied, index] = ['', 0, 1]
   for (const match of text.matchAll(DIRECTIVE)) {
+    lua.spend(COST_OF_DIRECTIVE)
     const [whole, flags = '', width, precision, conversion] = match
     if (conversion === undefined) continue
     if (++index > count) break

@@ -26,6 +26,9 @@ const SIZES: Readonly<Record<string, number>> = {
 }
 const INTEGERS = 'bBhHlLTiI'
 
+/** The units of work for each letter of a format. */
+const COST_OF_LETTER = 2
+
 /** One item of a format, such as `i4`. */
 interface Item {
   readonly letter: string
@@ -53,6 +56,7 @@ class Format {
   /** Reads the next item, which starts at byte offset `position`. @returns null at the end of the format. */
   next(position: number): Item | null {
     while (this.#at < this.#text.length) {
+      this.#lua.spend(COST_OF_LETTER)
       const letter = this.#text[this.#at++] ?? ''
       const size = this.#size(letter)
       if (size === null) {
@@ -80,6 +84,7 @@ class Format {
     digits.lastIndex = this.#at
     const [text = ''] = digits.exec(this.#text) ?? []
     this.#at += text.length
+    this.#lua.spendBytes(4 * text.length)
     if (text === '') return usual
     if (Number(text) > INT_MAX) this.#fail('integral size overflow')
     return Number(text)

@@ -125,15 +125,16 @@ export class LuaPanic extends Error {}
 let lua: Module | undefined
 
 /**
- * The imported function through which a running script lets us check its time limit. metering.ts inserts the
+ * The imported function through which a running script lets us count its work. metering.ts inserts the
  * calls. We reuse this existing import, because Lua itself never calls it.
  */
 const COUNTER_IMPORT = '_emscripten_get_now_is_monotonic'
-/**
- * A running script's time limit is checked after this many loop iterations and function calls, which take a
- * few microseconds.
- */
+/** The work of a running script is counted after this many steps, which are loop iterations and calls. */
 const COUNT = 5000
+const STEPS_PER_UNIT = 100
+const COPIED_BYTES_PER_UNIT = 4096
+/** The units of work for a Lua error, which unwinds the stack with an exception. */
+const COST_OF_ERROR = 10
 
 function compile(): Module {
   const bytes = readFileSync(createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm'))
@@ -146,8 +147,8 @@ interface Host {
   readonly memoryBytesMax: number
   /** Called after the memory has moved to another buffer. */
   hasGrown(): void
-  /** Called every few microseconds while Lua runs. An exception from it destroys this Lua instance. */
-  checkTime(): void
+  /** Counts units of work while Lua runs. An exception from it destroys this Lua instance. */
+  spend(units: number): void
 }
 
 /** Creates a Lua instance with its own memory. It has no access to files, clocks or anything else outside. */
@@ -164,7 +165,7 @@ export function instantiateLua(host: Host): LuaWasmInstance {
   imports['env'] = {
     ...imports['env'],
     [COUNTER_IMPORT](): number {
-      host.checkTime()
+      host.spend(COUNT / STEPS_PER_UNIT)
       return COUNT
     },
     exit(): never {
@@ -182,10 +183,11 @@ export function instantiateLua(host: Host): LuaWasmInstance {
       }
     },
     _emscripten_throw_longjmp(): never {
+      host.spend(COST_OF_ERROR)
       throw JUMP
     },
     emscripten_memcpy_js(to: number, from: number, bytes: number): void {
-      host.checkTime()
+      host.spend(bytes / COPIED_BYTES_PER_UNIT)
       new Uint8Array(memory.buffer).copyWithin(to, from, from + bytes)
     },
     emscripten_resize_heap(bytes: number): number {

@@ -8,6 +8,13 @@ import {
 import type { Mutation, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
 
+/** A key that one command has changed. */
+export interface ChangedKey {
+  readonly key: Key
+  readonly existed: boolean
+  exists: boolean
+}
+
 /** What a batch of commands has done to one key. */
 interface Change {
   /** The item to store, null to delete it, or undefined if the store does not change. */
@@ -118,11 +125,14 @@ export class PendingKeyChanges {
     }
   }
 
-  /** Returns the writes and notes that are needed. What was created and deleted again is left out. */
+  /**
+   * Returns the writes and notes that are needed. A part that was created and deleted again is left out. The
+   * deletion of such a key stays, because it aborts a WATCH.
+   */
   mutations(isStored: (key: Key) => boolean): Mutation[] {
     const mutations: Mutation[] = []
     for (const [key, { item, shown, existed }] of this.#byKey) {
-      const isWritten = item !== undefined && (item !== null || isStored(key))
+      const isWritten = item !== undefined && (item !== null || !isReservedKey(key) || isStored(key))
       if (isWritten) mutations.push(mutationOf(key, item?.value ?? null, item?.expiresAtWallMs))
       const isShown =
         shown !== undefined && (shown !== null || (existed ?? (item === null ? isWritten : isStored(key))))

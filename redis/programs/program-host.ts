@@ -10,6 +10,10 @@ import { ScriptCacheAndInterpreter } from './script-cache.ts'
 export class SharedProgramServices {
   readonly ports: RedisListenerRuntime
   readonly scripts = new ScriptCacheAndInterpreter()
+  /** Called as the work of a request advances, so that the server can send signs of life. */
+  onWork: (units: number) => void = () => {}
+  /** A long read of a collection pauses after this many units of work, so that other clients are served. */
+  readSliceUnits = 8000
   readonly #onFault: (error: unknown) => void
 
   /** @param onFault - is called with each unexpected exception that failed only one request. */

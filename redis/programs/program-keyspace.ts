@@ -1,4 +1,4 @@
-import type { ProgramStoreView } from '../../chain/programs/programs.ts'
+import type { AbsentKeyHistory, ProgramPageOptions, ProgramStoreView } from '../../chain/programs/programs.ts'
 import type { Principal } from '../../protocol/access.ts'
 import {
   type CollectionRoot,
@@ -10,15 +10,16 @@ import {
 } from '../../protocol/collections.ts'
 import type { Expiry, Mutation, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
+import type { KeyEvent } from '../../protocol/key-events.ts'
 import { MILLIS_MAX, MULTI_GET_BYTES_MAX } from '../../protocol/limits.ts'
 import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
-import { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
 import { mixBits } from '../resp/numbers.ts'
-import { BatchAbortedError, ERR_REQUEST_TOO_COSTLY, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
+import { BatchAbortedError, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
+import type { ChangedKey } from './key-changes.ts'
 import { PendingKeyChanges } from './key-changes.ts'
 import type { SharedProgramServices } from './program-host.ts'
-import { TIME_SLICE_CPU_MS_MAX, TimeSliceClock } from './time-slice-clock.ts'
+import { ERR_TOO_MUCH_LUA, ERR_TOO_MUCH_WORK, WorkMeter } from './work-meter.ts'
 
 const ZERO = asMillis(0)
 export const EXPIRY_NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
@@ -28,12 +29,7 @@ export const EXPIRY_UNCHANGED: Expiry = { type: 'keep' }
 export const absoluteExpiryTime = (expiry: Exclude<Expiry, { type: 'keep' }>, wallMs: number): Millis =>
   expiry.type === 'set' ? expiry.atWallMs : asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
 
-/**
- * The limit on the work of one batch of commands (a program). One unit is about a microsecond of CPU time,
- * during which all other clients wait. A limit per command would not be enough, because a batch can have
- * thousands of commands.
- */
-const COST_MAX = 128_000
+/** The units of work for accessing a key (`work-meter.ts`). */
 const COST_OF_KEY = 2
 /**
  * The units of work for accessing one item of a collection, such as a hash field. It costs more than a plain
@@ -52,20 +48,8 @@ const CALCULATED_PER_UNIT = 256
 const BYTES_PER_UNIT = 1024
 /** The units of work for publishing a pub/sub message, which is sent to all servers and subscribers. */
 const COST_OF_MESSAGE = 12
-const COST_OF_SCRIPT_MS = 1000
-/**
- * A batch of commands with at most this many units of work gets the longer time limit `SMALL_MS_MAX`.
- *
- * The counted work is only an estimate, so a batch that runs at only one replica also has a time limit. For a
- * small batch that limit must be long, so that one garbage collection pause does not abort an ordinary
- * request. The limit still aborts a batch that is slow because the store waits for its disk.
- */
-const SMALL_COST_MAX = COST_MAX / 8
-const SMALL_MS_MAX = 300
-/** A long read of a collection pauses after this much CPU time, and is resumed later (long-reads.ts). */
-const PAUSE_MS = 70
-/** The time limit is checked at each page of a range scan, and after this many units of other work. */
-const COST_BETWEEN_LOOKS = 2000
+/** The units of work for a key that a listing only passes. */
+const COST_OF_PASSED = 1 / 8
 
 /** Parts of a collection that stay decoded in memory, so that a batch of commands writes each only once. */
 interface PartBuffer {
@@ -102,18 +86,18 @@ export class ProgramKeyspace {
    * use no others.
    */
   reach: UndeclaredKeyPolicy | null = null
-  /** True if this is a long read that pauses when its time is up, instead of failing (long-reads.ts). */
-  mayPause = false
-  /** True once a read that can pause has used up its time. */
-  mustPause = false
+  /** The keyspace events of the commands that have ended. */
+  readonly events: KeyEvent[] = []
+  /** The keys that the running command has changed, in that order. */
+  changedByCommand: ChangedKey[] = []
+  /** For each cursor that SCAN has given to a script, the key after which it goes on. */
+  scanCursors: Map<string, Key | null> | null = null
   #messageBytes = 0
   readonly #changes = new PendingKeyChanges()
   #buffers: Map<Key, { readonly root: Uint8Array; readonly buffer: PartBuffer }> | null = null
-  #scriptTime: ScriptCpuTimeBudget | null = null
+  readonly #meter: WorkMeter
+  #luaMeter: WorkMeter | null = null
   #draws = 0
-  #cost = 0
-  #looksAtCost = COST_BETWEEN_LOOKS
-  #clock: TimeSliceClock | null = null
 
   /** `seed` varies the results of `random`. Only a batch of read-only commands may have a seed. */
   constructor(
@@ -126,6 +110,7 @@ export class ProgramKeyspace {
     this.#state = state
     this.#seed = seed
     this.user = user
+    this.#meter = new WorkMeter(host, ERR_TOO_MUCH_WORK, !state.isRepeated)
   }
 
   /**
@@ -137,22 +122,15 @@ export class ProgramKeyspace {
     return this.#host
   }
 
-  /**
-   * The remaining time for the Lua scripts in this batch of commands. The time that they use also counts
-   * toward the batch's work limit.
-   */
-  get scriptTime(): ScriptCpuTimeBudget {
-    if (this.#scriptTime !== null) return this.#scriptTime
-    const costBefore = this.#cost
-    let usedMs = 0
-    // The measured time of a script includes the Redis commands that it calls, and their work is already
-    // counted. So add only the amount by which the time exceeds the counted work.
-    this.#scriptTime = new ScriptCpuTimeBudget(this.host.ports.scriptTimer, (ms) => {
-      usedMs += ms
-      this.#count(Math.max(0, costBefore + usedMs * COST_OF_SCRIPT_MS - this.#cost))
-      this.#usedMs() // only starts the clock; `ScriptCpuTimeBudget` stops a script that just calculates
-    })
-    return this.#scriptTime
+  /** Counts what the scripts of this batch calculate. The commands that they call count like any others. */
+  get luaMeter(): WorkMeter {
+    this.#luaMeter ??= new WorkMeter(this.host, ERR_TOO_MUCH_LUA)
+    return this.#luaMeter
+  }
+
+  /** Null if the replica remembers no deletions. */
+  get absentKeys(): AbsentKeyHistory | null {
+    return this.#state.absentKeys?.() ?? null
   }
 
   /** The version that every key written by this batch of commands will get. */
@@ -174,64 +152,28 @@ export class ProgramKeyspace {
     return mixBits(this.#seed ^ this.#state.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
   }
 
-  /** The work so far, in the unit of `COST_MAX`. */
+  /** The units of work so far. */
   get cost(): number {
-    return this.#cost
+    return this.#meter.units + (this.#luaMeter?.units ?? 0)
   }
 
-  /**
-   * Resumes a paused long read with a fresh time limit. `later` belongs to the request that was sent again to
-   * continue the read. From now on, the replica's state is read from there.
-   */
-  resumeOn(later: ProgramKeyspace): void {
-    this.#state = later.#state
-    this.#clock = null
-    this.mustPause = false
+  /** Reports the last work to the server. Call it when the batch ends or pauses. */
+  rest(): void {
+    this.#meter.rest()
+    this.#luaMeter?.rest()
   }
 
-  /**
-   * Returns the CPU time that the commands have used so far. It returns 0 if other replicas run the same
-   * commands, because all of them must get the same result, and their times would differ.
-   */
-  #usedMs(): number {
-    if (this.#state.isRepeated || this.#host === null) return 0
-    this.#clock ??= new TimeSliceClock(this.#host.ports)
-    return this.#clock.usedMs()
-  }
-
-  /**
-   * Checks the time limit, and asks a long read to pause if its time is up.
-   * @throws {BatchAbortedError} the batch of commands has taken too long.
-   */
-  lookAtTime(): void {
-    this.#looksAtCost = this.#cost + COST_BETWEEN_LOOKS
-    const usedMs = this.#usedMs()
-    if (this.mayPause && !this.mustPause) this.mustPause = usedMs > PAUSE_MS
-    else if (usedMs > this.#msMax) throw new BatchAbortedError(ERR_REQUEST_TOO_COSTLY)
-  }
-
-  /**
-   * The CPU time that this batch of commands may use. Part of its time slice is reserved for encoding its
-   * changes and appending them to the log. We estimate that part as equal to the time spent on making the
-   * changes. So a large write may use about two thirds of the time slice.
-   */
-  get #msMax(): number {
-    if (this.#cost <= SMALL_COST_MAX) return SMALL_MS_MAX
-    return TIME_SLICE_CPU_MS_MAX / (1 + (this.#changes.size * COST_OF_CHANGE) / this.#cost)
+  /** Lets a paused read go on with another view of the store. */
+  resumeOn({ newest, newestFrom }: Pick<ProgramStoreView, 'newest' | 'newestFrom'>): void {
+    this.#state = { seq: this.seq, wallMs: this.wallMs, newest, newestFrom }
   }
 
   /**
    * Counts `cost` units of work, each about a microsecond.
-   * @throws {BatchAbortedError} the batch of commands has exceeded its work limit, `COST_MAX`.
+   * @throws {BatchAbortedError} the batch of commands has exceeded its work limit.
    */
   spend(cost: number): void {
-    this.#count(cost)
-    if (this.#cost > this.#looksAtCost) this.lookAtTime()
-  }
-
-  #count(cost: number): void {
-    this.#cost += cost
-    if (this.#cost > COST_MAX) throw new BatchAbortedError(ERR_REQUEST_TOO_COSTLY)
+    this.#meter.spend(cost)
   }
 
   /**
@@ -269,11 +211,21 @@ export class ProgramKeyspace {
   /** Keeps the changes of a command that has succeeded. */
   keep(): void {
     this.#changes.keep()
+    if (this.changedByCommand.length > 0) this.changedByCommand = []
   }
 
   /** Rolls back the changes of a command that has failed. */
   undo(): void {
     this.#changes.undo()
+    this.changedByCommand = []
+  }
+
+  /** Changes a key that clients see. */
+  #changeKey(key: Key, before: VersionedValue | null, now: VersionedValue | null): void {
+    this.#change(key, now)
+    const last = this.changedByCommand.at(-1)
+    if (last?.key === key) last.exists = now !== null
+    else this.changedByCommand.push({ key, existed: before !== null, exists: now !== null })
   }
 
   #change(key: Key, now: VersionedValue | null): void {
@@ -301,13 +253,6 @@ export class ProgramKeyspace {
     return item
   }
 
-  /**
-   * Returns the stored version of a key, if it has one. This does not count toward the request's work limit.
-   */
-  versionOf(key: Key): Seq | undefined {
-    return this.#stored(key)?.version
-  }
-
   #stored(key: Key): VersionedValue | null {
     return callMarkingErrorsFatal(() => this.#state.newest(key))
   }
@@ -332,7 +277,8 @@ export class ProgramKeyspace {
   }
 
   delete(key: Key): void {
-    this.#replace(key, this.item(key), null)
+    const before = this.item(key)
+    if (before !== null) this.#replace(key, before, null)
   }
 
   #replace(key: Key, before: VersionedValue | null, now: Omit<VersionedValue, 'version'> | null): void {
@@ -347,7 +293,7 @@ export class ProgramKeyspace {
       (next === null || decodeCollectionRoot(next.value)?.born !== root.born)
     )
       this.forgetParts(collectionPartKeyPrefix(key, root.born))
-    this.#change(key, next)
+    this.#changeKey(key, before, next)
   }
 
   /**
@@ -369,9 +315,10 @@ export class ProgramKeyspace {
    * command must not fail once it has changed or set one.
    */
   putRoot(key: Key, root: CollectionRoot, buffer?: PartBuffer): void {
-    const expiresAtWallMs = this.item(key)?.expiresAtWallMs ?? ZERO
+    const before = this.item(key)
+    const expiresAtWallMs = before?.expiresAtWallMs ?? ZERO
     const value = encodeCollectionRoot(root)
-    this.#change(key, { value, version: this.#state.seq, expiresAtWallMs })
+    this.#changeKey(key, before, { value, version: this.#state.seq, expiresAtWallMs })
     if (buffer === undefined) return
     this.#buffers ??= new Map()
     this.#buffers.set(key, { root: value, buffer })
@@ -427,7 +374,6 @@ export class ProgramKeyspace {
    */
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
     for (let from = after; ; ) {
-      this.lookAtTime()
       const page = { prefix, after: from, limit }
       const stored = callMarkingErrorsFatal(() => this.#state.newestFrom(page))
       this.spend(COST_OF_PAGE + COST_OF_WALKED * stored.length)
@@ -450,12 +396,39 @@ export class ProgramKeyspace {
     }
   }
 
+  /**
+   * Reads a page of the keys that clients see, in byte order. `last` is the key after which the next page
+   * begins, or null if this is the last one.
+   *
+   * @throws {ReplyError} this replica cannot list keys.
+   */
+  keysFrom(page: ProgramPageOptions): { readonly keys: Key[]; readonly last: Key | null } {
+    const state = this.#state
+    const stored = callMarkingErrorsFatal(() => state.keysFrom?.(page))
+    if (stored === undefined) throw new ReplyError('ERR a write cannot list keys with this --replication')
+    this.spend(COST_OF_PAGE + COST_OF_PASSED * (stored.passed + this.#changes.size))
+    const keys: Key[] = []
+    for (const { key, value, expiresAtWallMs } of stored.items) {
+      this.spendOnItem(key.length + value.length, COST_OF_WALKED)
+      if (this.#changes.item(key) !== undefined) continue
+      // A lookup lets the replica decide about a key that is past its time.
+      if (expiresAtWallMs === 0 || expiresAtWallMs > this.wallMs || this.item(key) !== null) keys.push(key)
+    }
+    const last = stored.items.at(-1)?.key ?? null
+    for (const key of this.#changes.keys) {
+      const isInPage = (page.after === null || key > page.after) && (last === null || key <= last)
+      if (isInPage && key.startsWith(page.prefix) && !isReservedKey(key) && this.#changes.item(key))
+        keys.push(key)
+    }
+    return { keys: keys.sort(), last }
+  }
+
   /** The keys that commands have changed, even if a later command reverted the change. */
   get changed(): Key[] {
     return [...this.#changes.keys].filter((key) => !isReservedKey(key))
   }
 
-  /** The writes that are needed, one for each key. A key that was created and deleted again is left out. */
+  /** The writes that are needed, one for each key. */
   get mutations(): Mutation[] {
     for (const key of this.#buffers?.keys() ?? []) this.bufferAt(key)?.flush()
     return this.#changes.mutations((key) => this.#stored(key) !== null)

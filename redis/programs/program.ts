@@ -4,11 +4,17 @@
  * point. A program is encoded as the requests that the client sent.
  */
 
-import type { ProgramOutcome, ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
+import type {
+  PausedProgram,
+  ProgramOutcome,
+  ProgramRunner,
+  ProgramStoreView,
+} from '../../chain/programs/programs.ts'
 import { type AccessGrant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { CodecError, FieldReader } from '../../protocol/codec/fields.ts'
+import { collectionPartKeyPrefix, decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { ProgramCall } from '../../protocol/commands.ts'
-import { asSeq, type Key } from '../../protocol/ids.ts'
+import { type Key, NO_SEQ } from '../../protocol/ids.ts'
 import { MULTI_GET_BYTES_MAX, PAYLOAD_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   encodeProgram,
@@ -17,27 +23,27 @@ import {
   type ProgramFlags,
   readProgramAccessGrants,
   readProgramFlags,
+  readWatchedKeyVersions,
   WATCHED_KEY_CHANGED_ANSWER,
   type WatchedKeyVersions,
+  type WatchedVersion,
   withAccessedKeys,
   withPublishedMessages,
 } from '../../protocol/programs.ts'
 import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
 import { computeTrimCleanupMutations } from '../collections/trim-cleaners.ts'
-import { extractCommandKeys, isWriteCommand, type RedisRequest } from '../command.ts'
+import { extractCommandKeys, isWriteCommand, type RedisRequest, readKeyArgument } from '../command.ts'
 import type { RedisListenerServices, RedisSession } from '../connection/session.ts'
 import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import { ScriptCpuStarvedError } from '../lua/time-budget.ts'
 import { lookUpCommand } from '../registry.ts'
-import { ReplyError } from '../resp/reply-error.ts'
+import { ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
-import { CollectionReadPausedError, PausableCollectionReads } from './long-reads.ts'
 import type { SharedProgramServices } from './program-host.ts'
 import { ProgramKeyspace } from './program-keyspace.ts'
-import { runCommandInProgram } from './run-command.ts'
+import { runCommandInProgram, runSteps } from './run-command.ts'
 import type { ScriptCacheAndInterpreter } from './script-cache.ts'
 
 /**
@@ -143,8 +149,7 @@ function readRequest(reader: FieldReader): RedisRequest {
 
 /** Creates the function that a server's replicas call to run a batch of Redis commands (a program). */
 export function createProgramRunner(host: SharedProgramServices): ProgramRunner {
-  const longReads = new PausableCollectionReads()
-  return (call, state) => runProgram(call, state, host, longReads)
+  return (call, state) => runProgram(call, state, host)
 }
 
 /**
@@ -155,7 +160,6 @@ export function runProgram(
   call: ProgramCall,
   state: ProgramStoreView,
   host: SharedProgramServices,
-  longReads?: PausableCollectionReads,
 ): ProgramOutcome {
   try {
     if (state.trimBudget !== undefined)
@@ -163,23 +167,32 @@ export function runProgram(
         writes: computeTrimCleanupMutations(call.keys, state, state.trimBudget),
         reply: new Uint8Array(0),
       }
+    host.onWork(call.keys.length)
     const program = call instanceof RedisProgram ? call : decodeProgram(call, state)
-    for (const [key, version] of program.watched)
-      if ((callMarkingErrorsFatal(() => state.newest(key))?.version ?? null) !== version)
+    for (const [key, version] of program.watched) {
+      host.onWork(COST_OF_WATCHED)
+      if (callMarkingErrorsFatal(() => hasChanged(state, key, version)))
         return { writes: [], reply: WATCHED_KEY_CHANGED_ANSWER }
-    const reach = reachOf(call, program, state)
-    try {
-      return runRequests(program, state, host, reach, longReads)
-    } catch (error) {
-      if (!(error instanceof ScriptCpuStarvedError)) throw error
-      return runRequests(program, state, host, reach)
     }
+    return runRequests(program, state, host, reachOf(call, program, state))
   } catch (error) {
-    if (error instanceof CollectionReadPausedError) return { writes: [], reply: error.answer }
-    const message =
-      error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
-    return { writes: [], reply: encodeProgramRefusal(Buffer.from(message)) }
+    return refusalFor(error, host)
   }
+}
+
+/** The units of work for a watched key. They do not count toward the limit, because WATCH has one of its own. */
+const COST_OF_WATCHED = 2
+
+function hasChanged(state: ProgramStoreView, key: Key, watched: WatchedVersion): boolean {
+  const version = state.newest(key)?.version ?? null
+  if (watched === null || typeof watched === 'number') return version !== watched
+  return version !== null || (state.absentKeys?.().mayHaveExisted(key, watched) ?? true)
+}
+
+function refusalFor(error: unknown, host: SharedProgramServices): ProgramOutcome {
+  const message =
+    error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
+  return { writes: [], reply: encodeProgramRefusal(Buffer.from(message)) }
 }
 
 const userWith = (grants: readonly AccessGrant[]): Principal => ({
@@ -223,7 +236,7 @@ function decodeProgram(
   const reader = new FieldReader(payload)
   reader.limit(PROGRAM_LIMITS)
   const mode = readProgramFlags(reader)
-  const versions = reader.list((from) => [from.key(), from.count()] as const)
+  const watched = readWatchedKeyVersions(reader)
   const count = reader.listLength()
   if (count > REDIS_LISTENER_LIMITS.queuedMax)
     throw new CodecError(`more than ${REDIS_LISTENER_LIMITS.queuedMax} requests`)
@@ -235,16 +248,15 @@ function decodeProgram(
   // key. That includes watched keys, because watching reveals whether a key has changed.
   const isForeign = (key: Key) => !given.has(key)
   const hasForeign = ({ command, args }: RedisRequest) => extractCommandKeys(command, args).some(isForeign)
-  if (versions.some(([key]) => isForeign(key)) || requests.some(hasForeign))
+  if ([...watched.keys()].some(isForeign) || requests.some(hasForeign))
     throw new ReplyError('ERR a program may only use the keys that it names')
-  const watched = new Map(versions.map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]))
   const user = grants === null ? null : userWith(grants)
   return { requests, mode, watched, user }
 }
 
 /**
  * Refuses Lua scripts under quorum replication, where every replica runs the commands itself and must get the
- * same result. Scripts are not deterministic: their timeout depends on the clock, their memory use depends on
+ * same result. Scripts are not deterministic: their work and their memory depend on
  * earlier scripts, and they can see memory addresses.
  *
  * @throws {ReplyError} one of the requests is a script.
@@ -274,7 +286,6 @@ function runRequests(
   state: ProgramStoreView,
   host: SharedProgramServices,
   reach: UndeclaredKeyPolicy | null,
-  longReads?: PausableCollectionReads,
 ): ProgramOutcome {
   // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
   // client can send read-only commands to the head as a write.
@@ -290,17 +301,80 @@ function runRequests(
   replies.reset(false)
   replies.protocol = mode.protocol
   const ends: number[] = []
-  const mayPause = state.isCommitted === true && mode.mayEndEarly === true && requests.length === 1
-  for (const request of requests) {
-    runCommandInProgram(space, request, replies, mayPause ? longReads : undefined)
-    ends.push(replies.length)
-    if (
-      mode.mayEndEarly &&
-      (space.cost > EARLY_END_COST || replies.length > REDIS_LISTENER_LIMITS.readBytesWanted)
-    )
-      break
+  // Only the first of a batch of independent reads may pause. The batch then ends with it.
+  let pausesAtCost = state.mayPause && mode.mayEndEarly ? host.readSliceUnits : undefined
+  try {
+    for (const request of requests) {
+      const steps = runCommandInProgram(space, request, replies, pausesAtCost)
+      if (steps !== null) return new PausedRead(space, request, steps).pause()
+      pausesAtCost = undefined
+      ends.push(replies.length)
+      if (
+        mode.mayEndEarly &&
+        (space.cost > EARLY_END_COST || replies.length > REDIS_LISTENER_LIMITS.readBytesWanted)
+      )
+        break
+    }
+    return outcomeOf(space, encodeProgramReplies(replies.written, ends))
+  } finally {
+    space.rest()
   }
-  const answer = encodeProgramReplies(replies.written, ends)
-  const reported = space.read === null ? answer : withAccessedKeys(answer, [...space.read], space.changed)
-  return { writes: space.mutations, reply: withPublishedMessages(reported, space.messages) }
 }
+
+function outcomeOf(space: ProgramKeyspace, answer: Uint8Array): ProgramOutcome {
+  const reported = space.read === null ? answer : withAccessedKeys(answer, [...space.read], space.changed)
+  return {
+    writes: space.mutations,
+    reply: withPublishedMessages(reported, space.messages),
+    events: space.events,
+  }
+}
+
+/** A read of one large collection between two of its pieces (`chain/programs/long-reads.ts`). */
+class PausedRead implements PausedProgram {
+  readonly prefix: Key
+  bytes = 0
+  readonly #space: ProgramKeyspace
+  readonly #steps: Iterator<void>
+  readonly #protocol = replies.protocol
+  /** The reply so far. The steps write into the shared buffer, which other programs use in between. */
+  readonly #written: Buffer[] = []
+
+  constructor(space: ProgramKeyspace, { args }: RedisRequest, steps: Iterator<void>) {
+    const key = readKeyArgument(args, 1)
+    const root = decodeCollectionRoot(space.item(key)?.value ?? NO_REPLY)
+    this.prefix = collectionPartKeyPrefix(key, root?.born ?? NO_SEQ)
+    this.#space = space
+    this.#steps = steps
+  }
+
+  pause(): ProgramOutcome {
+    this.#keepWritten()
+    return { writes: [], reply: NO_REPLY, paused: this }
+  }
+
+  resume(state: Parameters<PausedProgram['resume']>[0]): ProgramOutcome {
+    const space = this.#space
+    space.resumeOn(state)
+    replies.reset(false)
+    replies.protocol = this.#protocol
+    try {
+      const untilCost = state.mayPause ? space.cost + space.host.readSliceUnits : Infinity
+      if (!runSteps(space, this.#steps, untilCost)) return this.pause()
+      this.#keepWritten()
+      return outcomeOf(space, encodeProgramReplies(Buffer.concat(this.#written), [this.bytes]))
+    } catch (error) {
+      return refusalFor(error, space.host)
+    } finally {
+      space.rest()
+    }
+  }
+
+  #keepWritten(): void {
+    this.bytes += replies.length
+    if (this.bytes > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
+    this.#written.push(Buffer.from(replies.written))
+  }
+}
+
+const NO_REPLY = new Uint8Array(0)

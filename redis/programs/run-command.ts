@@ -1,27 +1,36 @@
 /** Runs one command on a snapshot of the keys, whether a client has sent it or a script has called it. */
+import type { RedisCommand } from '../command.ts'
 import { extractCommandKeys, type RedisRequest } from '../command.ts'
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { PausableCollectionReads } from './long-reads.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { addCommandEvents } from './command-events.ts'
 import type { ProgramKeyspace } from './program-keyspace.ts'
 
 /**
  * Runs one command of a batch (a program) and writes its reply. If the reply is an error, the command has
  * changed nothing, and the following commands still run.
  *
- * @param longReads - allows a read to pause, if it is the only command of its batch. By default it runs to
- * its end.
+ * @param pausesAtCost - lets a long read pause once the batch has done this much work. Default: never.
+ * @returns the steps that a paused read has left to do, or null.
  * @throws {BatchAbortedError} the whole batch is aborted, and its changes are discarded.
  */
 export function runCommandInProgram(
   space: ProgramKeyspace,
-  request: RedisRequest,
+  { command, args }: RedisRequest,
   reply: ReplyWriter,
-  longReads?: PausableCollectionReads,
-): void {
+  pausesAtCost?: number,
+): Iterator<void> | null {
   const begun = reply.length
   try {
-    runOn(space, request, reply, longReads)
+    beginCommand(space, command, args)
+    if (pausesAtCost !== undefined && command.steps !== undefined) {
+      const steps = command.steps(space, args, reply)
+      return runSteps(space, steps, pausesAtCost) ? null : steps
+    }
+    command.run?.(space, args, reply)
+    if (space.changedByCommand.length > 0)
+      addCommandEvents(command.name, args, space.changedByCommand, space.events)
     space.keep()
   } catch (error) {
     if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
@@ -29,20 +38,20 @@ export function runCommandInProgram(
     reply.rewind(begun)
     reply.error(error.message)
   }
+  return null
 }
 
-/**
- * Reading this many arguments counts as one unit of work. The work of a request is limited (see `COST_MAX` in
- * space.ts).
- */
+/** Runs a long read until the batch has done this much work. @returns whether the read has ended. */
+export function runSteps(space: ProgramKeyspace, steps: Iterator<void>, untilCost: number): boolean {
+  do if (steps.next().done === true) return true
+  while (space.cost < untilCost)
+  return false
+}
+
+/** Reading this many arguments counts as one unit of work. */
 const ARGUMENTS_PER_UNIT = 4
 
-function runOn(
-  space: ProgramKeyspace,
-  { command, args }: RedisRequest,
-  reply: ReplyWriter,
-  longReads?: PausableCollectionReads,
-): void {
+function beginCommand(space: ProgramKeyspace, command: RedisCommand, args: RespRequestArguments): void {
   space.spend(args.count / ARGUMENTS_PER_UNIT)
   space.spendBytes(args.byteLength)
   if (command.run === undefined) throw new ReplyError('ERR Command not allowed inside a transaction')
@@ -50,6 +59,4 @@ function runOn(
   // commands that they call read them.
   if (space.read !== null && command.flags.includes('readonly') && command.group !== 'scripting')
     for (const key of extractCommandKeys(command, args)) space.read.add(key)
-  if (longReads !== undefined && command.steps !== undefined) longReads.run(command.steps, space, args, reply)
-  else command.run(space, args, reply)
 }

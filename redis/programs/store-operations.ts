@@ -4,8 +4,9 @@
  * fast path: GET becomes the store's `get`, and SET becomes its `put`. The pipeline handles both cases in the
  * same way.
  */
+
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
-import { asMillis, type Key, NO_SEQ, type Seq } from '../../protocol/ids.ts'
+import { asKey, asMillis, type Key, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import {
   decodeAnswerWithJoinedReplies,
   decodeProgramSideEffects,
@@ -20,7 +21,7 @@ import { BatchAbortedError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
 import { RedisProgram, runProgram } from './program.ts'
-import { requireStringValue } from './program-keyspace.ts'
+import { EXPIRY_NEVER, requireStringValue } from './program-keyspace.ts'
 
 /** A request whose keys are known. */
 export interface RedisRequestWithKeys extends RedisRequest {
@@ -85,7 +86,8 @@ export function batchToStoreWriteCommand(work: AtomicRequestBatch, session: Redi
   if (work.watched !== null) return programOf(work, work.requests, session)
   const { command, args, keys } = work.requests[0] as RedisRequestWithKeys
   const options = command.name === 'set' ? parseSetCommandOptions(args, 3, session.listener.wallMs()) : null
-  if (options?.get === false) {
+  // The events of a `put` follow from what it stores. With KEEPTTL, or a time in the past, Redis has others.
+  if (options?.get === false && (options.expiry.type === 'span' || options.expiry === EXPIRY_NEVER)) {
     const { expiry, condition } = options
     return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
   }
@@ -114,7 +116,8 @@ export function runKeylessBatch(work: AtomicRequestBatch, session: RedisSession)
     wanted.push(key)
     throw new BatchAbortedError('ERR the script needs a key')
   }
-  const undeclared = { isOnlyChain: listener.topology.isOneChain, use }
+  // With one chain, any key leads to it.
+  const undeclared = { isOnlyChain: listener.topology.isOneChain, use, useAll: () => use(asKey('*')) }
   const state = {
     newest: () => null,
     newestFrom: () => [],

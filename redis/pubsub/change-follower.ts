@@ -17,6 +17,7 @@ import { type ChainConfig, hasNeverOwnedSlots, lastSlotMoveNumber } from '../../
 import type { ChangefeedPage, ReadResult } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { asKey, asMillis, type ChainId, type Key } from '../../protocol/ids.ts'
+import { KEY_EVENTS_CHANGE_KEY } from '../../protocol/key-events.ts'
 import { supportsFeature } from '../../protocol/replication.ts'
 import {
   ALL_SLOTS,
@@ -43,6 +44,8 @@ export interface KeyChangeListener {
   readonly isListening: boolean
   /** An estimate of the steps needed to deliver one change to all clients. If absent, that work is small. */
   readonly fanOut?: number
+  /** Set if `onChanges` also wants the events of each entry, which come before its changes. */
+  readonly wantsEvents?: true
   /** Receives committed changes. The changes of one key arrive in order. */
   onChanges(items: readonly ChangeFeedItem[]): void
   /**
@@ -355,7 +358,9 @@ export class KeyChangeFeedFollower {
       waitMs: WAIT_MS,
       map: createLiveClusterMapForScan(store, () => []), // starts empty: `#probe` adds each chain
       askChanges: (chain, command) =>
-        callStoreAsPromise<ChangefeedPage>(store, (done) => store.changes(chain, command, done)),
+        callStoreAsPromise<ChangefeedPage>(store, (done) =>
+          store.changes(chain, { ...command, withEvents: true }, done),
+        ),
       // This feed delivers only new changes, and never reads the existing keys first. So it needs no way to
       // read them.
       readPage: () => Promise.reject(new Error('the listener reads no snapshot')),
@@ -407,7 +412,8 @@ export class KeyChangeFeedFollower {
       if (item === null) break
       items.push(item)
     }
-    for (const { change } of items) this.#pass(slotOfKey(change.key), change.seq)
-    for (const listener of this.listeners) listener.onChanges(items)
+    const changes = items.filter(({ change }) => change.key !== KEY_EVENTS_CHANGE_KEY)
+    for (const { change } of changes) this.#pass(slotOfKey(change.key), change.seq)
+    for (const listener of this.listeners) listener.onChanges(listener.wantsEvents ? items : changes)
   }
 }

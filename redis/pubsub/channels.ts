@@ -6,6 +6,7 @@
 
 import { sessionOwnerName, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
+import type { EventLoop } from '../../protocol/timers.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 import { UserQuotas } from '../../transport/user-quotas.ts'
 import {
@@ -14,8 +15,11 @@ import {
   type SubscriptionKind,
 } from '../connection/client-state.ts'
 import { GLOB_PATTERN_BYTES_MAX, globLiteralPrefix, matchesGlob } from '../keys/glob.ts'
+import { isSentinelChannel } from '../peers/sentinel-channels.ts'
+import { RemoteSubscriberCounts, SubscriberCountSender } from '../peers/subscriber-counts.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RedisPeerLinks, RedisStore } from '../routing/redis-store.ts'
 import { type PublishedMessage, type PubSubDelivery, PubSubDeliveryQueue } from './delivery-queue.ts'
 
 /** The size of a message's header: its kind, and the length of the channel name. */
@@ -55,7 +59,10 @@ export function canMatchKeyspaceEventChannel(kind: SubscriptionKind, name: strin
 }
 
 export class PubSubBroker {
-  readonly #tellOthers: (payload: Uint8Array) => void
+  /** The subscribers at other servers. Only a proxy is told of them. */
+  readonly remote = new RemoteSubscriberCounts()
+  readonly #peers: RedisPeerLinks
+  readonly #counts: SubscriberCountSender
   readonly #scheduler: ClientWorkScheduler
   readonly #deliveries: PubSubDeliveryQueue
   #patternSubscriptions = 0
@@ -78,8 +85,14 @@ export class PubSubBroker {
   /** Called when the first subscription that may receive keyspace events is added. */
   onEventsWanted: () => void = () => {}
 
-  constructor(tellOthers: (payload: Uint8Array) => void, scheduler: ClientWorkScheduler) {
-    this.#tellOthers = tellOthers
+  /** @param firstSweep - see `SubscriberCountSender`. */
+  constructor(
+    { peers, scheduler }: Pick<RedisStore, 'peers' | 'scheduler'>,
+    loop: EventLoop,
+    firstSweep: number,
+  ) {
+    this.#peers = peers
+    this.#counts = new SubscriberCountSender(this.#subscribers, peers, loop, firstSweep)
     this.#scheduler = scheduler
     this.#deliveries = new PubSubDeliveryQueue(scheduler, {
       deliver: (message) => this.#deliver(message),
@@ -97,6 +110,7 @@ export class PubSubBroker {
       throw new ReplyError('ERR too many subscriptions of this user at this server')
     this.#owners.set(client, owner)
     names.add(name)
+    this.#counts.onChanged(kind, name)
     if (kind === 'patterns') this.#patternSubscriptions++
     const map = this.#subscribers[kind]
     const clients = map.get(name)
@@ -111,6 +125,7 @@ export class PubSubBroker {
     this.#sharesOf(kind).leave(this.#owners.get(client) ?? '', name.length + SUBSCRIPTION_OVERHEAD_BYTES)
     const clients = this.#subscribers[kind].get(name)
     clients?.delete(client)
+    this.#counts.onChanged(kind, name)
     if (kind === 'patterns') this.#patternSubscriptions--
     if (clients?.size !== 0) return
     this.#subscribers[kind].delete(name)
@@ -122,6 +137,11 @@ export class PubSubBroker {
     for (const kind of SUBSCRIPTION_KINDS)
       for (const name of client.subscriptions[kind]) this.unsubscribe(client, kind, name)
     this.#owners.delete(client)
+  }
+
+  onTick(stepMs: number): void {
+    this.#counts.onTick(stepMs)
+    this.remote.onTick(stepMs)
   }
 
   #sharesOf(kind: SubscriptionKind): UserQuotas {
@@ -142,24 +162,28 @@ export class PubSubBroker {
   }
 
   /**
-   * Sends a message encoded by `encodePubSubMessageForServers` to all servers. @returns the number of receivers at this
-   * server.
+   * Sends a message encoded by `encodePubSubMessageForServers` to all servers.
+   * @returns the number of receivers at this server, and of those that other servers have reported.
    */
   publish(payload: Uint8Array): number {
-    this.#tellOthers(payload)
-    return this.onTold(payload)
+    const message = messageIn(payload)
+    if (message === null) return 0
+    const { kind, channel } = message
+    this.#peers.tell(payload)
+    return this.tell(kind, channel, message.payload) + this.remote.receiversOf(kind, channel)
   }
 
   /**
    * Publishes a message whose delivery must be queued. The promise resolves only after the delivery, which
-   * slows the publisher down (backpressure). Its value is the number of receivers at this server. Returns
+   * slows the publisher down (backpressure). Its value is that of `publish`. Returns
    * null and does nothing if `publish` would be quick.
    */
   publishSlowly(payload: Uint8Array): Promise<number> | null {
     const message = messageIn(payload)
     if (message === null || !this.#mustWait(message)) return null
-    this.#tellOthers(payload)
-    return new Promise((resolve) => this.#deliveries.add(message, resolve))
+    this.#peers.tell(payload)
+    const elsewhere = this.remote.receiversOf(message.kind, message.channel)
+    return new Promise((resolve) => this.#deliveries.add(message, (count) => resolve(count + elsewhere)))
   }
 
   /** Handles a message from another server. @returns the number of receivers at this server. */
@@ -183,6 +207,23 @@ export class PubSubBroker {
       for (const [pattern, { size }] of this.#subscribers.patterns)
         if (matchesGlob(pattern, channel)) count += size
     return count
+  }
+
+  /** Returns the clients of this server that would get a message on one of these channels. */
+  receiversOf(channels: readonly string[]): Set<RedisClientState> {
+    const groups = channels.map((channel) => this.#subscribers.channels.get(channel))
+    for (const [pattern, clients] of this.#subscribers.patterns)
+      if (channels.some((channel) => matchesGlob(pattern, channel))) groups.push(clients)
+    return new Set(groups.flatMap((clients) => [...(clients ?? [])]))
+  }
+
+  /** Sends a message to one client, if it has subscribed to the channel. */
+  tellOne(client: RedisClientState, channel: string, payload: Uint8Array): void {
+    const { channels, patterns } = client.subscriptions
+    if (channels.has(channel)) client.say((reply) => sayMessage(reply, ['message', channel], payload))
+    for (const pattern of patterns)
+      if (matchesGlob(pattern, channel))
+        client.say((reply) => sayMessage(reply, ['pmessage', pattern, channel], payload))
   }
 
   /**
@@ -236,32 +277,21 @@ export class PubSubBroker {
     for (const client of new Set(clients)) client.giveUp('messages come faster than they can be delivered')
   }
 
-  /**
-   * Yields the channels or patterns that have subscribers at the TCP port that `asker` uses. A server may
-   * have two Redis ports, and clients see each one as a separate cluster node.
-   */
-  *names(asker: RedisClientState, kind: SubscriptionKind): Generator<string, void> {
-    for (const name of this.#subscribers[kind].keys()) if (this.count(asker, kind, name) > 0) yield name
-  }
-
-  /**
-   * Counts the subscribers of a channel or pattern. A server may have two Redis ports, and only the
-   * subscribers at this client's port are counted.
-   */
-  count({ follows }: RedisClientState, kind: SubscriptionKind, name: string): number {
-    let count = 0
-    for (const client of this.#subscribers[kind].get(name) ?? []) if (client.follows === follows) count++
-    return count
+  /** The subscribers of each channel or pattern at this server. */
+  subscribersOf(kind: SubscriptionKind): ReadonlyMap<string, ReadonlySet<RedisClientState>> {
+    return this.#subscribers[kind]
   }
 }
 
-/** Encodes a message for other servers. @throws {ReplyError} the channel name is too long. */
+/** Encodes a message for other servers. @throws {ReplyError} the channel's name is too long, or is reserved. */
 export function encodePubSubMessageForServers(
   kind: 'channels' | 'shardChannels',
   channel: string,
   message: Uint8Array,
 ): Uint8Array {
   checkName(kind, channel)
+  if (kind === 'channels' && isSentinelChannel(channel))
+    throw new ReplyError(`ERR only the server publishes on '${channel}', which is a channel of Sentinel`)
   const payload = new Uint8Array(HEAD_BYTES + channel.length + message.length)
   payload[0] = PUBLISHED.indexOf(kind)
   new DataView(payload.buffer).setUint32(1, channel.length)

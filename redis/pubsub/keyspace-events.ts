@@ -1,7 +1,7 @@
 /**
- * Keyspace events. While a client of this server subscribes to them, each committed change produces `set`,
- * `expire` (a value with a time to live was set), `del` or `expired`. A change of a hash produces `hset`,
- * `hdel`, `expire` or `persist`, and other collections have similar events. A server that is the head of some
+ * Keyspace events. The log entry of a Redis command holds its events (`protocol/key-events.ts`). Those of any
+ * other write follow from its changes: `set`, `expire` (a value with a time to live was set), `del` or
+ * `expired`. A server that is the head of some
  * chains sends only the events of these chains, so that a client that subscribes at all masters gets each
  * event once.
  *
@@ -12,7 +12,8 @@
 import type { ChangeFeedItem, DecodedChange } from '../../client/chain-feed.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type CollectionType, isCollectionRoot } from '../../protocol/collections.ts'
-import type { ChainId } from '../../protocol/ids.ts'
+import type { ChainId, Key } from '../../protocol/ids.ts'
+import { decodeKeyEvents, KEY_EVENTS_CHANGE_KEY, type KeyEvent } from '../../protocol/key-events.ts'
 import { rangesContainRanges } from '../../protocol/slots.ts'
 import type { RedisListenerServices } from '../connection/session.ts'
 import { splitDatabaseKey } from '../keys/databases.ts'
@@ -25,36 +26,40 @@ import type { KeyChangeListener } from './change-follower.ts'
  * complete for this long. An ordinary failover takes less time, so it does not disconnect them.
  */
 const SILENCE_MS = 6_000
+/** The units of work for publishing an event. One entry may have tens of thousands. */
+const COST_OF_EVENT = 4
 
 /** Classes of `notify-keyspace-events`, in the order in which Redis shows them. */
 const CLASSES = 'g$lshzxetdn'
 const ALL_CLASSES = 'g$lshzxetd'
-const CLASS_OF = {
-  set: '$',
-  expire: 'g',
-  persist: 'g',
-  del: 'g',
+/** The class of each event that does not begin with the letter of its class. */
+const CLASS_OF: Readonly<Record<string, string>> = {
+  ...classOf('$', 'set setrange setbit append incrby incrbyfloat'),
+  ...classOf('g', 'del expire persist rename_from rename_to copy_to restore'),
+  ...classOf('l', 'rpush rpop'),
   expired: 'x',
-  hset: 'h',
-  hdel: 'h',
-  sadd: 's',
-  srem: 's',
-  zadd: 'z',
-  zrem: 'z',
-  rpush: 'l',
-  lpop: 'l',
-} as const
-type Event = keyof typeof CLASS_OF
+}
+
+function classOf(letter: string, events: string): Record<string, string> {
+  return Object.fromEntries(events.split(' ').map((event) => [event, letter]))
+}
+
+/** The events that a log entry holds, and the keys whose changes they describe. */
+interface RecordedEvents {
+  readonly seq: number
+  readonly described: ReadonlySet<Key>
+  readonly expired: ReadonlySet<Key>
+}
 
 /** The events for a new member of a collection, and for a deleted one. */
-const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [Event, Event]>> = {
+const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [string, string]>> = {
   hash: ['hset', 'hdel'],
   set: ['sadd', 'srem'],
   zset: ['zadd', 'zrem'],
   list: ['rpush', 'lpop'],
 }
 
-function eventsOf({ field, type, value, expiresAtWallMs }: DecodedChange): readonly Event[] {
+function eventsOf({ field, type, value, expiresAtWallMs }: DecodedChange): readonly string[] {
   if (field !== null && type !== null && type !== 'string')
     return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
   if (value === null) return [expiresAtWallMs === 0 ? 'del' : 'expired']
@@ -73,7 +78,7 @@ export function normalizeKeyspaceEventFlags(text: string): string | null {
 
 type EventsListener = Pick<
   RedisListenerServices,
-  'changes' | 'channels' | 'ports' | 'proxies' | 'store' | 'topology'
+  'changes' | 'channels' | 'host' | 'ports' | 'proxies' | 'store' | 'topology'
 >
 
 export class KeyspaceEventPublisher implements KeyChangeListener {
@@ -84,6 +89,9 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   #before: readonly ChainConfig[] = []
   /** The time when the subscribers were last disconnected, or when the first one subscribed. */
   #sinceMs = 0
+  readonly wantsEvents = true
+  /** For each chain, the events of the last entry that had any. */
+  readonly #recorded = new Map<ChainId, RecordedEvents>()
   /** The last change of each chain. */
   readonly #last = new Map<ChainId, DecodedChange>()
 
@@ -115,12 +123,37 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     if (!this.isListening) return
     const reported = this.#listener.proxies ? null : this.#checkReported()
     for (const { chain, change } of items) {
-      const last = this.#last.get(chain)
-      this.#last.set(chain, change)
-      // A command produces only one event, even if it sets many fields.
-      if (last !== undefined && isSameEvent(last, change)) continue
-      if (reported?.some((config) => config.chain === chain) ?? true) this.#tell(change)
+      const events =
+        change.key === KEY_EVENTS_CHANGE_KEY
+          ? this.#recordedIn(chain, change)
+          : this.#impliedBy(chain, change)
+      if (reported?.some((config) => config.chain === chain) ?? true)
+        for (const event of events) this.#tell(event)
     }
+  }
+
+  #recordedIn(chain: ChainId, { value, seq }: DecodedChange): readonly KeyEvent[] {
+    const events = value === null ? [] : decodeKeyEvents(value)
+    const keysOf = (isExpired: boolean) =>
+      new Set(events.filter(({ name }) => (name === 'expired') === isExpired).map(({ key }) => key))
+    this.#recorded.set(chain, { seq, described: keysOf(false), expired: keysOf(true) })
+    return events
+  }
+
+  /** Returns the events of a change that the recorded ones do not describe. */
+  #impliedBy(chain: ChainId, change: DecodedChange): readonly KeyEvent[] {
+    const { key, seq, value } = change
+    const [last, recorded] = [this.#last.get(chain), this.#recorded.get(chain)]
+    this.#last.set(chain, change)
+    if (
+      recorded?.seq === seq &&
+      (recorded.described.has(key) || (value === null && recorded.expired.has(key)))
+    )
+      return []
+    // A write produces only one event, even if it changes many fields.
+    return last !== undefined && isSameEvent(last, change)
+      ? []
+      : eventsOf(change).map((name) => ({ key, name }))
   }
 
   onLost(chain: ChainId | null): void {
@@ -171,16 +204,15 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
   }
 
-  #tell(change: DecodedChange): void {
-    const { channels, proxies } = this.#listener
-    const { database, name } = proxies ? splitDatabaseKey(change.key) : { database: '0', name: change.key }
-    for (const event of eventsOf(change)) {
-      if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event])) continue
-      if (this.classes.includes('K'))
-        channels.tell('channels', `__keyspace@${database}__:${name}`, encodeLatin1(event))
-      if (this.classes.includes('E'))
-        channels.tell('channels', `__keyevent@${database}__:${event}`, encodeLatin1(name))
-    }
+  #tell({ key, name: event }: KeyEvent): void {
+    const { channels, proxies, host } = this.#listener
+    host.onWork(COST_OF_EVENT)
+    const { database, name } = proxies ? splitDatabaseKey(key) : { database: '0', name: key }
+    if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event] ?? event.charAt(0))) return
+    if (this.classes.includes('K'))
+      channels.tell('channels', `__keyspace@${database}__:${name}`, encodeLatin1(event))
+    if (this.classes.includes('E'))
+      channels.tell('channels', `__keyevent@${database}__:${event}`, encodeLatin1(name))
   }
 }
 

@@ -113,6 +113,7 @@ export class ClientCacheTracking implements KeyChangeListener {
       throw new ReplyError('ERR too many prefixes of this user at this server')
     reader.prefixBytes = bytes
     client.tracking = mode
+    client.isRedirectBroken = false
     this.#clients.set(client, reader)
     if (mode.broadcast) this.#broadcasts.add(client)
     this.#listener.changes.begin()
@@ -273,6 +274,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     if (tracking === null || client.closed) return
     const target = tracking.redirect === null ? client : this.#find(tracking.redirect)
     if (target === null || target.closed) {
+      client.isRedirectBroken = true
       if (client.protocol === 3)
         client.say((message) => {
           message.push(2)

@@ -11,6 +11,9 @@ export class ReplyTooLongError extends BatchAbortedError {
   }
 }
 
+/** The interpreter has stopped a script that needs too much memory, or too deep a stack. */
+export class ScriptLimitError extends BatchAbortedError {}
+
 /** The client broke the protocol. It gets this error, and its connection is closed. */
 export class RespProtocolError extends Error {}
 
@@ -21,8 +24,6 @@ export const ERR_VALUE_TOO_LONG = 'ERR string exceeds maximum allowed size (prot
 export const ERR_CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
 export const ERR_SLOT_NOT_SERVED = 'CLUSTERDOWN Hash slot not served'
 export const ERR_WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value'
-export const ERR_REQUEST_TOO_COSTLY =
-  'ERR this request reads or writes too much at once; no key was changed. Use HSCAN, SSCAN, ZSCAN or smaller requests'
 export const ERR_NO_SUCH_KEY = 'ERR no such key'
 
 export const wrongArityMessage = (name: string) => `ERR wrong number of arguments for '${name}' command`

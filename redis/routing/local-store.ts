@@ -1,4 +1,5 @@
 /** The replicas of this server, as a store for the Redis listener. */
+
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type {
   ChangefeedCommand,
@@ -12,7 +13,13 @@ import type { ClusterView } from '../../server/cluster-view.ts'
 import type { DataServer } from '../../server/data-server.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
-import type { OrderedWriteQueue, ReadCallback, RedisStore, WriteCallback } from './redis-store.ts'
+import type {
+  OrderedWriteQueue,
+  ReadCallback,
+  RedisPeerLinks,
+  RedisStore,
+  WriteCallback,
+} from './redis-store.ts'
 import { LocalHeadWriteQueue } from './write-lane.ts'
 
 export class LocalReplicaRedisStore implements RedisStore {
@@ -68,12 +75,22 @@ export class LocalReplicaRedisStore implements RedisStore {
     callMarkingErrorsFatal(() => this.#server.local.changes(chain, command, done))
   }
 
-  tellOthers(payload: Uint8Array): void {
-    this.#server.peers.publish(payload)
-  }
-
-  set onTold(onTold: (payload: Uint8Array) => void) {
-    this.#server.peers.onPublished = onTold
+  readonly peers: RedisPeerLinks = {
+    list: () =>
+      [...this.view.redisListeners].flatMap(([server, { host, port, isProxy }]) => {
+        const presence = server === this.id ? 'gone' : this.#server.health.presenceOf(server)
+        return presence === 'gone'
+          ? []
+          : [{ server, address: { host, port }, isProxy, isReady: presence === 'ready' }]
+      }),
+    tell: (payload, to) => this.#server.peers.publish(payload, to),
+    onBusy: (listener) => {
+      this.#server.peers.onBusy = listener
+    },
+    listen: ({ onTold, onTick }) => {
+      this.#server.peers.onPublished = onTold
+      this.#server.peers.onTick = onTick
+    },
   }
 
   get cutOff(): string | null {

@@ -29,11 +29,19 @@ import { uncertainWriteFailure } from '../../server/clients/pending-calls.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 import type { RedisListenerRuntime } from '../listener/ports.ts'
-import type { OrderedWriteQueue, ReadCallback, RedisStore, WriteCallback } from './redis-store.ts'
+import type {
+  OrderedWriteQueue,
+  ReadCallback,
+  RedisPeerLinks,
+  RedisStore,
+  WriteCallback,
+} from './redis-store.ts'
 import { acceptsChainWrites } from './topology.ts'
 import { needsRedirect, ProxyWriteQueue } from './write-lane.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
+/** A large write may keep each member of a slow chain busy for seconds, so it gets more time. */
+const [LARGE_WRITE_BYTES, LARGE_WRITE_DEADLINE_MS] = [64 * 1024, 30_000]
 
 interface ProxyStoreOptions {
   readonly local: RedisStore
@@ -121,12 +129,8 @@ export class ProxyingRedisStore implements RedisStore {
     })
   }
 
-  tellOthers(payload: Uint8Array): void {
-    this.#local.tellOthers(payload)
-  }
-
-  set onTold(onTold: (payload: Uint8Array) => void) {
-    this.#local.onTold = onTold
+  get peers(): RedisPeerLinks {
+    return this.#local.peers
   }
 
   get cutOff(): string | null {
@@ -226,7 +230,7 @@ export class ProxyingRedisStore implements RedisStore {
         command,
         lanes,
         bytes,
-        timeoutMs: LOCAL_REQUEST_DEADLINE_MS,
+        timeoutMs: bytes > LARGE_WRITE_BYTES ? LARGE_WRITE_DEADLINE_MS : LOCAL_REQUEST_DEADLINE_MS,
       }),
       (result) => {
         this.#forwarded.count--
@@ -279,6 +283,7 @@ export class ProxyingRedisStore implements RedisStore {
     })
     const engine = new ClientEngine({ state, bootstrap, loop: ports })
     const opened = await dial(self, engine.events)
+    this.peers.onBusy((server) => opened.excuseSilence?.(server))
     try {
       if (!(await engine.start(opened, CONNECT_TIMEOUT_MS)))
         throw new Error('this server has not told of any chain')

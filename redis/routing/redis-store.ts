@@ -1,6 +1,7 @@
 /**
  * The store behind the listener: the replicas of this server, or of all servers if the listener is a proxy.
  */
+
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type {
   ChangefeedCommand,
@@ -12,6 +13,7 @@ import type {
   WriteResult,
 } from '../../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
+import type { Address } from '../../protocol/transport.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 
@@ -27,6 +29,25 @@ export interface OrderedWriteQueue {
   mayFollow(chain: ChainId): boolean
   /** Call it only if `mayFollow` allows it, or if all earlier writes have ended. */
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): void
+}
+
+/** The Redis listener of another server that may have clients. */
+export interface RedisPeer {
+  readonly server: ServerId
+  readonly address: Address
+  readonly isProxy: boolean
+  /** False if the server has fallen silent. */
+  readonly isReady: boolean
+}
+
+export interface RedisPeerLinks {
+  list(): RedisPeer[]
+  /** Sends a message to one listener, or by default to all others. It arrives at most once. */
+  tell(payload: Uint8Array, to?: ServerId): void
+  /** Registers a function that is called when another server is in the middle of long work. */
+  onBusy(listener: (server: ServerId) => void): void
+  /** Registers the receiver of such messages, and of the server's ticks. A pause counts as one tick. */
+  listen(events: { onTold(payload: Uint8Array, from: ServerId): void; onTick(stepMs: number): void }): void
 }
 
 /**
@@ -59,10 +80,8 @@ export interface RedisStore {
   sizeAtHead(chain: ChainId, key: Key): number | null
   /** Reads committed changes from this server's replica. It waits a while if there are none. */
   changes(chain: ChainId, command: ChangefeedCommand, done: (result: ChangefeedPage | Failure) => void): void
-  /** Sends a message to the listeners of all other servers. It arrives at most once. */
-  tellOthers(payload: Uint8Array): void
-  /** Called with each message from the listener of another server. */
-  onTold: (payload: Uint8Array) => void
+  /** The way to the listeners of other servers. */
+  readonly peers: RedisPeerLinks
   /** Says why this server is cut off, or is null. While it is, every request fails at once. */
   readonly cutOff: string | null
   /** Called when the server has become cut off, after all waiting requests have failed. */

@@ -8,10 +8,14 @@
 import { newFailure, validateReadFields } from '../../chain/commands/validation.ts'
 import type { ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { type ProgramRunner, runReadOnlyProgram } from '../../chain/programs/programs.ts'
+import {
+  type ProgramRunner,
+  readOnlyProgramAnswer,
+  runReadOnlyProgram,
+} from '../../chain/programs/programs.ts'
 import { UndeclaredKeyCollector, validateKeysUsedByProgram } from '../../chain/programs/undeclared-keys.ts'
 import { orIfDamaged } from '../../chain/recovery/damage.ts'
-import { scanPageOfClientVisibleKeys } from '../../chain/scans/newest-page.ts'
+import { scanPageOfClientVisibleKeys } from '../../chain/scans/visible-keys.ts'
 import type { ReadIndexRequestId } from '../../coordinator/raft/ids.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -174,9 +178,12 @@ export class QuorumReadHandler {
     }
     if (command.type === 'call') {
       const used = new UndeclaredKeyCollector(command, this.#quorumHost.config)
-      const answer = runReadOnlyProgram(command, this.#quorumHost, at, used)
+      const outcome = runReadOnlyProgram(command, this.#quorumHost, { at, undeclared: used })
       const { all } = used
-      return (all && validateKeysUsedByProgram(all, this.#quorumHost)) ?? answer
+      return (
+        (all && validateKeysUsedByProgram(all, this.#quorumHost)) ??
+        readOnlyProgramAnswer(outcome, at, this.#limits)
+      )
     }
     const values: (VersionedValue | null)[] = []
     let bytes = 0

@@ -8,7 +8,7 @@ import { packageVersion } from '../package-version.ts'
  * entry does when it is applied. Servers, coordinators and nodes share the number, so either all processes of
  * a cluster refuse their directories or none does. The earlier version can then still start the whole cluster.
  */
-export const DIRECTORY_FORMAT_VERSION = 5
+export const DIRECTORY_FORMAT_VERSION = 6
 
 /** The fields that mean the same in every format, past and future. */
 const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknown()) })

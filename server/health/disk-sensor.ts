@@ -34,12 +34,16 @@ export class DiskHealthSensor {
   /** Whether the disk has been slow, and the server has not worked in a chain with a quick disk since. */
   #wasSlow = false
 
-  /** Notes the start of a sync. @returns the function to call with its duration when it has ended. */
-  onSync(): (tookMs: number) => void {
+  /**
+   * Notes the start of a sync. @returns the function to call with its duration when it has ended, or with null
+   * if that duration says nothing about the disk.
+   */
+  onSync(): (tookMs: number | null) => void {
     const sync = { ageMs: null }
     this.#running.add(sync)
     return (tookMs) => {
       this.#running.delete(sync)
+      if (tookMs === null) return
       this.#endedCount++
       this.#endedMs += tookMs
     }

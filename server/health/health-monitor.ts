@@ -7,6 +7,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type ClusterMap, serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asMillis, type Incarnation, type ServerId } from '../../protocol/ids.ts'
+import type { WorkSign } from '../../protocol/peer-messages.ts'
 import { type HealthProbe, type HealthProbeReply, NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
 import type { DataServerComponents } from '../context.ts'
 import { type ClockSample, toClockSample, WallClockSensor } from './clock-sensor.ts'
@@ -46,6 +47,8 @@ export class HealthMonitor {
   /** The newest known incarnation of each other server. */
   readonly #incarnations = new Map<ServerId, Incarnation>()
   #registered: ReadonlySet<string> = new Set()
+  /** When each server was last heard while it was not registered. */
+  readonly #heardUnregisteredMs = new Map<ServerId, number>()
   /** The map from which the links were chosen, or null if they must be chosen again. */
   #chosenFrom: ClusterMap | null = null
   #isSpare = false
@@ -164,7 +167,7 @@ export class HealthMonitor {
   beginSync(): () => void {
     const beganMs = this.#nowMs
     const onEnded = this.#disk.onSync()
-    return () => onEnded(this.#nowMs - beganMs)
+    return () => onEnded(this.#server.work.hasBurdened(beganMs) ? null : this.#nowMs - beganMs)
   }
 
   #watchDisk(stepMs: number): void {
@@ -184,7 +187,8 @@ export class HealthMonitor {
     const delayMs = this.#loop.onTick(this.#nowMs)
     if (delayMs === null) return
     const began = this.#loopTime()
-    this.#server.ports.timers.after(delayMs, () => this.#loop.onTimer(delayMs, began, this.#loopTime()))
+    const { ports, work } = this.#server
+    ports.timers.after(delayMs, () => this.#loop.onTimer(delayMs, began, this.#loopTime(), work.hasDelayed))
   }
 
   #loopTime(): ClockAndCpuTime {
@@ -212,6 +216,7 @@ export class HealthMonitor {
   /** Notes which servers are registered. A server that has left the cluster is no longer probed. */
   learnRegistered(servers: readonly string[]): void {
     this.#registered = new Set(servers)
+    for (const server of servers) this.#heardUnregisteredMs.delete(server as ServerId)
     this.#chosenFrom = null
   }
 
@@ -231,7 +236,7 @@ export class HealthMonitor {
    * 2. If both forgot their link, n2 would seem well, and join again. n3 would leave next, and n1 never.
    */
   #chooseLinks(): void {
-    const { id, view } = this.#server
+    const { id, view, options, work } = this.#server
     if (this.#chosenFrom === view.map) return
     this.#chosenFrom = view.map
     const chains = view.chains.map(serversOf)
@@ -246,7 +251,9 @@ export class HealthMonitor {
       const isOfInterest = this.#isSpare || !inChains.has(server) || known?.sensor.health?.state === 'silent'
       if (!sharesChain && !(isOfInterest && this.#registered.has(server))) this.#links.delete(server)
       else if (known !== undefined) known.isNeeded = isNeeded
-      else
+      else {
+        // The first sign opens the connection, so that it is ready when long work begins.
+        if (options.workSignCarrier?.isOnlyWay) work.send([server])
         this.#links.set(server, {
           sensor: new PeerLinkHealthSensor(incarnation, this.#nowMs),
           isNeeded,
@@ -255,12 +262,42 @@ export class HealthMonitor {
           receivedAtMs: Number.NEGATIVE_INFINITY,
           answeredProbeMs: this.#nowMs,
         })
+      }
     }
   }
 
   /** Notes that a payload has arrived from a server. */
   onHeard(from: ServerId): void {
     this.#links.get(from)?.sensor.onHeard()
+    if (!this.#registered.has(from)) this.#heardUnregisteredMs.set(from, this.#nowMs)
+  }
+
+  onWorkSign({ server, incarnation }: WorkSign): void {
+    const link = this.#links.get(server)
+    if (link?.sensor.incarnation !== incarnation) return
+    link.sensor.onHeard()
+    link.receivedAtMs = this.#nowMs
+    this.#server.outgoing.carrier.excuseSilence?.(server)
+    this.#server.peers.onBusy(server)
+  }
+
+  /** The servers that this one probes, and that probe it. */
+  get probedServers(): Iterable<ServerId> {
+    return this.#links.keys()
+  }
+
+  /**
+   * Returns whether another server takes clients, as far as this one knows. A `silent` one may still have some.
+   * A server that has lost only the coordinators is `ready` for as long as it is heard.
+   */
+  presenceOf(server: ServerId): 'ready' | 'silent' | 'gone' {
+    const state = this.#links.get(server)?.sensor.health?.state
+    if (state === 'refuses') return 'gone'
+    if (this.#registered.has(server)) return state === 'silent' ? 'silent' : 'ready'
+    const heardMs = this.#heardUnregisteredMs.get(server) ?? Number.NEGATIVE_INFINITY
+    const isHeard =
+      state === 'answers' || this.#nowMs - heardMs < 2 * HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
+    return isHeard && state !== 'silent' ? 'ready' : 'gone'
   }
 
   #probe(server: ServerId, { sensor }: Link): void {
@@ -280,7 +317,7 @@ export class HealthMonitor {
     outgoing.toServer(from, NO_CHAIN_ID, {
       type: 'probe-reply',
       sentAt,
-      wasQueued: wasQueued || this.#isSaturated(from),
+      wasQueued: wasQueued || this.#isSaturated(from) || this.#server.work.hasDelayed,
       incarnation: replicas.incarnation,
       clock: {
         wallMs: asMillis(Math.max(0, ports.clock.wallMs)),
@@ -302,7 +339,7 @@ export class HealthMonitor {
     const link = this.#links.get(from)
     if (link === undefined) return
     const nowMs = this.#nowMs
-    link.sensor.onAnswer(sentAt, nowMs, wasQueued)
+    link.sensor.onAnswer(sentAt, nowMs, wasQueued || this.#server.work.hasDelayed)
     if (clock !== undefined && nowMs - sentAt <= HEALTH_SENSOR_PARAMETERS.clockRoundTripMsMax)
       link.clock = toClockSample(clock, nowMs)
     link.answeredProbeMs = Math.max(link.answeredProbeMs, sentAt)
@@ -316,7 +353,9 @@ export class HealthMonitor {
   deliveredUntilMs(server: ServerId): number | null {
     const link = this.#links.get(server)
     if (link === undefined || link.sensor.health?.state === 'silent') return null
-    const isMoving = this.#nowMs - link.receivedAtMs < HEALTH_SENSOR_PARAMETERS.progressMs
+    // After long work, this server has not read yet what has arrived meanwhile.
+    const isMoving =
+      this.#nowMs - link.receivedAtMs < HEALTH_SENSOR_PARAMETERS.progressMs || this.#server.work.hasDelayed
     return isMoving ? link.answeredProbeMs : null
   }
 

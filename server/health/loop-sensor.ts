@@ -36,9 +36,14 @@ export class EventLoopSensor {
     return DELAYS_MS[this.#sampleCount++ % DELAYS_MS.length] ?? null
   }
 
-  /** Handles a timer that was started at `began`, and has run at `ended`. */
-  onTimer(delayMs: number, began: ClockAndCpuTime, ended: ClockAndCpuTime): void {
-    const isIdle = cpuShare(began, ended) < HEALTH_SENSOR_PARAMETERS.idleCpuShare
+  /**
+   * Handles a timer that was started at `began`, and has run at `ended`.
+   *
+   * @param hasWorked - whether long work has held the event loop meanwhile.
+   */
+  onTimer(delayMs: number, began: ClockAndCpuTime, ended: ClockAndCpuTime, hasWorked = false): void {
+    const { idleCpuShare, starvedCpuShare } = HEALTH_SENSOR_PARAMETERS
+    const isIdle = cpuShare(began, ended) < (hasWorked ? starvedCpuShare : idleCpuShare)
     const lateMs = Math.max(0, ended.nowMs - began.nowMs - delayMs)
     this.#lags.add(isIdle ? lateMs : 0)
     this.#loads.add(isIdle ? 0 : lateMs)

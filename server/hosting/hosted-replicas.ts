@@ -206,6 +206,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const store = server.ports.openStore(chain, {
       onFlushed: (applied, memberEpoch) => this.#onStoreFlushed(chain, applied, memberEpoch),
       onFailure: (error) => server.failStorage(error),
+      onWork: server.work.advance,
       onDamage: (reason, key = null) => {
         server.damage.report(chain, reason)
         if (key !== null) server.damage.logKey(chain, key)
@@ -215,7 +216,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       chain,
       self: server.id,
       incarnation: this.#incarnation,
-      store: new DeferredApplyStore(store),
+      store: new DeferredApplyStore(store, server.work.advance),
       limits,
       programRunner,
       server,

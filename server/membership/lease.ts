@@ -222,7 +222,9 @@ export class ServerLease {
     const checks = [this.#fenceCheck(fenceVersion)]
     await this.#state(Math.max(wantedMs, earlierMs), checks)
     if (this.#isOver || this.#server.storageError !== null) return
-    if (this.#roundTripsMs.push(clock.nowMs() - sentAtMs) > SAMPLES) this.#roundTripsMs.shift()
+    // Long work must not lengthen the lease, or a busy server that freezes would hold up its chain for longer.
+    if (this.#server.work?.hasDelayed !== true) this.#roundTripsMs.push(clock.nowMs() - sentAtMs)
+    if (this.#roundTripsMs.length > SAMPLES) this.#roundTripsMs.shift()
     // Mutant: no-drift-margin
     const usedShare = 1 - CLOCK_DRIFT_FRACTION_MAX
     this.#server.renewLease(sentAtMs + wantedMs * usedShare, sentAtMs)

@@ -29,6 +29,8 @@ export interface DataServerForMembership {
    * Whether clients may still answer reads from their caches with this server's permission. Default: false.
    */
   readonly isDelegating?: boolean
+  /** Knows whether long work has just delayed the server. Absent: it never does. */
+  readonly work?: { readonly hasDelayed: boolean }
   /** The longest time for which a client may answer reads from its cache. */
   readonly delegationMs: number
   /**

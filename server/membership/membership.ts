@@ -6,6 +6,7 @@
 
 import type { Znode } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
+import { keepSessionAlive } from '../../client/coordinator/session-client.ts'
 import { findMember } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
@@ -509,6 +510,12 @@ export class ClusterMembershipAgent {
   /** Sends a replica's report to the manager. The newest report replaces the earlier ones. */
   report(chain: ChainId, report: ReplicaReport): void {
     if (report.incarnation === this.#incarnation?.number) this.#incarnation.reports.send(chain, report)
+  }
+
+  /** Keeps the session alive during long work. It does not renew the lease. */
+  // Mutant: session-ends-in-long-work
+  keepAlive(): void {
+    if (this.#incarnation !== null) keepSessionAlive(this.#incarnation.client)
   }
 
   /** Publishes the server's health report. @returns false if its incarnation is not registered yet. */

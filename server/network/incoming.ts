@@ -27,6 +27,7 @@ const NAME_SHOWN = 64
  * disconnected.
  */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024
+const DECODED_BYTES_PER_UNIT = 128
 
 export class IncomingMessageDispatcher {
   /** Counts the waiting requests of all clients. */
@@ -46,6 +47,7 @@ export class IncomingMessageDispatcher {
    * reports it once.
    */
   readonly onPayload = (from: string, payload: Uint8Array, principal: Principal): void => {
+    this.#server.work.advance(payload.length / DECODED_BYTES_PER_UNIT)
     if (!principal.member || !isOfServer(payload)) return this.#inputOf(from).push(payload, principal)
     try {
       this.onBatch(from, batchOf(payload), principal)
@@ -67,6 +69,9 @@ export class IncomingMessageDispatcher {
     if (batch.type === 'server') return
     const { view, replicas, iteration, peers, health, options } = this.#server
     this.#checkServer(batch, principal)
+    const first = batch.items[0]?.message
+    if (first?.type === 'work-sign') return health.onWorkSign(first)
+    this.#server.work.nextStep()
     replicas.tellTime()
     iteration.schedule()
     const server = asServerId(from)

@@ -189,6 +189,7 @@ export const createMessageSender = (
     encodeServerToClientPayloads(messages).every((payload) => transport.send(to, payload)),
   waitingBytes: (to) => transport.waitingBytes(to),
   receivedBytes: (from) => transport.receivedBytes?.(from) ?? 0,
+  excuseSilence: (server) => transport.excuseSilence?.(server),
   setPaused: (client, isPaused) => transport.setPaused?.(client, isPaused),
   refuse: (client, reason) => transport.refuse?.(client, reason),
   flush: () => transport.flush(),

@@ -11,8 +11,12 @@ import type { DataServerComponents } from '../context.ts'
 const WAITING_BYTES_MAX = 16 * 1024 * 1024
 
 export class PeerRouter {
-  /** Called with each message that a Redis client of another server has published. */
-  onPublished: (payload: Uint8Array) => void = () => {}
+  /** Called with each message from the Redis listener of another server. */
+  onPublished: (payload: Uint8Array, from: ServerId) => void = () => {}
+  /** Called at each tick of the server, with its interval, so that the Redis listener needs no timer. */
+  onTick: (stepMs: number) => void = () => {}
+  /** Called when another server says that long work keeps it from answering. */
+  onBusy: (server: ServerId) => void = () => {}
   readonly #server: DataServerComponents
   /**
    * Messages from one chain to another, where both the sending and the receiving replica are on this server.
@@ -26,9 +30,10 @@ export class PeerRouter {
   /** Handles a message from another server. A message for a chain without a replica here is dropped. */
   receive(from: ServerId, chain: ChainId, message: PeerMessage): void {
     const { health, configs, replicas } = this.#server
-    if (message.type === 'pubsub') this.onPublished(message.payload)
+    if (message.type === 'pubsub') this.onPublished(message.payload, from)
     else if (message.type === 'probe') health.onProbe(from, message)
     else if (message.type === 'probe-reply') health.onProbeReply(from, message)
+    else if (message.type === 'work-sign') health.onWorkSign(message)
     else if (!configs.holds(from, chain, message)) replicas.get(chain)?.receive(from, message)
   }
 
@@ -50,13 +55,13 @@ export class PeerRouter {
   }
 
   /**
-   * Sends a published message to all other servers, at most once, and in order while the link is up. The
+   * Sends a message of the Redis listener to one or all other servers, at most once, and in order while the link is up. The
    * message is dropped if the link is congested. Otherwise a fast publisher could break the link, which the
    * chains also use for writes.
    */
-  publish(payload: Uint8Array): void {
+  publish(payload: Uint8Array, to?: ServerId): void {
     const { id, view, outgoing, iteration } = this.#server
-    for (const name of Object.keys(view.map.addresses)) {
+    for (const name of to === undefined ? Object.keys(view.map.addresses) : [to]) {
       const server = asServerId(name)
       const waiting = outgoing.carrier.waitingBytes?.(server) ?? 0
       if (server === id || waiting > WAITING_BYTES_MAX) continue

@@ -32,6 +32,7 @@ const GATHERED_BYTES = 128 * 1024
  */
 export class DeferredApplyStore implements DurableStore {
   readonly #store: DurableStore
+  readonly #onWork: (units: number) => void
   #entries: Entry[] = []
   #bytes = 0
   /**
@@ -40,8 +41,10 @@ export class DeferredApplyStore implements DurableStore {
    */
   #isUsed = false
 
-  constructor(store: DurableStore) {
+  /** @param onWork - called with the units of work of each read (`health/work-signs.ts`). */
+  constructor(store: DurableStore, onWork: (units: number) => void = () => {}) {
     this.#store = store
+    this.#onWork = onWork
   }
 
   apply(entry: Entry): void {
@@ -69,11 +72,14 @@ export class DeferredApplyStore implements DurableStore {
   }
 
   get(key: Key): VersionedValue | null {
+    this.#onWork(1)
     return this.#current().get(key)
   }
 
   scan(options: ScanOptions): StoredItem[] {
-    return this.#current().scan(options)
+    const items = this.#current().scan(options)
+    this.#onWork(1 + items.length)
+    return items
   }
 
   putSnapshotItem(item: StoredItem): void {

@@ -79,6 +79,8 @@ export interface LmdbStoreOptions {
   readonly onFailure?: (error: Error) => void
   /** Called whenever the open store meets damage in its file. `key` is the one that cannot be read, if known. */
   readonly onDamage?: (reason: string, key?: Key | null) => void
+  /** Called for each write that is applied or encoded, with its units of work. */
+  readonly onWork?: (units: number) => void
   /**
    * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
    * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `WriteBatchMemoryQuota`).
@@ -206,6 +208,7 @@ export class LmdbStore implements DurableStore {
     for (const write of entry.writes) {
       const version = versionOfWrite(entry, i++)
       if (!isChangefeedHintKey(write.key)) this.#write(write.key, write, version)
+      this.#options.onWork?.(2)
     }
     this.#sessions.apply(entry, this.#onSessionTouched)
     this.#applied = { epoch: entry.epoch, seq: entry.seq }
@@ -555,7 +558,7 @@ export class LmdbStore implements DurableStore {
           this.#file = new StoreFile(this.#options.path, this.#onDamage)
         }
         try {
-          await this.#file.write(oldest, () => this.#sealed.length > 1)
+          await this.#file.write(oldest, () => this.#sealed.length > 1, this.#options.onWork)
         } catch (error) {
           if (!(error instanceof DamagedRowError) || isDiskFull(this.#options.path)) throw error
           await this.#skipToNewFile(error)

@@ -25,6 +25,26 @@ export const BREAKABLE_REDIS_RULES = {
     rule: 'reads within MULTI are tracked',
     mutant: { change: untrackedInTransaction, noticed: { seed: 1, faults: 'none', redis: true } },
   },
+  'work-is-silent': {
+    rule: 'long work sends signs of life to the other servers',
+    mutant: { change: 'remove', noticed: { seed: 1, faults: 'none', redis: true } },
+  },
+  'session-ends-in-long-work': {
+    rule: 'long work keeps the session with the coordinators alive',
+    mutant: { change: 'remove', noticed: { seed: 1, faults: 'none', redis: true } },
+  },
+  'long-read-sees-changes': {
+    rule: 'a replica keeps the old values for a paused read',
+    mutant: { change: 'remove', noticed: { seed: 4, faults: 'none', redis: true } },
+  },
+  'deleted-keys-forgotten': {
+    rule: 'a watched key that was created and deleted again aborts the transaction',
+    mutant: { change: () => false, noticed: { seed: 1, faults: 'none', redis: true } },
+  },
+  'listed-keys-unchecked': {
+    rule: 'a script that lists keys passes the checks of a scan',
+    mutant: { change: 'remove', noticed: { seed: 21, faults: 'none', redis: true } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
 export interface RedisBatchFields {

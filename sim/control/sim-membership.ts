@@ -46,6 +46,10 @@ export class SimMembershipAgent {
     if (this.#membership.noteReader(isCaching)) this.#incarnation.promised()
   }
 
+  keepAlive(): void {
+    this.#membership.keepAlive()
+  }
+
   meet(server: ServerId): void {
     this.#incarnation.promised()
     this.#membership.meet(server)

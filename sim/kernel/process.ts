@@ -201,6 +201,22 @@ export class SimProcess {
     return fromUs
   }
 
+  /** The time until the process has done the work that it has. */
+  get busyForUs(): number {
+    return Math.max(0, this.#busyUntilUs - this.kernel.scheduler.nowUs)
+  }
+
+  /**
+   * Runs an action from inside long work, at the point that `occupy` has reached. It is dropped if the process
+   * is stopped or has ended by then.
+   */
+  inWork(action: () => void): void {
+    const { incarnation } = this
+    this.kernel.scheduler.after(this.busyForUs, () => {
+      if (this.incarnation === incarnation && this.#alive && this.#held === null) this.#guarded(action)
+    })
+  }
+
   // Running actions.
 
   /**

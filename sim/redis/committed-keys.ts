@@ -2,12 +2,15 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
 import { type Entry, emptyEntry, type KeyWrite } from '../../protocol/entry.ts'
 import { asSeq, type Key } from '../../protocol/ids.ts'
+import { decodeKeyEvents } from '../../protocol/key-events.ts'
 import type { RedisModelKeyspace } from './model.ts'
 
 /** A committed write of a key that clients can see, as opposed to one of the store's internal keys. */
 export interface CommittedKeyWrite extends KeyWrite {
   readonly atUs: number
   readonly chain: string
+  /** The last keyspace event that the entry holds for this key, if its command has named one. */
+  readonly event: string | undefined
 }
 
 /**
@@ -29,12 +32,20 @@ export class CommittedKeyHistory {
    * Applies the next committed entry of a chain, and returns the changes of keys. An entry that only copies
    * keys from another chain changes nothing.
    */
-  add(chain: string, { epoch, writes, copied }: Entry, atUs: number): CommittedKeyWrite[] {
+  add(chain: string, { epoch, writes, copied, events }: Entry, atUs: number): CommittedKeyWrite[] {
     if (copied !== undefined || writes.length === 0) return []
     this.#store.apply({ ...emptyEntry(epoch, asSeq(++this.#entries)), writes })
+    const named = (events === undefined ? [] : decodeKeyEvents(events)).filter(
+      ({ name }) => name !== 'expired',
+    )
     const changes = writes
       .filter(({ key }) => !isReservedKey(key))
-      .map((write) => ({ atUs, chain, ...write }))
+      .map((write) => ({
+        atUs,
+        chain,
+        event: named.findLast(({ key }) => key === write.key)?.name,
+        ...write,
+      }))
     for (const change of changes) {
       const earlier = this.#changes.get(change.key)
       if (earlier === undefined) this.#changes.set(change.key, [change])

@@ -21,6 +21,7 @@ import {
   FREQUENT_COMMAND_TEMPLATES,
   FULL_READ_COMMAND_BY_KEY_TYPE,
   KEYLESS_COMMAND_TEMPLATES,
+  PROXY_ONLY_COMMAND_TEMPLATES,
   UNSUPPORTED_COMMAND_TEMPLATES,
 } from './templates.ts'
 
@@ -174,11 +175,13 @@ export class RandomKeyCommandClient extends SimRedisClient {
   }
 
   async #sendKeyless(connection: SimRedisClientConnection): Promise<void> {
-    const isOfCluster = !this.context.isProxy(connection.server) && this.rng.chance(0.2)
+    const own = this.context.isProxy(connection.server)
+      ? PROXY_ONLY_COMMAND_TEMPLATES
+      : CLUSTER_ONLY_COMMAND_TEMPLATES
     const table = this.rng.chance(0.1)
       ? UNSUPPORTED_COMMAND_TEMPLATES
-      : isOfCluster
-        ? CLUSTER_ONLY_COMMAND_TEMPLATES
+      : this.rng.chance(0.2)
+        ? own
         : KEYLESS_COMMAND_TEMPLATES
     const { words } = this.#draw(this.rng.pick(table), { database: 0, tags: [] })
     const reply = await connection.ask(words)
@@ -205,12 +208,16 @@ export class RandomKeyCommandClient extends SimRedisClient {
     ])
     const read = this.#draw(template, target)
     const watching = connection.ask(['watch', read.words[1] ?? ''])
-    const reading = await this.#perform(connection, group, [read])
-    const { outcome, replies } = reading
-    if ((await watching) === '+OK' && outcome === 'done') {
+    const reading = this.#perform(connection, group, [read])
+    const isWatched = (await watching) === '+OK'
+    const watchedAtUs = this.context.nowUs
+    const { outcome, replies } = await reading
+    if (isWatched && outcome === 'done') {
       await this.sleep(this.rng.scale(1, 300))
+      const hasChanged = read.keys.some((key) => this.context.committed.changedSince(key, watchedAtUs))
       const operation = await this.#perform(connection, group, this.#drawCommands(group, target, 2))
       if (operation.outcome === 'done') {
+        if (hasChanged) this.fail('a change of a watched key aborts the transaction', read.words.join(' '))
         operation.commands = [read, ...operation.commands]
         operation.replies = [...replies, ...operation.replies]
       }

@@ -29,16 +29,29 @@ export function createSimRedisServerExtension(
 ): SimServerExtension {
   site.process.usesPromises = true
   const programs = new SharedProgramServices(createSimRedisListenerRuntime(site))
-  // Simulated work takes no time, so the server would never seem busy. To make requests queue, this stopwatch
-  // jumps ahead by `msPerLook` each time that it is read.
-  const msPerLook = site.process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
+  const { process } = site
+  // A unit of work takes as long as on a warm server, on a quarter of a core, or on a cold one with less.
+  const usPerUnit = process.rng.fork('work').pick([1, 4, 40, 40])
+  programs.readSliceUnits = process.rng.fork('slices').pick([1, programs.readSliceUnits])
+  // Other work takes no time. To make requests queue, the stopwatch also jumps ahead each time that it is read.
+  const msPerLook = process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
   let looks = 0
   return {
-    stopwatchMs: () => site.process.nowMs() + ++looks * msPerLook,
+    stopwatchMs: () => process.nowMs() + process.busyForUs / 1000 + ++looks * msPerLook,
     programRunner: createProgramRunner(programs),
-    registration: { redisPort: SIM_REDIS_PORT, redisReplicaPort: SIM_REDIS_REPLICA_PORT },
+    registration: {
+      redisPort: SIM_REDIS_PORT,
+      redisReplicaPort: SIM_REDIS_REPLICA_PORT,
+      isRedisProxy: proxies,
+    },
     isMember: (client) => client.startsWith(PROXY),
-    open: (server) => listen(site, server, programs, proxies),
+    open: (server) => {
+      programs.onWork = (units) => {
+        process.occupy(Math.round(units * usPerUnit))
+        server.work.advance(units)
+      }
+      listen(site, server, programs, proxies)
+    },
   }
 }
 

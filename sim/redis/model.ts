@@ -20,7 +20,7 @@ export type RedisModelKeyspace = Pick<ProgramStoreView, 'newest' | 'newestFrom'>
 /** The fixed time of the model's clock. It is earlier than the start of every run. */
 export const REDIS_MODEL_FIXED_CLOCK_MS = asMillis(1_000_000_000_000)
 
-const ANY_KEY = { isOnlyChain: true, use: () => {} }
+const ANY_KEY = { isOnlyChain: true, use: () => {}, useAll: () => {} }
 
 export class RedisReferenceModel {
   readonly #programRunner: ProgramRunner

@@ -1,5 +1,4 @@
 import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
-import { deterministicScriptTimer } from '../../redis/lua/script-timer.ts'
 import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
 
 const FACTS = {
@@ -28,8 +27,6 @@ export function createSimRedisListenerRuntime(site: SimProcessAndNetwork): Redis
     nextIteration: (run) => void incarnation.timers.after(0, run),
     rng,
     randomBytes: (count) => Uint8Array.from({ length: count }, () => rng.below(256)),
-    cpuMs: () => 0,
-    scriptTimer: deterministicScriptTimer(),
     processFacts: () => FACTS,
   }
 }

@@ -8,19 +8,21 @@ import type { FaultPlan } from '../faults/plan.ts'
 import { advanceTimeUntilOrFail } from '../finish.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RedisWorkloadResult } from '../result.ts'
+import { describeChainConfig } from '../rules/configurations.ts'
 import { CacheInvalidationCheckingClient } from './cache-client.ts'
 import { checkKeyGroupHistory } from './check-group.ts'
 import type { SimRedisClient } from './client.ts'
 import { RedisWorkloadContext } from './context.ts'
 import { drainMicrotasks } from './drain-microtasks.ts'
 import { RandomKeyCommandClient } from './key-client.ts'
+import { LedgerClient } from './ledger-client.ts'
 import { createSimRedisServerExtension } from './listener.ts'
 import { PipelinedWriteClient } from './pipelined-write-client.ts'
 import { ScanGuaranteeCheckingClient } from './scan-client.ts'
 import { KeyspaceEventCheckingSubscriber } from './subscriber.ts'
 
 /** Number of the clients that a `RedisWorkload` adds. */
-export const REDIS_CLIENT_COUNT = 11
+export const REDIS_CLIENT_COUNT = 12
 const DONE_WITHIN_S = 120
 /**
  * Extra tolerance for expiry times. It is needed because wall clocks show whole milliseconds, and a server
@@ -43,6 +45,7 @@ export class RedisWorkload {
   readonly #rng: Rng
   readonly #clients: readonly SimRedisClient[]
   readonly #scanner: ScanGuaranteeCheckingClient
+  #firstConfigs = ''
 
   /** Adds the Redis clients to a cluster whose servers were created with `createRedisExtensionFactory`. */
   constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
@@ -71,13 +74,35 @@ export class RedisWorkload {
       new ScanGuaranteeCheckingClient(context, 'scanner-2'),
       ...[1, 2].map((number) => new CacheInvalidationCheckingClient(context, `cache-${number}`)),
       ...[1, 2].map((number) => new KeyspaceEventCheckingSubscriber(context, `subscriber-${number}`)),
+      new LedgerClient(context, 'ledger-1'),
     ]
     cluster.furtherClients.push(...this.#clients)
     cluster.scheduler.settle = drainMicrotasks
   }
 
-  onHealed(): void {
+  onBegun(): void {
+    this.#firstConfigs = this.#configs
+  }
+
+  /** Ends the time of the faults. If there were none, long work must not have changed any chain. */
+  onHealed({ actions }: FaultPlan): void {
+    const { cluster } = this.#context
     this.#context.phase = 'healed'
+    // A chain across sites changes by itself, to put them in order.
+    if (actions.length === 0 && cluster.shape.sites === undefined && this.#configs !== this.#firstConfigs)
+      this.#context.fail(
+        'ledger-1',
+        'no request gets a member dropped or demoted',
+        `${this.#firstConfigs} became ${this.#configs}`,
+      )
+  }
+
+  get #configs(): string {
+    const { cluster } = this.#context
+    return cluster.chains
+      .flatMap((chain) => cluster.config(chain) ?? [])
+      .map(describeChainConfig)
+      .join(', ')
   }
 
   /** Runs the final checks of every client: each request is answered, and each expected message arrives. */

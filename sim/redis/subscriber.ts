@@ -83,14 +83,13 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
   }
 
   /**
-   * Expects a keyspace event for each change of a string and for each deletion. Changes of collections
-   * (hashes, sets and so on) are skipped, because their events depend on which elements changed.
+   * Expects a keyspace event for each change. The tests against redis-server check which event a command names.
    */
-  #onChange({ key, value, expiresAtWallMs, chain, atUs }: CommittedKeyWrite): void {
+  #onChange({ key, value, expiresAtWallMs, chain, atUs, event: named }: CommittedKeyWrite): void {
     const connection = this.#subscribed
     if (
       !connection?.isOpen ||
-      (value !== null && isCollectionRoot(value)) ||
+      (named === undefined && value !== null && isCollectionRoot(value)) ||
       !rangesContainSlot(this.#slots, slotOfKey(key))
     )
       return
@@ -98,7 +97,7 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
       ? splitDatabaseKey(key)
       : { database: '0', name: key }
     const channel = `__keyspace@${database}__:${name}`
-    const event = value !== null ? 'set' : expiresAtWallMs === 0 ? 'del' : 'expired'
+    const event = named ?? (value !== null ? 'set' : expiresAtWallMs === 0 ? 'del' : 'expired')
     const what = `the ${event} of ${key}, which ${chain} has committed at ${(atUs / 1e6).toFixed(6)}`
     this.#owed.set(channel, [...(this.#owed.get(channel) ?? []), { event, what, pings: 0 }])
   }

@@ -86,6 +86,10 @@ export const CLUSTER_ONLY_COMMAND_TEMPLATES = lines(
   'asking; readonly; readwrite; cluster slots|shards|nodes|info|myid|countkeysinslot_1',
 )
 
+export const PROXY_ONLY_COMMAND_TEMPLATES = lines(
+  'sentinel masters; sentinel get-master-addr-by-name|master|replicas|sentinels mymaster',
+)
+
 /** Commands that the listener knows and always refuses. */
 export const UNSUPPORTED_COMMAND_TEMPLATES = lines(`
   blpop q 0; brpop q 0; blmove q q LEFT LEFT 0; brpoplpush q q 0; blmpop 0 1 q LEFT; bzpopmin q 0

@@ -8,7 +8,7 @@ import type { DataServer } from '../../server/data-server.ts'
  */
 export interface SimServerExtension {
   readonly programRunner: ProgramRunner
-  readonly registration: Pick<ServerRegistration, 'redisPort' | 'redisReplicaPort'>
+  readonly registration: Pick<ServerRegistration, 'redisPort' | 'redisReplicaPort' | 'isRedisProxy'>
   /** The clock with which the server measures how long its clients' requests take. */
   readonly stopwatchMs: () => number
   /** Whether this client is itself a process of the cluster, such as a Redis proxy that forwards requests. */

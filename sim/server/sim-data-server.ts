@@ -345,7 +345,7 @@ export class SimDataServer {
     const protocol = replicationProtocolByName(settings?.replication ?? 'craq', (label) =>
       process.rng.fork(`${label} ${process.incarnation}`),
     )
-    const server = new DataServer(
+    const server: DataServer = new DataServer(
       {
         id: this.id,
         incarnation,
@@ -361,6 +361,15 @@ export class SimDataServer {
         noticesCutOff: this.#options.noticesCutOff ?? true,
         isHealthReported: () => this.#membership?.isHealthReported === true,
         onStorageFailed: () => this.#membership?.abandon(),
+        // Only the work of an extension takes time.
+        ...(this.#extension && {
+          onWorkSign: () => process.inWork(() => this.#membership?.keepAlive()),
+          workSignCarrier: {
+            toServer: (to, items) => process.inWork(() => server.outgoing.carrier.toServer(to, items)),
+            setAddress: () => {},
+            isOnlyWay: true,
+          },
+        }),
       },
       this.#ports(running),
     )

@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
 import { evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { type ProgramOutcome, runReadOnlyProgram } from '../../chain/programs/programs.ts'
-import { MemoryStore } from '../../chain/store/memory-store.ts'
+import { type ProgramOutcome, readOnlyProgramAnswer } from '../../chain/programs/programs.ts'
 import type { Mutation, ProgramCall } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
@@ -54,10 +53,8 @@ test('a reply that an entry holds has room for the largest value, as GETSET thro
 })
 
 test('a read cannot change anything', () => {
-  const host = { store: new MemoryStore(), wallMs: asMillis(0), limits: CHAIN_LIMITS }
   const reply = new Uint8Array(1)
-  const read = (writes: Mutation[]) =>
-    runReadOnlyProgram(CALL, { ...host, programRunner: () => ({ writes, reply }) }, asSeq(7))
+  const read = (writes: Mutation[]) => readOnlyProgramAnswer({ writes, reply }, asSeq(7), CHAIN_LIMITS)
   expect(read([])).toMatchObject({ type: 'values', values: [{ value: reply }], at: 7 })
   expect(read([put(1)])).toMatchObject({ type: 'failure', code: 'BAD_ARGUMENT' })
 })

@@ -148,7 +148,7 @@ test('a transaction whose replies no client may be owed is refused as a whole: 2
   socket.write(request('SET', 'k', 'v'.repeat(8 * MIB)))
   expect(await answer(socket, 5)).toBe('+OK\r\n')
   const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(261)}`
-  const said = `${queued}-ERR the replies have more than ${32 * MIB} bytes; no key was changed\r\n`
+  const said = `${queued}-ERR the replies have more than ${32 * MIB} bytes; no key was changed. Split the transaction into smaller ones\r\n`
   socket.write(
     request('MULTI') + request('SET', '{k}2', 'x') + request('GET', 'k').repeat(260) + request('EXEC'),
   )

@@ -57,7 +57,7 @@ describe('channels', () => {
     const one = await open()
     await one.ask('SUBSCRIBE', '\xffnews')
     const told: Uint8Array[] = []
-    solo.listener.store.tellOthers = (payload) => void told.push(payload)
+    solo.listener.store.peers.tell = (payload) => void told.push(payload)
     solo.listener.channels.publish(encodePubSubMessageForServers('channels', '\xffnews', Buffer.from('one')))
     expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
     for (const payload of told) solo.listener.channels.onTold(payload)
@@ -101,7 +101,7 @@ describe('channels', () => {
     await writer.ask('ZINCRBY', 'z', '1', 'b')
     await writer.ask('ZPOPMIN', 'z')
     await writer.ask('DEL', 'z')
-    for (const event of ['zadd', 'zadd', 'zrem', 'del'])
+    for (const event of ['zadd', 'zincr', 'zpopmin', 'del'])
       expect(words(await listener.reply()).slice(-2)).toEqual([`__keyevent@0__:${event}`, 'z'])
     // Only expiry events, which is the most common setting.
     await writer.ask('CONFIG', 'SET', 'notify-keyspace-events', 'Ex')
@@ -177,4 +177,27 @@ describe('messages of scripts', () => {
     expect(decodeProgramSideEffects(run(null)).messages).toEqual([])
     expect(Buffer.from(run(null)).toString()).toContain('only a client of Redis can publish')
   })
+})
+
+test('a write that replaces an expired key does not hide its expiry', async () => {
+  const [listener, writer] = await Promise.all([open(), open()])
+  await listener.ask('SUBSCRIBE', '__keyspace@0__:brief')
+  for (const write of [
+    ['SET', 'brief', 'v'],
+    ['APPEND', 'brief', 'v'],
+  ]) {
+    await writer.ask('SET', 'brief', 'v', 'PX', '1')
+    await new Promise((resolve) => setTimeout(resolve, 3))
+    await writer.ask(...write)
+    for (const event of ['set', 'expire', 'expired', write[0]?.toLowerCase()])
+      expect(words(await listener.reply()).at(-1)).toBe(event)
+  }
+  for (const wire of [listener, writer]) wire.close()
+})
+
+test('a client that has turned replies off may subscribe to events', async () => {
+  const wire = await open()
+  wire.send(Buffer.from('CLIENT REPLY OFF\r\nPSUBSCRIBE __key*\r\n'))
+  expect(words(await wire.reply())).toEqual(['psubscribe', '__key*'])
+  wire.close()
 })

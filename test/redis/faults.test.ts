@@ -8,12 +8,11 @@ import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
 import { decodeProgramAnswer } from '../../protocol/programs.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
-import { deterministicScriptTimer, type ScriptTimer } from '../../redis/lua/script-timer.ts'
+import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import { RedisProgram, runProgram } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { lookUpCommand, REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
-import { untimedPorts } from '../support/program-host.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -88,12 +87,8 @@ const EMPTY: ProgramStoreView = {
  * Runs Redis requests as one atomic batch (program). @returns the number of its writes, and its error if it
  * was refused.
  */
-function run(
-  requests: readonly string[][],
-  state = EMPTY,
-  scriptTimer: ScriptTimer = deterministicScriptTimer(),
-) {
-  const host = new SharedProgramServices({ ...untimedPorts, scriptTimer }, () => {})
+function run(requests: readonly string[][], state = EMPTY) {
+  const host = new SharedProgramServices(nodeJsRedisListenerRuntime, () => {})
   const given = requests
     .map((words) => RespRequestArguments.of(words))
     .map((args) => ({ command: lookUpCommand(args), args }))
@@ -118,18 +113,8 @@ test('an error of the store and a violated invariant still end the server, also 
   expect(() => run([['EVAL', SCRIPT, '1', 'k']])).toThrow(InvariantViolation)
 })
 
-test('the scripts of a transaction share their time, and leave no trace when it is up', () => {
+test('the scripts of a transaction share one limit on work, and leave no trace when they reach it', () => {
   const script = ['EVAL', "redis.call('incr', KEYS[1]) for i = 1, 100000 do end", '1', 'k']
   expect(run([script, script])).toEqual({ writes: 1, error: null })
-  expect(run(Array(100).fill(script))).toEqual({ writes: 0, error: expect.stringContaining('was stopped') })
-})
-
-test('a script that the timer has interrupted on a busy machine gets a second run', () => {
-  const script = ['EVAL', "redis.call('append', KEYS[1], cjson.encode(('x'):rep(20000)))", '1', 'k']
-  const starving = (times: number): ScriptTimer => {
-    let left = times
-    return { ...deterministicScriptTimer(), runFor: (_, work) => (left-- > 0 ? null : work()) }
-  }
-  expect(run([script], EMPTY, starving(1))).toEqual({ writes: 1, error: null })
-  expect(run([script], EMPTY, starving(2))).toEqual({ writes: 0, error: expect.stringContaining('stopped') })
+  expect(run(Array(1000).fill(script))).toEqual({ writes: 0, error: expect.stringContaining('was stopped') })
 })

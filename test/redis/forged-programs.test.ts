@@ -41,7 +41,7 @@ test('the arguments of a request cannot be longer than the request', () => {
 
 test('an undeclared key needs a grant of the sender, and one of the user for whom the program says it asks', () => {
   const script = RespRequestArguments.of(['EVAL', "return redis.call('GET', '{own}x')", '1', OWN])
-  const state = { ...EMPTY, undeclared: { isOnlyChain: true, use: () => {} } }
+  const state = { ...EMPTY, undeclared: { isOnlyChain: true, use: () => {}, useAll: () => {} } }
   const over = (prefix: string) => [{ role: 'write', prefix: asKey(prefix) }] as const
   const replyTo = (sender: string | null, user: string) => {
     const call = encodeProgram([script], { keys: [OWN], protocol: 2, watched: new Map(), grants: over(user) })

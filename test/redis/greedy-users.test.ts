@@ -7,8 +7,8 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Principal } from '../../protocol/access.ts'
 import type { RedisSession } from '../../redis/connection/session.ts'
 import { matchesGlob } from '../../redis/keys/glob.ts'
-import { encodePubSubMessageForServers, PubSubBroker } from '../../redis/pubsub/channels.ts'
-import { handScheduler } from '../support/scheduler.ts'
+import { encodePubSubMessageForServers } from '../../redis/pubsub/channels.ts'
+import { loneBroker } from '../support/lone-broker.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()
@@ -45,7 +45,7 @@ test('patterns that need many steps match what they should', () => {
 
 describe('subscriptions', () => {
   test('of one user leave room for those of others', () => {
-    const channels = new PubSubBroker(() => {}, handScheduler().scheduler)
+    const channels = loneBroker()
     const fill = (name: string): number => {
       for (let count = 0; count < 10_000; count++)
         try {
@@ -61,18 +61,18 @@ describe('subscriptions', () => {
   })
 
   test('are given back when the connection ends', () => {
-    const channels = new PubSubBroker(() => {}, handScheduler().scheduler)
+    const channels = loneBroker()
     for (let i = 0; i < 3000; i++) {
       const session = sessionOf('ann')
       channels.subscribe(session, 'patterns', 'x'.repeat(1000))
       channels.subscribe(session, 'patterns', 'x'.repeat(1000))
       channels.forget(session)
     }
-    expect([...channels.names(sessionOf('ann'), 'patterns')]).toEqual([])
+    expect(channels.subscribersOf('patterns').size).toBe(0)
   })
 
   test('a further one costs no look at all the others', () => {
-    const channels = new PubSubBroker(() => {}, handScheduler().scheduler)
+    const channels = loneBroker()
     const session = sessionOf('ann')
     const startsWith = vi.spyOn(String.prototype, 'startsWith')
     for (let i = 0; i < 1000; i++) channels.subscribe(session, 'channels', `news-${i}`)
@@ -82,7 +82,7 @@ describe('subscriptions', () => {
   })
 
   test('keyspace events are wanted for as long as somebody listens to them', () => {
-    const channels = new PubSubBroker(() => {}, handScheduler().scheduler)
+    const channels = loneBroker()
     const [ann, bob] = [sessionOf('ann'), sessionOf('bob')]
     for (const session of [ann, bob]) channels.subscribe(session, 'patterns', '__key*')
     channels.forget(ann)
@@ -92,7 +92,7 @@ describe('subscriptions', () => {
   })
 
   test('names that are longer than any key are refused', () => {
-    const channels = new PubSubBroker(() => {}, handScheduler().scheduler)
+    const channels = loneBroker()
     const name = 'x'.repeat(5000)
     expect(() => channels.subscribe(sessionOf('ann'), 'channels', name)).toThrow('more than')
     expect(() => encodePubSubMessageForServers('channels', name, new Uint8Array(0))).toThrow('more than')

@@ -14,6 +14,7 @@ import { host } from '../support/program-host.ts'
 
 class Client extends RedisClientState {
   principal = UNRESTRICTED_PRINCIPAL
+  readonly remote = ''
   readonly closed = false
   readonly follows = false
   readonly heard = new ReplyWriter()

@@ -126,6 +126,7 @@ test('however many connections a user has, his writes leave room for those of ot
   const listener = {
     store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
     writesOnWay: new InFlightWriteCounter(),
+    host: { onWork: () => {} },
     wallMs: () => 0,
     routeFor,
   }

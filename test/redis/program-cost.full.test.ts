@@ -1,13 +1,11 @@
 /** Tests the limits on how much one request of any shape can delay other requests. */
 
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import { encodeCollectionRoot } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
-import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import { REDIS_LISTENER_LIMITS } from '../../redis/listener/settings.ts'
-import { threadCpuTimeMs } from '../../redis/lua/thread-time.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { ProgramKeyspace } from '../../redis/programs/program-keyspace.ts'
 import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
@@ -35,20 +33,8 @@ async function askAll(requests: readonly (readonly string[])[]): Promise<string>
   return wire.reply()
 }
 
-/** Replaces the wall clock and the clock of this thread's CPU time, until the test ends. */
-function fakeClocks(clocks: { readonly wallMs: () => number; readonly threadMs: () => number }): void {
-  const wall = vi.spyOn(performance, 'now').mockImplementation(clocks.wallMs)
-  const own = process as { threadCpuUsage?: (() => NodeJS.CpuUsage) | undefined }
-  const { threadCpuUsage } = own
-  own.threadCpuUsage = () => ({ user: 1000 * clocks.threadMs(), system: 0 })
-  onTestFinished(() => {
-    own.threadCpuUsage = threadCpuUsage
-    wall.mockRestore()
-  })
-}
-
 beforeAll(async () => {
-  solo = await startSoloServer({ clocks: { scriptTimer: nodeJsRedisListenerRuntime.scriptTimer } })
+  solo = await startSoloServer()
   wire = await RedisWire.open(solo.listener.port)
   const members = Array.from({ length: MEMBERS }, (_, i) => `${i}`)
   await ask('SADD', '{k}set', ...members)
@@ -84,18 +70,6 @@ test('a script cannot go on after it has read too much, and leaves no trace', as
     for i = 1, 1e6 do redis.pcall('ZINTERCARD', 1, KEYS[2]) end`
   expect(await ask('EVAL', source, '2', '{k}trace', '{k}zset')).toMatch(/too much at once|was stopped/)
   expect(await ask('EXISTS', '{k}trace')).toBe(':0\r\n')
-})
-
-test('the commands of a script do not count twice, as work and as time', () => {
-  let nowMs = 0
-  fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
-  const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
-  const space = new ProgramKeyspace(state, 0, null, host)
-  for (; nowMs < 80; nowMs += 10) {
-    space.scriptTime.check()
-    space.spend(10_000)
-  }
-  expect(space.cost).toBe(80_000)
 })
 
 test('a reply within a script has a bound', async () => {
@@ -142,26 +116,19 @@ test.each([
   ['a number', ['ZADD', '{k}zset', `${'1'.repeat(100_000)}x`, 'member']],
   ['an error', ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0']],
 ])('a long text in the place of %s does not take quadratic time', async (_, request) => {
-  const startedAtMs = threadCpuTimeMs()
+  const before = process.cpuUsage()
   await ask(...request)
-  expect(threadCpuTimeMs() - startedAtMs).toBeLessThan(2000)
+  expect(process.cpuUsage(before).user).toBeLessThan(2_000_000)
 })
 
 test('a transaction cannot load scripts without end', async () => {
-  let nowMs = performance.now()
-  fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
-  const { scripts } = solo.listener.host
-  const load = scripts.interpreter.load.bind(scripts.interpreter)
-  const durationsMs = [40, 40, 40, 60]
-  vi.spyOn(scripts.interpreter, 'load').mockImplementation((...given) => {
-    nowMs += durationsMs.shift() ?? 0
-    load(...given)
-  })
-  const keep = vi.spyOn(scripts, 'keep')
-  onTestFinished(() => void vi.restoreAllMocks())
-  const loads = Array<string[]>(10).fill(['SCRIPT', 'LOAD', 'return 2'])
-  expect(await askAll([['MULTI'], ...loads, ['EXEC']])).toContain('was stopped')
-  expect(keep).toHaveBeenCalledTimes(3)
+  const loads = Array.from({ length: 40 }, (_, i) => [
+    'SCRIPT',
+    'LOAD',
+    `local a = ${i} ${'a = a + 1 '.repeat(20_000)}`,
+  ])
+  const reply = await askAll([['MULTI'], ...loads, ['EXEC']])
+  expect(reply).toMatch(/^\*40\r\n\$40\r\n.*-ERR .* Send it outside MULTI\r\n$/s)
   expect(await ask('SCRIPT', 'LOAD', 'return 2')).toMatch(/^\$40/)
 })
 
@@ -172,15 +139,15 @@ test('short calls of a long script cannot fill the memory', async () => {
   expect(await askAll(calls)).toBe(':1\r\n')
 })
 
-test('slow pages end a walk, unless other replicas run the same program', () => {
+test('a disk that takes seconds for each page ends a walk, unless other replicas run the same program', () => {
   let nowMs = 0
   const timers = { ...host.ports.timers, nowMs: () => nowMs }
-  const timed = new SharedProgramServices({ ...host.ports, timers, cpuMs: () => nowMs })
+  const timed = new SharedProgramServices({ ...host.ports, timers })
   const walk = (more: Partial<ProgramStoreView>) => () => {
     const space = new ProgramKeyspace({ newestFrom: () => [], ...more } as ProgramStoreView, 0, null, timed)
-    for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)
+    for (let i = 0; i < 1000; i++, nowMs += 1000) space.itemsFrom(asKey('k'), null, 1)
   }
-  expect(walk({})).toThrow(TOO_MUCH)
+  expect(walk({})).toThrow(/^TRYAGAIN /)
   expect(walk({ isRepeated: true })).not.toThrow()
 })
 

@@ -2,12 +2,14 @@
  * No Redis client may keep other clients waiting. The clock in these tests advances only with the server's
  * work.
  */
+
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
 import type { RedisClientState } from '../../redis/connection/client-state.ts'
-import { encodePubSubMessageForServers, PubSubBroker } from '../../redis/pubsub/channels.ts'
+import { encodePubSubMessageForServers } from '../../redis/pubsub/channels.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
+import { loneBroker } from '../support/lone-broker.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { handScheduler } from '../support/scheduler.ts'
 import { startSoloServer } from '../support/solo-server.ts'
@@ -78,7 +80,7 @@ test('a refused SUBSCRIBE subscribes to nothing', async () => {
 /** Creates subscribers of one channel. Sending a message to each of them takes a millisecond. */
 function subscribers(count: number) {
   const { scheduler, clock, iterate } = handScheduler()
-  const channels = new PubSubBroker(() => {}, scheduler)
+  const channels = loneBroker(scheduler)
   const [told, gone]: [string[], string[]] = [[], []]
   for (const _ of numbers(count)) {
     const client: Partial<RedisClientState> = {

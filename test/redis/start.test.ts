@@ -7,6 +7,7 @@ import { openRedisListener } from '../../redis/listener/node-listener.ts'
 import type { RedisStore } from '../../redis/routing/redis-store.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
 import { fakeChain } from '../support/fake-server.ts'
+import { NO_PEERS } from '../support/lone-broker.ts'
 import { host } from '../support/program-host.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 import { handScheduler } from '../support/scheduler.ts'
@@ -28,8 +29,7 @@ test('nobody is told of a cluster without chains: the listener opens when all sl
     read: nothing,
     write: nothing,
     changes: nothing,
-    tellOthers: nothing,
-    onTold: nothing,
+    peers: NO_PEERS,
     cutOff: null,
     onCutOff: nothing,
     keyCount: () => null,

@@ -16,6 +16,7 @@ import {
   COMMAND_TEMPLATES_BY_KEY_TYPE,
   FREQUENT_COMMAND_TEMPLATES,
   KEYLESS_COMMAND_TEMPLATES,
+  PROXY_ONLY_COMMAND_TEMPLATES,
   UNSUPPORTED_COMMAND_TEMPLATES,
 } from '../../sim/redis/templates.ts'
 import { simulate } from '../../sim/simulate.ts'
@@ -40,6 +41,7 @@ test('every command of the table is drawn', () => {
     ANY_KEY_TYPE_COMMAND_TEMPLATES,
     KEYLESS_COMMAND_TEMPLATES,
     CLUSTER_ONLY_COMMAND_TEMPLATES,
+    PROXY_ONLY_COMMAND_TEMPLATES,
     UNSUPPORTED_COMMAND_TEMPLATES,
   ].flat()
   const drawn = [

@@ -6,7 +6,6 @@
 import { NATS_GATEWAY_ENDPOINTS } from '../../cli/nats-gateway/requests.ts'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
-import { ERR_REQUEST_TOO_COSTLY } from '../../redis/resp/reply-error.ts'
 import { BOUNDARY_VALUES_BY_FIELD, type BoundaryValues } from '../../sim/boundary-values.ts'
 import type { RedisWire } from './redis-wire.ts'
 
@@ -159,12 +158,6 @@ const NATIVE: readonly Command[] = [
   ),
 ]
 
-/**
- * A server also refuses a request by its CPU time (docs/REDIS.md), and a first large request runs code that
- * is not optimized yet. Such a refusal changes nothing, so the request is sent again, this often at most.
- */
-const TRIES_MAX = 20
-
 /** Builds a Redis command. Its arguments may be numbers, strings or bytes. */
 const redis = (
   fields: readonly Field[],
@@ -180,9 +173,7 @@ const redis = (
     const text = (word: string | number | Buffer) =>
       Buffer.isBuffer(word) ? word.toString('latin1') : String(word)
     const request = words(numbers, keys).map(text)
-    let reply = await wire.ask(...request)
-    for (let tries = 1; tries < TRIES_MAX && reply.includes(ERR_REQUEST_TOO_COSTLY); tries++)
-      reply = await wire.ask(...request)
+    const reply = await wire.ask(...request)
     if (reply.startsWith('-ERR Protocol error')) await wire.untilClosed()
     if (wire.closed || reply.startsWith('-')) throw new Error(reply.slice(0, 200))
     return reply

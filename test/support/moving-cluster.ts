@@ -9,6 +9,7 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../../protocol/ids.ts'
 import { mergeRanges, type SlotRange, subtractRanges } from '../../protocol/slots.ts'
 import { openRedisListener, type TcpRedisListener } from '../../redis/listener/node-listener.ts'
+import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
@@ -17,7 +18,6 @@ import type { RedisStore } from '../../redis/routing/redis-store.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { createMessageSender } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork } from './memory-network.ts'
-import { untimedPorts } from './program-host.ts'
 import { CRAQ } from './protocols.ts'
 import { RedisWire } from './redis-wire.ts'
 import { portsWithoutDisk } from './solo-server.ts'
@@ -26,9 +26,11 @@ export const PATIENCE = { timeout: 60_000, interval: 5 }
 const INCARNATION = asIncarnation(1)
 const IDS = ['n1', 'n2', 'n3']
 
+type ListenerKind = 'proxy' | 'cluster'
+
 interface Node {
   readonly server: DataServer
-  readonly listeners: Readonly<Record<'proxy' | 'cluster', TcpRedisListener>>
+  readonly listeners: Readonly<Record<ListenerKind, TcpRedisListener>>
 }
 
 export class MovingCluster {
@@ -44,11 +46,18 @@ export class MovingCluster {
   readonly #bugs: unknown[] = []
   #skippedMs = 0
 
-  /** @param chains - the members and slots of c0, c1 and so on. */
-  static async start(chains: readonly (readonly [string[], SlotRange[]])[]): Promise<MovingCluster> {
+  /**
+   * @param chains - the members and slots of c0, c1 and so on.
+   * @param registered - the listener that each server registers, and that gets the messages of other servers.
+   */
+  static async start(
+    chains: readonly (readonly [string[], SlotRange[]])[],
+    registered: ListenerKind = 'cluster',
+  ): Promise<MovingCluster> {
     const cluster = new MovingCluster()
-    for (const id of IDS) await cluster.#open(id)
-    for (const { server } of cluster.#nodes.values())
+    for (const id of IDS) await cluster.#open(id, registered)
+    for (const { server } of cluster.#nodes.values()) {
+      if (registered === 'proxy') server.learnRegistered(IDS)
       for (const [id, { listeners }] of cluster.#nodes)
         server.learnServer({
           server: asServerId(id),
@@ -56,20 +65,22 @@ export class MovingCluster {
           host: '127.0.0.1',
           port: 1,
           httpPort: 1,
-          redisPort: listeners.cluster.port,
+          redisPort: listeners[registered].port,
+          isRedisProxy: registered === 'proxy',
           zone: '',
           dataId: id,
           holds: {},
           draining: false,
         })
+    }
     for (const [i, [servers, slots]] of chains.entries()) cluster.addChain(`c${i}`, servers, slots)
     return cluster
   }
 
-  async #open(id: string): Promise<void> {
+  async #open(id: string, registered: ListenerKind): Promise<void> {
     const onBug = (error: unknown) => void this.#bugs.push(error)
-    const timers = { ...untimedPorts.timers, nowMs: () => performance.now() + this.#skippedMs }
-    const programs = new SharedProgramServices({ ...untimedPorts, timers })
+    const timers = { ...nodeJsRedisListenerRuntime.timers, nowMs: () => performance.now() + this.#skippedMs }
+    const programs = new SharedProgramServices({ ...nodeJsRedisListenerRuntime, timers })
     const server = new DataServer(
       {
         id: asServerId(id),
@@ -110,10 +121,12 @@ export class MovingCluster {
         return this.network.open(self, handlers)
       },
     })
-    const listeners = {
-      proxy: await open(proxy, true),
-      cluster: await open(new LocalReplicaRedisStore(server), false),
-    }
+    const openCluster = () => open(new LocalReplicaRedisStore(server), false)
+    // The listener that is opened last gets the messages.
+    const listeners =
+      registered === 'proxy'
+        ? { cluster: await openCluster(), proxy: await open(proxy, true) }
+        : { proxy: await open(proxy, true), cluster: await openCluster() }
     this.#nodes.set(id, { server, listeners })
   }
 

@@ -48,8 +48,8 @@ export class RedisWire {
     })
   }
 
-  static async open(port: number): Promise<RedisWire> {
-    const socket = connect(port, '127.0.0.1')
+  static async open(port: number, host = '127.0.0.1'): Promise<RedisWire> {
+    const socket = connect(port, host)
     await new Promise<void>((resolve, reject) => {
       socket.once('connect', resolve)
       socket.once('error', reject)

@@ -3,6 +3,7 @@
  * without coordinators.
  */
 
+import type { ChainLimits } from '../../chain/limits.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import {
@@ -21,6 +22,7 @@ import {
   type TcpRedisListener,
   type TcpRedisListenerOptions,
 } from '../../redis/listener/node-listener.ts'
+import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
@@ -33,7 +35,6 @@ import { createMessageSender } from '../../server/network/outgoing.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
-import { untimedPorts } from './program-host.ts'
 import { CRAQ } from './protocols.ts'
 
 export interface SoloServer {
@@ -51,6 +52,7 @@ interface SoloOptions {
   readonly protocol?: ReplicationProtocol
   /** Number of chains that share the slots. This server leads them all. Default: 1. */
   readonly chains?: number
+  readonly limits?: Partial<ChainLimits>
   /** Overrides for the limits of the Redis listener. */
   readonly bounds?: Pick<
     TcpRedisListenerOptions,
@@ -72,8 +74,6 @@ interface SoloOptions {
   }
   /** Another server that is the head of the chains. This server is then its successor. */
   readonly head?: { readonly server: ServerId; readonly redisPort: number }
-  /** The clocks that measure Redis commands and scripts. By default, they ignore real CPU time. */
-  readonly clocks?: Partial<Pick<RedisListenerRuntime, 'timers' | 'cpuMs' | 'scriptTimer'>>
   /** The random numbers of Redis commands. Default: `Math.random`. */
   readonly rng?: RedisListenerRuntime['rng']
   /** Replaces some ports of the data server. */
@@ -142,8 +142,8 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   const bugs: unknown[] = []
   const protocolErrors = { count: 0 }
   const onBug = (error: unknown) => void bugs.push(error)
-  const { rng = untimedPorts.rng } = options
-  const programs = new SharedProgramServices({ ...untimedPorts, ...options.clocks, rng }, onBug)
+  const { rng = nodeJsRedisListenerRuntime.rng } = options
+  const programs = new SharedProgramServices({ ...nodeJsRedisListenerRuntime, rng }, onBug)
   const server = new DataServer(
     {
       id: ID,
@@ -154,6 +154,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
       onReport: () => {},
       onStorageFailed: onBug,
       protocol: options.protocol ?? CRAQ,
+      limits: options.limits ?? {},
     },
     { ...portsWithoutDisk(onBug), ...options.ports },
   )

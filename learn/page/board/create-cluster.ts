@@ -5,13 +5,13 @@ import { ChainHost } from '../../../replication/chain/host.ts'
 import type { ReplicaHostOptions } from '../../../server/hosting/replica-host.ts'
 import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
 import type { BreakableRule, BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
-import { ALL_BREAKABLE_RULES } from '../../../sim/broken/rules.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
 import type { SimClusterAndWorkloadSpec } from '../../../sim/cluster-shape.ts'
 import type { SimNetworkDiskClockSettings } from '../../../sim/faults/plan.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimReplicaHostFactory } from '../../../sim/replica-group-observer.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
+import { PAGE_RULES } from './mutants.ts'
 import { type InteractiveSimulationOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
 
 /**
@@ -29,7 +29,7 @@ export function createVisitorSimCluster(
   options: InteractiveSimulationOptions,
   onFailure: (failure: SimulationFailure) => void,
 ): SimCluster {
-  const broken: BreakableRule | null = options.mutant === null ? null : ALL_BREAKABLE_RULES[options.mutant]
+  const broken: BreakableRule | null = options.mutant === null ? null : PAGE_RULES[options.mutant]
   const tailReadsOnly = options.replication === 'chain'
   return new SimCluster({
     shape: shapeOf(options),

@@ -1,4 +1,9 @@
-import { ALL_BREAKABLE_RULES, type BreakableRuleName } from '../../../sim/broken/rules.ts'
+import { BREAKABLE_CHAIN_RULES } from '../../../sim/broken/chain-rules.ts'
+import { BREAKABLE_RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
+import { BREAKABLE_SLOT_MOVE_RULES } from '../../../sim/broken/slot-rules.ts'
+
+/** The rules that the page can switch off. It leaves out the other tables, to stay small. */
+export const PAGE_RULES = { ...BREAKABLE_CHAIN_RULES, ...BREAKABLE_SLOT_MOVE_RULES, ...BREAKABLE_RAFT_RULES }
 
 interface Demonstration {
   /** Describes what the code does when this protocol rule is switched off. */
@@ -71,7 +76,7 @@ const DEMONSTRATIONS = {
       'Cut the leader off while clients still write to it, pause it, wait for another leader, crash that one, and let the old one come back.',
     paper: 'Raft §5.4.1',
   },
-} as const satisfies Partial<Readonly<Record<BreakableRuleName, Demonstration>>>
+} as const satisfies Partial<Readonly<Record<keyof typeof PAGE_RULES, Demonstration>>>
 
 export type DemonstratedMutantName = keyof typeof DEMONSTRATIONS
 
@@ -84,5 +89,5 @@ export const getMutantDemoScenario = (
   name: DemonstratedMutantName,
 ): Demonstration & { readonly rule: string } => ({
   ...DEMONSTRATIONS[name],
-  rule: ALL_BREAKABLE_RULES[name].rule,
+  rule: PAGE_RULES[name].rule,
 })

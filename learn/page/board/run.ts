@@ -3,7 +3,6 @@ import type {
   CoordinatorMessageBatch,
 } from '../../../coordinator/process/peer-messages.ts'
 import type { BreakableRule } from '../../../sim/broken/rule.ts'
-import { ALL_BREAKABLE_RULES } from '../../../sim/broken/rules.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
 import { RAFT_PEER_LISTENER_NAME } from '../../../sim/coordinator/sim-coordinator.ts'
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
@@ -18,6 +17,7 @@ import { IncrementalHistoryChecker } from './checker.ts'
 import { createVisitorSimCluster } from './create-cluster.ts'
 import { type ChangedProcessAndCause, TimelineMarkDetector } from './marks.ts'
 import { MessageDescriber, type MessageDescription } from './message-descriptions.ts'
+import { PAGE_RULES } from './mutants.ts'
 import type { InteractiveSimulationOptions } from './options.ts'
 import { performVisitorAction } from './perform.ts'
 import {
@@ -279,7 +279,7 @@ export class ForwardOnlySimulationRun {
    */
   #heardByMember({ to, payload }: InFlightMessageView): unknown {
     const { mutant } = this.options
-    const broken: BreakableRule | null = mutant === null ? null : ALL_BREAKABLE_RULES[mutant]
+    const broken: BreakableRule | null = mutant === null ? null : PAGE_RULES[mutant]
     const raft = this.cluster.coordinators.find(({ name }) => name === to)?.member?.raft
     const hears = broken?.raft?.hears
     if (hears === undefined || raft === undefined) return payload

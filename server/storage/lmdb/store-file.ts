@@ -137,14 +137,18 @@ export class StoreFile implements CompactableFile {
    * @param isUrgent - whether further batches are waiting. If not, the batch is encoded over several
    * iterations, so that requests are answered meanwhile.
    */
-  async write(batch: SealedOverlay, isUrgent: () => boolean): Promise<void> {
+  async write(
+    batch: SealedOverlay,
+    isUrgent: () => boolean,
+    onWork?: (units: number) => void,
+  ): Promise<void> {
     let meta = this.#meta
     await runInWriterThread(async () => {
       if (this.#broken !== null) throw this.#broken
       this.#checkIsOwnFile()
       const writes = new EncodedWriteBatch()
       const clears = batch.overlay.cleared
-      const added = await prepare(batch, await this.#findLostExpiryTimes(batch), writes, isUrgent)
+      const added = await prepare(batch, await this.#findLostExpiryTimes(batch), writes, { isUrgent, onWork })
       meta = { ...batch.meta, expiryCount: (clears ? 0 : (meta?.expiryCount ?? 0)) + added }
       putMeta(meta, writes)
       return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
@@ -290,11 +294,12 @@ async function prepare(
   { overlay, sessions }: SealedOverlay,
   lostTimes: ReadonlyMap<Key, Millis>,
   writes: EncodedWriteBatch,
-  isUrgent: () => boolean,
+  { isUrgent, onWork }: { isUrgent(): boolean; readonly onWork: ((units: number) => void) | undefined },
 ): Promise<number> {
   let [keys, bytes, added] = [0, 0, 0]
   for (const [key, item] of overlay.items) {
     added += prepareItem(key, item, item.beneathExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER, writes)
+    onWork?.(1)
     bytes += key.length + (item.value?.length ?? 0)
     if ((++keys < ENCODED_AT_ONCE.keys && bytes < ENCODED_AT_ONCE.bytes) || isUrgent()) continue
     keys = bytes = 0

@@ -187,6 +187,8 @@ function rulesAt(nowMs: number): CanonicalRules {
       background: 'skip', // no key expires here, and no collection is deleted
       collections: 'skip',
       expiryFrom: 'skip',
+      hasExpiringKeys: 'skip',
+      deletions: 'skip', // only Redis's WATCH asks for them
       verdicts: 'skip',
     },
     open: (value) => {

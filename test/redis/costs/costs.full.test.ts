@@ -27,7 +27,7 @@ const RANDOM_SLACK: Cost = { items: 200, bytes: 16_384 }
 /** The commands that never use the store, or that are always refused. Every other command needs a case. */
 const WITHOUT_STORE = `ping echo hello auth quit reset client readonly readwrite asking wait unwatch discard
   subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe publish spublish pubsub
-  time lastsave role lolwut config latency slowlog module debug acl command function fcall fcall_ro
+  time lastsave role lolwut config latency slowlog module debug acl sentinel command function fcall fcall_ro
   blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop`.split(/\s+/)
 
 const servers = new Map<number, CountedServer>()
@@ -70,8 +70,8 @@ const casesOf = ({ title }: Group, size: number): string[] =>
 /** Puts a case into a transaction that first changes its collections. Null if the case cannot be in one. */
 function inTransaction(text: string): string | null {
   const [words = [], ...others] = requestsIn(text)
-  if (others.length > 0 || REDIS_COMMANDS_BY_NAME.get(words[0]?.toLowerCase() ?? '')?.run === undefined)
-    return null
+  const command = REDIS_COMMANDS_BY_NAME.get(words[0]?.toLowerCase() ?? '')
+  if (others.length > 0 || command?.run === undefined || command.isQueued !== undefined) return null
   const changes = [...new Set(words)].flatMap((word) => CHANGES[word] ?? [])
   return ['MULTI', 'SET changed 1', ...changes, text, 'EXEC'].join(';')
 }
@@ -135,7 +135,9 @@ test.each(BOUNDED.filter(({ bound }) => bound !== 'linear'))(
 test.each(REFUSED)('$title: the cost is $bound until the request is refused', async (group) => {
   expect(failuresIn(await verdictsOf(group, MEDIUM))).toEqual([])
   const verdicts = await verdictsOf(group, LARGE)
-  expect(verdicts.filter(([, failure]) => !/too much at once|more than/.test(failure ?? ''))).toEqual([])
+  expect(
+    verdicts.filter(([, failure]) => !/too much at once|more than|one request may add/.test(failure ?? '')),
+  ).toEqual([])
 })
 
 test.each(EXCEPTIONS)('each case of the exception $title does exceed its bound', async (group) => {

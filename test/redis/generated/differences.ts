@@ -6,7 +6,7 @@ export const NOT_GENERATED: Readonly<Record<string, string>> = {
   'they change the mode of the connection': `auth quit reset select readonly readwrite asking subscribe psubscribe
     ssubscribe unsubscribe punsubscribe sunsubscribe`,
   'they describe the server, or draw from all its keys': `info time lastsave role lolwut config latency slowlog
-    module debug acl cluster command randomkey flushdb`,
+    module debug acl cluster sentinel command randomkey flushdb`,
   'they are refused': 'blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop function fcall fcall_ro',
 }
 

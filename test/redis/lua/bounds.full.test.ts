@@ -1,10 +1,9 @@
-/** No script may use much time or memory, or leave any state for the next script. */
+/** No script may do much work, use much memory, or leave any state for the next script. */
 import { expect, test } from 'vitest'
 import { LuaScriptInterpreter } from '../../../redis/lua/interpreter.ts'
-import { ScriptLimitError } from '../../../redis/lua/time-budget.ts'
-import { ReplyError } from '../../../redis/resp/reply-error.ts'
+import { BatchAbortedError, ReplyError } from '../../../redis/resp/reply-error.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
-import { countedTime } from './counted-time.ts'
+import { luaMeter } from '../../support/program-host.ts'
 import { SmallStore } from './small-store.ts'
 
 const interpreter = new LuaScriptInterpreter()
@@ -16,7 +15,7 @@ function run(source: string): string {
     { source, keys: [], args: [] },
     (args, protocol) => store.call(args, protocol),
     reply,
-    countedTime(),
+    luaMeter(),
   )
   return reply.written.toString('latin1')
 }
@@ -34,7 +33,7 @@ const ENDLESS = [
   'local s = ("x"):rep(1000000) while true do s = s .. "x" end',
   'return ("x"):rep(20000000)',
   'while true do (("a"):rep(1000)):gsub("%w", "b") end',
-  'local t = {} for i = 1, 18 do t = {t, t} end return t',
+  'local t = {} for i = 1, 20 do t = {t, t} end return t',
   'local t = {} for i = 1, 18 do t = {t, t} end return cjson.encode(t)',
   'local t = {} for i = 1, 7000 do t[i] = i end while true do unpack(t) end',
   'local function f(...) return select("#", ...) end local function g(...) while true do f(...) end end local t = {} for i = 1, 7000 do t[i] = i end g(unpack(t))',
@@ -44,7 +43,7 @@ const ENDLESS = [
 ]
 
 test.each(ENDLESS)('a script that needs too much is stopped: %s', (source) => {
-  expect(() => run(source)).toThrow(ScriptLimitError)
+  expect(() => run(source)).toThrow(BatchAbortedError)
   expect(run('return 7')).toBe(':7\r\n')
 })
 
@@ -53,11 +52,11 @@ test('memory has a bound, which a script can notice', () => {
   const eat = 'local t = {} for i = 1, 25 do t[i] = ("x"):rep(1000000 + i) end'
   const reply = new ReplyWriter()
   const none = () => Buffer.from('')
-  expect(() => small.run({ source: eat, keys: [], args: [] }, none, reply, countedTime())).toThrow(
+  expect(() => small.run({ source: eat, keys: [], args: [] }, none, reply, luaMeter())).toThrow(
     'not enough memory',
   )
   const source = `return {pcall(function() ${eat} end)}`
-  small.run({ source, keys: [], args: [] }, none, reply, countedTime())
+  small.run({ source, keys: [], args: [] }, none, reply, luaMeter())
   expect(reply.written.toString()).toBe('*2\r\n$-1\r\n$17\r\nnot enough memory\r\n')
 })
 
@@ -67,7 +66,7 @@ test('what a command throws reaches the caller, and the next script runs', () =>
     throw new Error('from the command')
   }
   const source = 'return pcall(redis.call, "get", "a")'
-  expect(() => interpreter.run({ source, keys: [], args: [] }, fail, reply, countedTime())).toThrow(
+  expect(() => interpreter.run({ source, keys: [], args: [] }, fail, reply, luaMeter())).toThrow(
     'from the command',
   )
   expect(reply.length).toBe(0)
@@ -130,13 +129,13 @@ test.each(TRACES)('a script leaves nothing behind: %s', (source) => {
   const fresh = new LuaScriptInterpreter()
   const look = () => {
     const reply = new ReplyWriter()
-    fresh.run({ source: LOOK, keys: ['k'], args: [] }, () => Buffer.from(''), reply, countedTime())
+    fresh.run({ source: LOOK, keys: ['k'], args: [] }, () => Buffer.from(''), reply, luaMeter())
     return reply.written.toString('latin1')
   }
   const before = look()
   expect(before).toContain('string.upper function')
   try {
-    fresh.run({ source, keys: [], args: [] }, () => Buffer.from(''), new ReplyWriter(), countedTime())
+    fresh.run({ source, keys: [], args: [] }, () => Buffer.from(''), new ReplyWriter(), luaMeter())
   } catch (error) {
     expect(error).toBeInstanceOf(ReplyError)
   }

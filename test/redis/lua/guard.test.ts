@@ -1,116 +1,61 @@
-/**
- * Tests the two ways to stop a script: the counter in the Lua code, and the timer for JavaScript functions.
- */
+/** A script is stopped by the count of its work, in Lua's own code and in the libraries. */
 import { expect, test } from 'vitest'
 import { LuaScriptInterpreter } from '../../../redis/lua/interpreter.ts'
-import type { LuaVm } from '../../../redis/lua/lua-vm.ts'
-import { nodeScriptTimer } from '../../../redis/lua/node-script-timer.ts'
-import { deterministicScriptTimer, type ScriptTimer } from '../../../redis/lua/script-timer.ts'
-import {
-  ScriptCpuStarvedError,
-  ScriptCpuTimeBudget,
-  ScriptLimitError,
-} from '../../../redis/lua/time-budget.ts'
+import { ERR_TOO_MUCH_LUA, WORK_UNITS_MAX, WorkMeter } from '../../../redis/programs/work-meter.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
+import { luaMeter } from '../../support/program-host.ts'
 
-const LARGE = "('x'):rep(20000)"
-const TOO_LONG = 'has run for more than 90 ms'
+const interpreter = new LuaScriptInterpreter()
 
-function run(
-  interpreter: LuaScriptInterpreter,
-  source: string,
-  timer: ScriptTimer,
-  onCommand = () => {},
-): string {
+function run(source: string, meter = luaMeter(), args: string[] = []): string {
   const reply = new ReplyWriter()
-  const call = () => {
-    onCommand()
-    return Buffer.from('+OK\r\n')
-  }
-  interpreter.run({ source, keys: [], args: [] }, call, reply, new ScriptCpuTimeBudget(timer))
+  interpreter.run({ source, keys: [], args }, () => Buffer.from('+OK\r\n'), reply, meter)
   return reply.written.toString('latin1')
 }
 
-/** Creates a timer that expires when it is checked for the `last`-th time. */
-function upAtLook(last: number): ScriptTimer {
-  let looks = 0
-  return { ...deterministicScriptTimer(), nowMs: () => 10 * ++looks, cpuMs: () => (looks < last ? 0 : 1000) }
+/** Creates a meter that has only a little work left. */
+function nearlySpent(): WorkMeter {
+  const meter = luaMeter()
+  meter.spend(WORK_UNITS_MAX - 400)
+  return meter
 }
 
+const LONG_SOURCE = `local a = 0 ${'a = a + 1 '.repeat(10_000)}`
+const NUMBERS = `[${Array(5000).fill(1)}]`
+
 test.each([
-  ['a search', "return (('a'):rep(1000)):find('a*b')"],
-  ['a replacement', "return #(('a'):rep(500000)):gsub('.', 'b')"],
-  ['a change of case', "return #(('a'):rep(1000000)):upper()"],
-  ['a comparison of strings', "local a = ('a'):rep(1000000) return a .. 'b' < a .. 'c'"],
-  ['the compiler', `local a = 0 ${'a = a + 1 '.repeat(10_000)}`],
-])('the time is checked inside %s, which is one step of Lua or none', (_, source) => {
-  expect(() => run(new LuaScriptInterpreter(), source, upAtLook(40))).toThrow(TOO_LONG)
-  expect(() => run(new LuaScriptInterpreter(), source, upAtLook(1e9))).not.toThrow()
+  ['a search', "return ARGV[1]:find('a*b')", 'a'.repeat(1000)],
+  ['a replacement', "return #ARGV[1]:gsub('.', 'b')", 'a'.repeat(100_000)],
+  ['a change of case', 'return #ARGV[1]:upper()', 'a'.repeat(200_000)],
+  ['the compiler', LONG_SOURCE, ''],
+  ['decoding JSON', 'return #cjson.decode(ARGV[1])', NUMBERS],
+  ['escaping JSON', 'return #cjson.encode(ARGV[1])', '\n'.repeat(20_000)],
+  ['unpacking', 'return #cmsgpack.unpack(ARGV[1])', `\xdc\x27\x10${'\x01'.repeat(10_000)}`],
+  ['a format of struct', 'return struct.size(ARGV[1])', 'b'.repeat(5000)],
+  ['a number', 'return tonumber(ARGV[1], 16) > 0', '1'.repeat(20_000)],
+])('work is counted inside %s, which is one step of Lua or none', (_, source, argument) => {
+  expect(() => run('return #ARGV[1]', nearlySpent(), [argument])).not.toThrow()
+  expect(() => run(source, nearlySpent(), [argument])).toThrow(ERR_TOO_MUCH_LUA)
+  expect(() => run(source, luaMeter(), [argument])).not.toThrow()
 })
 
 test('SCRIPT LOAD is stopped as well', () => {
-  const source = `local a = 0 ${'a = a + 1 '.repeat(10_000)}`
-  expect(() => new LuaScriptInterpreter().load(source, new ScriptCpuTimeBudget(upAtLook(40)))).toThrow(
-    TOO_LONG,
-  )
+  expect(() => new LuaScriptInterpreter().load(LONG_SOURCE, nearlySpent())).toThrow(ERR_TOO_MUCH_LUA)
 })
 
-test('the real clock stops a script without an end', () => {
-  expect(() => run(new LuaScriptInterpreter(), 'while true do end', nodeScriptTimer)).toThrow(TOO_LONG)
-})
-
-test.each([
-  ['computes', () => performance.now()],
-  ['sleeps', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000)],
-])('with the counter switched off, the timer stops a function that %s, and Lua is discarded', (_, wait) => {
-  let [machines, hasEnded] = [0, false]
-  const block = () => {
-    for (const endsAtMs = performance.now() + 30_000; performance.now() < endsAtMs; ) wait()
-    hasEnded = true
-    return 0
-  }
-  const moreLibraries = (_: LuaVm) => {
-    machines++
-    return { test: { block } }
-  }
-  const interpreter = new LuaScriptInterpreter({ moreLibraries })
-  const timer = { ...nodeScriptTimer, nowMs: () => 0 }
-  expect(() => run(interpreter, `pcall(test.block, ${LARGE}) return 1`, timer)).toThrow(ScriptLimitError)
-  expect(run(interpreter, 'return 7', timer)).toBe(':7\r\n')
-  expect({ machines, hasEnded }).toEqual({ machines: 2, hasEnded: false })
-})
-
-test('no command runs under the timer, wherever the script calls it', () => {
-  let [depth, timed] = [0, 0]
-  const runFor = (_: number, work: () => number) => {
-    depth++
-    timed++
-    try {
-      return work()
-    } finally {
-      depth--
-    }
-  }
-  const depths: number[] = []
-  const source = `
-    local function call() redis.call('set', 'k', ${LARGE}) end
-    local t = setmetatable({${LARGE}}, {__index = call, __newindex = call, __tostring = call, __len = call})
-    cjson.encode(t) cmsgpack.pack(t) pcall(struct.pack, 'c0', t) pcall(string.format, '%s', t)
-    local replaced = (${LARGE}):gsub('^x', call)
-    table.sort({${LARGE}, ${LARGE}}, call)
-    pcall(call, ${LARGE})
-    load(call, ${LARGE})`
-  run(new LuaScriptInterpreter(), source, { ...deterministicScriptTimer(), runFor }, () => depths.push(depth))
-  expect(timed).toBe(4)
-  expect(depths).toEqual([0, 0, 0, 0])
-})
-
-test('a busy machine stops no script: small calls need no timer, and only CPU time counts', () => {
+/** Creates a meter at a server on which each report of progress takes this long. */
+function meterAt(msPerReport: number): WorkMeter {
   let nowMs = 0
-  const busy = { nowMs: () => (nowMs += 1000), cpuMs: () => nowMs / 1e6, runFor: () => null }
-  const small = "for i = 1, 100 do redis.call('set', 'k', cjson.encode({i, 'text'})) end return 1"
-  expect(run(new LuaScriptInterpreter(), small, busy)).toBe(':1\r\n')
-  expect(() => run(new LuaScriptInterpreter(), `cjson.encode(${LARGE})`, busy)).toThrow(ScriptCpuStarvedError)
+  const onWork = () => {
+    nowMs += msPerReport
+  }
+  return new WorkMeter({ ports: { timers: { nowMs: () => nowMs } }, onWork }, ERR_TOO_MUCH_LUA)
+}
+
+test('a slow machine stops no script, and the clock is only the last guard', () => {
+  const source = 'for i = 1, 1e7 do end return 1'
+  expect(run(source, meterAt(100))).toBe(':1\r\n')
+  expect(() => run(source, meterAt(10_000))).toThrow(/^TRYAGAIN .* held the request up/)
 })
 
 test.each([
@@ -120,7 +65,5 @@ test.each([
   "local s = ('x'):rep(4 * 2^20) return #struct.pack('c0c0c0', s, s, s)",
   "local s = ('x'):rep(4 * 2^20) return redis.call('del', s, s, s)",
 ])('a size is checked before the memory is taken: %s', (source) => {
-  expect(() => run(new LuaScriptInterpreter(), source, deterministicScriptTimer())).toThrow(
-    'needs a string of more than',
-  )
+  expect(() => run(source)).toThrow('needs a string of more than')
 })

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { LuaScriptInterpreter } from '../../../redis/lua/interpreter.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
-import { countedTime } from './counted-time.ts'
+import { luaMeter } from '../../support/program-host.ts'
 
 const interpreter = new LuaScriptInterpreter()
 
@@ -10,7 +10,7 @@ const interpreter = new LuaScriptInterpreter()
 function run(source: string, answer: string, protocol: 2 | 3): string {
   const reply = new ReplyWriter()
   reply.protocol = protocol
-  interpreter.run({ source, keys: [], args: [] }, () => Buffer.from(answer, 'latin1'), reply, countedTime())
+  interpreter.run({ source, keys: [], args: [] }, () => Buffer.from(answer, 'latin1'), reply, luaMeter())
   return reply.written.toString('latin1')
 }
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { LuaScriptInterpreter } from '../../../redis/lua/interpreter.ts'
 import { ReplyError } from '../../../redis/resp/reply-error.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
-import { countedTime } from './counted-time.ts'
+import { luaMeter } from '../../support/program-host.ts'
 import { type RecordedScript, readScripts, SCRIPT_FILES, shown } from './recorded-scripts.ts'
 import { SmallStore } from './small-store.ts'
 
@@ -14,7 +14,7 @@ function ours(script: RecordedScript, protocol: 2 | 3): string {
   reply.protocol = protocol
   const store = new SmallStore()
   try {
-    interpreter.run(script, (args, version) => store.call(args, version), reply, countedTime())
+    interpreter.run(script, (args, version) => store.call(args, version), reply, luaMeter())
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error
     reply.error(error.message)

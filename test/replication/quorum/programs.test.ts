@@ -6,7 +6,7 @@ import { packRedisArguments } from '../../../client/arguments.ts'
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
-import { encodeProgram, programAnswerFromResult } from '../../../protocol/programs.ts'
+import { decodeProgramAnswer, encodeProgram, programAnswerFromResult } from '../../../protocol/programs.ts'
 import { decodeQuorumCommand, encodeQuorumCommand } from '../../../replication/quorum/commands.ts'
 import { LeaderGarbageCollector } from '../../../replication/quorum/housekeeping.ts'
 import { raftCommandToStoreEntry } from '../../../replication/quorum/state-machine.ts'
@@ -94,8 +94,8 @@ describe('a quorum', () => {
   test('runs a script that is sent as a read, because only one member does', () => {
     const { store } = memberAfter([['SET', 'k', 'v']])
     const call = programOf([['EVAL_RO', "return redis.call('GET', KEYS[1])", '1', 'k']])
-    const result = runReadOnlyProgram(call, { ...RULES, store, wallMs }, asSeq(1))
-    const answer = result.type === 'values' ? programAnswerFromResult(result) : null
-    expect(answer?.type === 'replies' && Buffer.concat(answer.replies).toString()).toBe('$1\r\nv\r\n')
+    const { reply } = runReadOnlyProgram(call, { ...RULES, store, wallMs }, { at: asSeq(1) })
+    const answer = decodeProgramAnswer(reply)
+    expect(answer.type === 'replies' && Buffer.concat(answer.replies).toString()).toBe('$1\r\nv\r\n')
   })
 })

@@ -1,0 +1,127 @@
+/**
+ * KEYS, SCAN and DBSIZE inside a script. The script sees one chain, so they need a cluster of one chain. They
+ * show the keys that the user may read, with the script's own changes, and each key counts as work.
+ */
+import { decodeCollectionRoot } from '../../protocol/collections.ts'
+import { asKey, type Key } from '../../protocol/ids.ts'
+import { mayListKey, permittedReadPrefixesUnder } from '../access/permissions.ts'
+import type { KeyspaceCommandHandler } from '../command.ts'
+import { greatestKeyInDatabase, isOutsideDefaultDatabase } from '../keys/databases.ts'
+import { globLiteralPrefix, matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
+import { readScanCursor, readScanOptions } from '../keys/scan-options.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { sha1 } from '../programs/sha1.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+
+const PAGE_KEYS = 256
+const COST_OF_CURSOR = 2
+
+interface Range {
+  /** The prefix of the selected database. */
+  readonly area: string
+  readonly prefix?: string
+  readonly after?: Key | null
+  readonly pageKeys?: number
+}
+
+/** Yields the keys of a database in byte order. @throws {ReplyError} the script may not list keys. */
+function* keysOf(space: ProgramKeyspace, range: Range): Generator<Key, void> {
+  const { area, pageKeys: limit = PAGE_KEYS } = range
+  const { reach } = space
+  if (!reach?.undeclared.isOnlyChain)
+    throw new ReplyError('ERR a script may use KEYS, SCAN and DBSIZE only in a cluster of one chain')
+  reach.undeclared.useAll()
+  const skipsOthers = reach.isOfProxy && area === ''
+  for (const prefix of permittedReadPrefixesUnder(
+    reach.users.at(-1) ?? null,
+    asKey(area + (range.prefix ?? '')),
+  )) {
+    let after = range.after ?? null
+    if (after !== null && !after.startsWith(prefix)) {
+      if (prefix < after) continue
+      after = null
+    }
+    do {
+      const { keys, last } = space.keysFrom({ prefix, after, limit })
+      for (const key of keys)
+        if (
+          !(skipsOthers && isOutsideDefaultDatabase(key)) &&
+          reach.users.every((user) => mayListKey(user, key))
+        )
+          yield key
+      after =
+        last !== null && skipsOthers && isOutsideDefaultDatabase(last) ? greatestKeyInDatabase(last) : last
+    } while (after !== null)
+  }
+}
+
+function matches(space: ProgramKeyspace, pattern: string, name: string): boolean {
+  space.spendOnEachByte(pattern.length * name.length)
+  return matchesGlob(pattern, name)
+}
+
+export const listKeysInScript: KeyspaceCommandHandler = (space, args, reply) => {
+  const { area } = args
+  const pattern = readGlobPatternArgument(args, 1)
+  const names = Array.from(keysOf(space, { area, prefix: globLiteralPrefix(pattern) }), (key) =>
+    key.slice(area.length),
+  )
+  reply.texts(names.filter((name) => matches(space, pattern, name)))
+}
+
+export const countKeysInScript: KeyspaceCommandHandler = (space, { area }, reply) => {
+  let count = 0
+  for (const _ of keysOf(space, { area })) count++
+  reply.integer(count)
+}
+
+/** Returns the cursor that leads to a key. It has at most 14 digits, which Lua prints exactly. */
+function cursorOf(space: ProgramKeyspace, key: Key): string {
+  space.spendOnItem(key.length, COST_OF_CURSOR)
+  return String(1 + Number.parseInt(sha1(key).slice(0, 11), 16))
+}
+
+/**
+ * Finds the key after which a scan goes on. A cursor from an earlier request is searched for. If its key has
+ * been deleted, the scan begins again: it then shows keys twice, which SCAN allows, and misses none.
+ */
+function positionOf(space: ProgramKeyspace, cursor: string, range: Range): Key | null {
+  const known = cursor === '0' ? null : space.scanCursors?.get(cursor)
+  if (known !== undefined) return known
+  let after: Key | null = null
+  for (const key of keysOf(space, range)) {
+    if (cursorOf(space, key) === cursor) return after
+    after = key
+  }
+  return null
+}
+
+export const scanInScript: KeyspaceCommandHandler = (space, args, reply) => {
+  const { area } = args
+  const cursor = readScanCursor(args)
+  const { pattern, count, type } = readScanOptions(args)
+  const range = { area, prefix: globLiteralPrefix(pattern ?? '') }
+  let after = positionOf(space, cursor, range)
+  let [next, left] = ['0', count]
+  const shown: string[] = []
+  for (const key of keysOf(space, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
+    if (left-- === 0) {
+      next = cursorOf(space, key)
+      space.scanCursors ??= new Map()
+      space.scanCursors.set(next, after)
+      break
+    }
+    after = key
+    const name = key.slice(area.length)
+    if ((pattern === null || matches(space, pattern, name)) && (type === null || type === typeAt(space, key)))
+      shown.push(name)
+  }
+  reply.array(2)
+  reply.text(next)
+  reply.texts(shown)
+}
+
+function typeAt(space: ProgramKeyspace, key: Key): string {
+  const value = space.item(key)?.value
+  return (value && decodeCollectionRoot(value)?.type) ?? 'string'
+}

@@ -1,0 +1,83 @@
+/** The subcommands of SENTINEL with which clients find their master (`peers/sentinel.ts`). */
+import type { RedisSession, SessionCommand, SessionCommandHandler } from '../connection/session.ts'
+import { MASTER_NAME, type SentinelNode } from '../peers/sentinel.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { commandWithSubcommands, type Subcommand, type SubcommandTable } from './subcommands.ts'
+
+/** @throws {ReplyError} this server cannot name a master. */
+function masterOf(session: RedisSession): SentinelNode {
+  const master = session.listener.sentinel.masterOf(session)
+  if (master === null) throw new ReplyError('CLUSTERDOWN this server knows no ready node; ask another one')
+  return master
+}
+
+/** Returns the fields that masters and sentinels have. Predis reads them by their positions. */
+const fieldsOf = (
+  { listener }: RedisSession,
+  { server, address }: SentinelNode,
+  name: string,
+  flags: string,
+) => ({
+  name,
+  ip: address.host,
+  port: String(address.port),
+  runid: listener.topology.idOf(server),
+  flags,
+})
+
+function sayMaster(session: RedisSession, reply: ReplyWriter): void {
+  reply.fields({
+    ...fieldsOf(session, masterOf(session), MASTER_NAME, 'master'),
+    'role-reported': 'master',
+    'num-slaves': '0',
+    'num-other-sentinels': String(session.listener.sentinel.others.length),
+    quorum: '1',
+  })
+}
+
+function saySentinels(session: RedisSession, reply: ReplyWriter): void {
+  const { others } = session.listener.sentinel
+  reply.array(others.length)
+  for (const other of others)
+    reply.fields(fieldsOf(session, other, other.server, other.isReady ? 'sentinel' : 's_down,sentinel'))
+}
+
+function subcommand(arity: 2 | 3, say: (session: RedisSession, reply: ReplyWriter) => void): Subcommand {
+  const serve: SessionCommandHandler = (session, args, reply) => {
+    if (!session.listener.proxies)
+      throw new ReplyError(
+        'ERR only a server with --redis-proxy is a sentinel; use a client of Redis Cluster',
+      )
+    if (arity === 3 && args.text(2) !== MASTER_NAME)
+      throw new ReplyError(`ERR No such master with that name; its name is '${MASTER_NAME}'`)
+    say(session, reply)
+  }
+  return { arity, serve }
+}
+
+const noReplicas = subcommand(3, (_, reply) => reply.array(0))
+
+const SENTINEL: SubcommandTable = {
+  'get-master-addr-by-name': subcommand(3, (session, reply) => {
+    const { host, port } = masterOf(session).address
+    reply.texts([host, String(port)])
+  }),
+  master: subcommand(3, sayMaster),
+  masters: subcommand(2, (session, reply) => {
+    // redis-py asks the next sentinel after an empty list, but not after an error.
+    if (session.listener.sentinel.masterOf(session) === null) return reply.array(0)
+    reply.array(1)
+    sayMaster(session, reply)
+  }),
+  replicas: noReplicas,
+  slaves: noReplicas,
+  sentinels: subcommand(3, saySentinels),
+}
+
+export const SENTINEL_COMMAND: SessionCommand = {
+  ...commandWithSubcommands('sentinel', SENTINEL),
+  flags: ['noscript', 'loading', 'stale'],
+  group: 'server',
+  summary: 'Names the node that a client should use.',
+}

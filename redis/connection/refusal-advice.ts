@@ -1,0 +1,44 @@
+/** Tells a client what to do about a request that was too large, in the terms of its command. */
+
+import { POINTER_KEY_ADVICE } from '../collections/copy-key.ts'
+import { isWriteCommand, type RedisCommand, type RedisRequest } from '../command.ts'
+import { ERR_TOO_MUCH_LUA } from '../programs/work-meter.ts'
+
+/** Matches the errors for too much work, for too large an entry, and for too long a reply. */
+const TOO_LARGE = /^ERR (.*; the limit is \d+$|.* units of work|the replies have more than)/
+
+/** For each group of commands: how to read in parts, and about how many short members one request may read. */
+const READS: Readonly<Record<string, string>> = {
+  hash: 'One request may read about 103,000 short fields; use HSCAN',
+  set: 'One request may read about 103,000 short members; use SSCAN',
+  'sorted-set':
+    'One request may read about 110,000 short members with their scores; use ZSCAN, or smaller ranges',
+  list: 'One request may read about 1,600,000 short items; read smaller ranges',
+}
+const WRITES: Readonly<Record<string, string>> = {
+  hash: 'One request may add about 19,000 short fields',
+  set: 'One request may add about 13,000 short members',
+  'sorted-set': 'One request may add about 17,000 short members, and fewer to a large set',
+  list: 'One request may add about 32,000 short items',
+}
+
+/** Returns an error with advice if it says that these requests were too large, and any other one unchanged. */
+export function withAdvice(error: string, requests: readonly RedisRequest[]): string {
+  const [first] = requests
+  if (first === undefined || !TOO_LARGE.test(error)) return error
+  if (error === ERR_TOO_MUCH_LUA) return `${error}. Let each call calculate less, or give it less data`
+  return `${error}. ${requests.length > 1 ? 'Split the transaction into smaller ones' : adviceFor(first.command)}`
+}
+
+function adviceFor(command: RedisCommand): string {
+  const { name, group } = command
+  if (group === 'scripting') return 'Let each call of the script handle fewer keys or members'
+  if (/^(rename|copy)/.test(name)) return POINTER_KEY_ADVICE
+  if (/^(dump|restore)/.test(name)) return 'Copy the members in parts, or use catenary export and import'
+  if (/^(linsert|lrem)$/.test(name)) return 'Change a long list only near its ends, or use a sorted set'
+  if (/^[sz](inter|union|diff)|^zrangestore$/.test(name))
+    return 'Read the sets in parts with SSCAN or ZSCAN, and combine them in the client'
+  if (/^(bit|lcs)/.test(name)) return 'Use fewer or shorter strings'
+  if (!isWriteCommand(command)) return READS[group] ?? 'Read fewer keys with each command'
+  return `${WRITES[group] ?? 'One request may write about 23,000 short keys'}; split it into several commands`
+}

@@ -1,0 +1,64 @@
+/** Carries out a command at the listeners of all servers, so that the proxies of a cluster act as one Redis. */
+import type { DeferredReply, RedisListenerServices, RedisSession } from '../connection/session.ts'
+import { ERR_TOO_MUCH_WORK, WorkMeter } from '../programs/work-meter.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { PeersSilentError } from './peer-requests.ts'
+
+/** The part of a command that each listener does. Its input and its output are plain data. */
+export interface ListenerTask<Input, Output> {
+  readonly name: string
+  /** Set if it changes something. It must do no harm to repeat it. */
+  readonly changes?: true
+  /** @param asker - the client's connection, or null if that is at another server. */
+  run(listener: RedisListenerServices, input: Input, meter: WorkMeter, asker: RedisSession | null): Output
+}
+
+/** Runs a task at this listener. @throws {ReplyError} the task has refused, or was too much work. */
+export function runTaskHere<Input, Output>(
+  listener: RedisListenerServices,
+  task: ListenerTask<Input, Output>,
+  input: Input,
+  asker: RedisSession | null,
+): Output {
+  const meter = asker?.multi.meter ?? new WorkMeter(listener.host, ERR_TOO_MUCH_WORK)
+  try {
+    return task.run(listener, input, meter, asker)
+  } finally {
+    meter.rest()
+  }
+}
+
+/**
+ * Runs a task at this listener and, if this is a proxy, at all others. It fails if one of them cannot be asked.
+ *
+ * @param show - writes the reply from the outputs of all listeners.
+ */
+export function serveEverywhere<Input, Output>(
+  session: RedisSession,
+  { task, input, mayWait }: { task: ListenerTask<Input, Output>; input: Input; mayWait: boolean },
+  reply: ReplyWriter,
+  show: (outputs: Output[], reply: ReplyWriter) => void,
+): Promise<DeferredReply> | undefined {
+  const { listener } = session
+  const finish = (others: unknown[]) => (to: ReplyWriter) =>
+    show([runTaskHere(listener, task, input, session), ...(others as Output[])], to)
+  if (!listener.proxies || listener.store.peers.list().length === 0) return void finish([])(reply)
+  if (!mayWait) throw new ReplyError('ERR this command has to ask the other nodes, so send it outside MULTI')
+  return listener.peerRequests.ask(task.name, input).then(finish, (error: unknown) => {
+    if (!(error instanceof PeersSilentError)) throw error
+    throw new ReplyError(`${task.changes ? 'UNCERTAIN' : 'TRYAGAIN'} ${error.message}`)
+  })
+}
+
+/** Asks the other ready listeners, for a command that can do without them. It returns no outputs if that fails. */
+export function askOthersIfPossible<Input, Output>(
+  listener: RedisListenerServices,
+  task: ListenerTask<Input, Output>,
+  input: Input,
+): Promise<Output[]> {
+  return listener.peerRequests.ask(task.name, input, true).then(
+    (outputs) => outputs as Output[],
+    () => [],
+  )
+}

@@ -1,0 +1,28 @@
+/** The channels on which Redis Sentinel reports events, and which its clients believe. */
+
+const BOTH_SIGNS = 'sdown odown tilt'
+const PLUS = `switch-master slave sentinel slave-reconf-done replica-reconf-done role-change convert-to-slave
+  fix-slave-config reboot reset-master promoted-slave elected-leader failover-end failover-end-for-timeout monitor
+  sentinel-address-switch sentinel-address-update`
+
+const CHANNELS: ReadonlySet<string> = new Set([
+  ...BOTH_SIGNS.split(' ').flatMap((name) => [`+${name}`, `-${name}`]),
+  ...PLUS.split(/\s+/).map((name) => `+${name}`),
+  ...[
+    '-role-change',
+    '-monitor',
+    '-dup-sentinel',
+    'switch-master',
+    'failover-end',
+    'failover-end-for-timeout',
+  ],
+])
+
+/** Whether only the server may publish on this channel. */
+export const isSentinelChannel = (channel: string): boolean => CHANNELS.has(channel)
+
+/** Whether a pattern matches only such channels. node-redis subscribes to patterns such as `[-+]sdown`. */
+export function isSentinelPattern(pattern: string): boolean {
+  const [, name] = /^\[(?:-\+|\+-)\]([a-z-]+)$/.exec(pattern) ?? []
+  return name === undefined ? CHANNELS.has(pattern) : CHANNELS.has(`+${name}`) && CHANNELS.has(`-${name}`)
+}

@@ -1,0 +1,47 @@
+/**
+ * Lets every proxy run a script that any server knows. A loaded script is sent to the other proxies, so that it
+ * outlives its server. A proxy that still lacks a script, as after a restart, asks the others for it.
+ */
+import type { RedisListenerServices } from '../connection/session.ts'
+import { askOthersIfPossible, type ListenerTask } from './everywhere.ts'
+
+const HASH_LENGTH = 40
+
+export const KEEP_SCRIPT: ListenerTask<{ source: string; owner: string }, string> = {
+  name: 'keep-script',
+  run: ({ host }, { source, owner }) => host.scripts.keep(source, owner),
+}
+
+export const FLUSH_SCRIPTS: ListenerTask<null, void> = {
+  name: 'flush-scripts',
+  changes: true,
+  run: ({ host }) => host.scripts.forgetAll(),
+}
+
+export const HAS_SCRIPTS: ListenerTask<string[], boolean[]> = {
+  name: 'has-scripts',
+  run: ({ host }, hashes) => hashes.map((hash) => host.scripts.sourceOf(hash) !== undefined),
+}
+
+const FIND_SCRIPT: ListenerTask<string, string | null> = {
+  name: 'find-script',
+  run: ({ host }, hash) => host.scripts.sourceOf(hash) ?? null,
+}
+
+export const SCRIPT_TASKS = [KEEP_SCRIPT, FLUSH_SCRIPTS, HAS_SCRIPTS, FIND_SCRIPT]
+
+/** Whether this is a proxy that lacks a script which another server may have. */
+export const mayFindScriptElsewhere = (
+  { proxies, host, store }: RedisListenerServices,
+  hash: string,
+): boolean =>
+  proxies &&
+  hash.length === HASH_LENGTH &&
+  host.scripts.sourceOf(hash) === undefined &&
+  store.peers.list().length > 0
+
+/** Copies a script from another server, if a ready one has it. */
+export async function fetchScript(listener: RedisListenerServices, hash: string): Promise<void> {
+  const source = (await askOthersIfPossible(listener, FIND_SCRIPT, hash)).find((found) => found !== null)
+  if (source !== undefined) listener.host.scripts.remember(source)
+}

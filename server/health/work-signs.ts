@@ -1,0 +1,101 @@
+/**
+ * Tells the other servers and the coordinators that this server lives, while long work holds its event loop
+ * (docs/architecture/health.md#long-work). A sign is sent only as the count of that work advances. So a process
+ * that freezes in the middle of it falls silent like any other.
+ */
+
+import type { ServerId } from '../../protocol/ids.ts'
+import { NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
+import type { DataServerComponents } from '../context.ts'
+import type { MessageSender } from '../environment.ts'
+
+/** The clock is read after this many units of work, each about a microsecond at a warm server. */
+const UNITS_PER_LOOK = 500
+const SIGN_EVERY_MS = 100
+/** Work is long if it has held one iteration of the event loop for this long. */
+const LONG_MS = 50
+/** The syncs that follow long work, or this much work in one iteration, are large and compete for the CPU. */
+const [BULK_UNITS, BULK_MS] = [8000, 2000]
+/** What has waited for long work is handled between the next two ticks. */
+const DELAYED_TICKS = 2
+
+/** A second way to the other servers, which does not need this server's event loop. */
+export interface WorkSignCarrier extends Pick<MessageSender, 'toServer' | 'setAddress'> {
+  /** Set if the server's own links cannot send while its event loop is held. */
+  readonly isOnlyWay: boolean
+}
+
+export class WorkSigns {
+  readonly #server: DataServerComponents
+  /** The work of this iteration, and how much of it was done when the clock was last read. */
+  #units = 0
+  #lookedAtUnits = 0
+  #bulkAtMs = Number.NEGATIVE_INFINITY
+  /** When the clock was first read in this iteration, or null. */
+  #beganMs: number | null = null
+  #sentAtMs = Number.NEGATIVE_INFINITY
+  #ticksSinceLongWork = DELAYED_TICKS
+
+  constructor(server: DataServerComponents) {
+    this.#server = server
+  }
+
+  /** Whether long work has just delayed this server, so that durations which end now say nothing about it. */
+  get hasDelayed(): boolean {
+    return this.#ticksSinceLongWork < DELAYED_TICKS
+  }
+
+  /** Whether a sync that began at this time says too little about the disk. */
+  hasBurdened(beganMs: number): boolean {
+    return this.hasDelayed || this.#bulkAtMs > beganMs - BULK_MS
+  }
+
+  /** Notes that work has advanced. It may be called in the middle of any step, but not while encoding. */
+  readonly advance = (units: number): void => {
+    this.#units += units
+    if (this.#units - this.#lookedAtUnits < UNITS_PER_LOOK) return
+    if (this.#beganMs === null) this.#server.iteration.schedule()
+    this.#look()
+  }
+
+  /** Notes that the next step of an iteration begins. It counts only in an iteration that has had much work. */
+  nextStep(): void {
+    if (this.#beganMs !== null) this.#look()
+  }
+
+  endIteration(): void {
+    this.nextStep()
+    this.#units = 0
+    this.#lookedAtUnits = 0
+    this.#beganMs = null
+  }
+
+  onTick(): void {
+    this.#ticksSinceLongWork++
+  }
+
+  #look(): void {
+    const { ports, options, health } = this.#server
+    const nowMs = ports.stopwatchMs?.() ?? ports.clock.nowMs()
+    this.#lookedAtUnits = this.#units
+    this.#beganMs ??= nowMs
+    if (nowMs - this.#beganMs >= LONG_MS) this.#ticksSinceLongWork = 0
+    if (this.hasDelayed || this.#units >= BULK_UNITS) this.#bulkAtMs = ports.clock.nowMs()
+    if (nowMs - this.#sentAtMs < SIGN_EVERY_MS || options.onWorkSign === undefined) return
+    this.#sentAtMs = nowMs
+    // Mutant: work-is-silent
+    this.send(health.probedServers)
+    options.onWorkSign()
+  }
+
+  /** Sends a sign at once, and not at the end of the iteration. */
+  send(servers: Iterable<ServerId>): void {
+    const { id, options, outgoing, replicas } = this.#server
+    const { workSignCarrier: other } = options
+    const own = other?.isOnlyWay ? null : outgoing.carrier
+    const message = { type: 'work-sign', server: id, incarnation: replicas.incarnation } as const
+    for (const server of servers)
+      for (const carrier of [own, other]) carrier?.toServer(server, [{ chain: NO_CHAIN_ID, message }])
+    own?.flush()
+  }
+}

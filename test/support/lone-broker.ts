@@ -1,0 +1,11 @@
+import { PubSubBroker } from '../../redis/pubsub/channels.ts'
+import type { RedisPeerLinks } from '../../redis/routing/redis-store.ts'
+import type { ClientWorkScheduler } from '../../server/scheduler.ts'
+import { nodeEventLoop } from '../../transport/node-timers.ts'
+import { handScheduler } from './scheduler.ts'
+
+export const NO_PEERS: RedisPeerLinks = { list: () => [], tell: () => {}, onBusy: () => {}, listen: () => {} }
+
+/** Creates the channels of a Redis listener that has no other server beside it. */
+export const loneBroker = (scheduler: ClientWorkScheduler = handScheduler().scheduler): PubSubBroker =>
+  new PubSubBroker({ peers: NO_PEERS, scheduler }, nodeEventLoop, 1)

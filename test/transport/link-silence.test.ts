@@ -1,0 +1,28 @@
+import { afterEach, expect, test, vi } from 'vitest'
+import type { Timers } from '../../protocol/timers.ts'
+import { SilenceDetector } from '../../transport/link-silence.ts'
+
+const after: Timers['after'] = (ms, run) => {
+  const timer = setTimeout(run, ms)
+  return { cancel: () => clearTimeout(timer) }
+}
+const FAKE_TIMERS: Timers = { nowMs: () => Date.now(), after, every: after }
+
+afterEach(() => void vi.useRealTimers())
+
+test.each([
+  [0, 3],
+  [10, 13],
+  [100, 33],
+])('a link to a peer that says for %i s that it is busy counts as silent after %i s', (busyS, silentS) => {
+  vi.useFakeTimers()
+  const onSilent = vi.fn()
+  const detector = new SilenceDetector({ timers: FAKE_TIMERS, nextIteration: (run) => run() }, 3000, onSilent)
+  detector.onSent()
+  let seconds = 0
+  for (; onSilent.mock.calls.length === 0 && seconds < 100; seconds++) {
+    if (seconds <= busyS) detector.excuse()
+    vi.advanceTimersByTime(1000)
+  }
+  expect(seconds).toBe(silentS)
+})
