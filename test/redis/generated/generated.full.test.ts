@@ -2,6 +2,7 @@
  * Generated commands and scripts get the same replies here and from redis-server, and leave the same keys.
  * `ROUNDS=20000 SEED=1000 npx vitest run test/redis/generated` makes a long run.
  */
+
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { REDIS_COMMANDS_BY_NAME } from '../../../redis/registry.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
@@ -17,6 +18,7 @@ import { type Answered, DIFFERENCES, NOT_GENERATED } from './differences.ts'
 import { firstRequests, GENERATED, KEYS, randomRequest } from './forms.ts'
 import { largeSortedSetRequests } from './large-sorted-sets.ts'
 import { asScript, randomScript } from './scripts.ts'
+import { SideEffectObserver } from './side-effects.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 100)
 const FIRST_SEED = Number(process.env['SEED'] ?? 1)
@@ -135,6 +137,65 @@ test(`${ROUNDS} rounds of generated requests`, { timeout: 60_000 + 1000 * ROUNDS
   expect(unknown.join('\n')).toBe('')
   expect(known).toBeLessThanOrEqual(5 + ROUNDS / 3)
 })
+
+test('generated requests cause the same events, aborts and invalidations', {
+  timeout: 60_000 + 1000 * ROUNDS,
+}, async () => {
+  const ports = [solo.listener.port, real.port]
+  const wires = await Promise.all(ports.map((port) => RedisWire.open(port)))
+  const observers = await Promise.all(ports.map((port) => SideEffectObserver.open(port)))
+  /** Runs steps at both servers. @returns their replies and their side effects. */
+  const run = (steps: readonly Step[], keys: readonly string[]) =>
+    Promise.all(
+      observers.map(async (observer, i) => {
+        const replies: string[] = []
+        const effects = await observer.observe(keys, async () =>
+          replies.push(...(await repliesOf(wires[i] as RedisWire, steps))),
+        )
+        return { replies, effects: JSON.stringify(effects) }
+      }),
+    )
+  const differences: string[] = []
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS / 10; seed++) {
+    const rng = new Rng(seed)
+    await run([['DEL', ...KEYS], ...firstRequests(rng)].map(plain), [])
+    for (let i = 0; i < 4 * STEPS_PER_ROUND; i++) {
+      const step = randomStep(rng)
+      if (!step.commands.some(isWrite)) continue
+      const [ours, theirs] = await run(
+        [step],
+        KEYS.filter((key) => step.commands.flat().includes(key)),
+      )
+      const answered = step.commands.map((request, at) => ({
+        request,
+        ours: ours?.replies[at] ?? '',
+        theirs: theirs?.replies[at] ?? '',
+      }))
+      // The test above judges the replies. The data of the servers may differ from here on.
+      if (!answered.every(areSame)) break
+      if (answered.some(isFailedOverflow)) continue
+      const shown = step.sent
+        .map((words) =>
+          words
+            .map((word) => word.slice(-40))
+            .slice(0, 12)
+            .join(' '),
+        )
+        .join('; ')
+      if (ours?.effects !== theirs?.effects)
+        differences.push(`seed ${seed}: ${JSON.stringify(shown)}\n  ${ours?.effects}\n  ${theirs?.effects}`)
+    }
+  }
+  for (const each of [...wires, ...observers]) each.close()
+  expect(differences.join('\n')).toBe('')
+})
+
+/** Such a BITFIELD may lengthen its string. Redis then tells nobody of the change, and we do. */
+const isFailedOverflow = ({ request }: Answered): boolean =>
+  request[0] === 'BITFIELD' && request[3] === 'FAIL'
+
+const isWrite = ([name = '']: readonly string[]): boolean =>
+  REDIS_COMMANDS_BY_NAME.get(name.toLowerCase())?.flags.includes('write') === true
 
 test('generated requests on large sorted sets', { timeout: 60_000 + 1000 * ROUNDS }, async () => {
   const wires = await Promise.all([solo.listener.port, real.port].map((port) => RedisWire.open(port)))
