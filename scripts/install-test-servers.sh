@@ -39,6 +39,7 @@ LONG=(
   command:mkfs.ext4:e2fsprogs
   command:faketime:faketime
   command:tcpdump:tcpdump
+  command:haproxy:haproxy
   module:django_redis:python3-django-redis
   module:limits:python3-limits
   module:dogpile.cache:python3-dogpile.cache
@@ -75,7 +76,7 @@ Needs a Debian or Ubuntu system and the right to install packages (root, or sudo
 
   --peers     only the peers of the comparison
   --long      also what `npm run test:long` needs: PostgreSQL and Patroni, Apache Curator and a Java compiler, promtool,
-              Go for the labs, podman, tcpdump, faketime, the tools for network namespaces and disk images, and
+              Go for the labs, podman, tcpdump, HAProxy, faketime, the tools for network namespaces and disk images, and
               applications in PHP and Python
   --check     install nothing: name what is missing, and fail if anything is
   --help      show this
@@ -138,7 +139,7 @@ echo "running: apt-get install ${missing[*]}"
 "${as_root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 for package in "${missing[@]}"; do
   case "$package" in
-    nats-server | redis-server | postgresql | patroni) service=$package ;;
+    nats-server | redis-server | postgresql | patroni | haproxy) service=$package ;;
     etcd-server) service=etcd ;;
     *) continue ;;
   esac

@@ -1,23 +1,43 @@
 /**
- * Runs real applications that use Redis, each with the simplest example from its README. An application does
- * half of its work, the head of the chain is killed, and the application does the rest. Its results must be
- * the same as with a real Redis server.
+ * Runs real applications that use Redis, each with the simplest example from its README, on three nodes. The
+ * HAProxy of docs/REDIS.md spreads the connections of an application over the nodes. Each application does half
+ * of its work, a fault hits the node of its first connection, and it does the rest. Its results must be the same
+ * as with a real Redis server.
  */
 import { execFileSync, spawn } from 'node:child_process'
-import { copyFileSync, mkdirSync, readdirSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { startStore } from '../../launcher/testing.ts'
+import { createInterface } from 'node:readline'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 import { STORY_TIMEOUT_MS } from '../support/cluster.ts'
-import { type RealRedis, startRealRedis } from '../support/redis-wire.ts'
+import { root, useNodes } from '../support/nodes.ts'
+import { type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
+import { NODE_NAMES, ThreeNodes } from '../support/three-nodes.ts'
 
 /**
  * The applications stay installed in this folder, because installing them takes longer than all the tests.
  */
 const FOLDER = join(tmpdir(), 'catenary-test-apps')
 
+const APPLICATIONS = [
+  ['node', 'limiters.mjs'],
+  ['node', 'locks.mjs'],
+  ['node', 'caches.mjs'],
+  ['node', 'socket-io.mjs'],
+  ['node', 'hocuspocus.mjs'],
+  ['/usr/bin/python3', 'python_apps.py'],
+  ['/usr/bin/python3', 'django_cacheops.py'],
+  ['php', 'sessions.php'],
+  ['php', 'symfony.php'],
+] as const
+const PASSWORD = 'secret'
+const PATIENCE = { timeout: 60_000, interval: 100 }
+
 let real: RealRedis
+
+useNodes()
 
 beforeAll(async () => {
   mkdirSync(FOLDER, { recursive: true })
@@ -32,49 +52,106 @@ beforeAll(async () => {
 
 afterAll(() => real?.stop())
 
-/** Runs an application. @returns the results that it reported. */
-async function use(
-  program: string,
-  file: string,
-  port: number,
-  atHalf: () => Promise<unknown>,
-): Promise<unknown> {
-  const env = { ...process.env, REDIS_PORT: String(port) }
-  const app = spawn(program, [file], { cwd: FOLDER, env, stdio: ['pipe', 'pipe', 'pipe'] })
-  let [said, complained] = ['', '']
+/** Runs the first half of an application. @returns a function that runs the rest, and returns the results. */
+async function begin(program: string, file: string, port: number): Promise<() => Promise<unknown>> {
+  const app = spawn(program, [file], { cwd: FOLDER, env: { ...process.env, REDIS_PORT: String(port) } })
+  onTestFinished(() => void app.kill('SIGKILL'))
+  let complained = ''
   app.stderr.on('data', (chunk: Buffer) => {
     complained += chunk
   })
-  const ended = new Promise((resolve) => app.once('exit', resolve).once('error', resolve))
-  for await (const chunk of app.stdout) {
-    const isHalf = !said.includes('half\n')
-    said += chunk
-    if (!isHalf || !said.includes('half\n')) continue
-    await atHalf()
+  const lines = createInterface(app.stdout)[Symbol.asyncIterator]()
+  expect((await lines.next()).value, `${file}: ${complained}`).toBe('half')
+  return async () => {
     app.stdin.write('go on\n')
+    const { value } = await lines.next()
+    expect(value, `${file}: ${complained}`).toMatch(/^[[{]/)
+    return JSON.parse(value)
   }
-  expect(await ended, `${said}\n${complained}`).toBe(0)
-  return JSON.parse(said.trim().split('\n').at(-1) ?? '')
 }
 
-test.each([
-  ['node', 'limiters.mjs'],
-  ['node', 'locks.mjs'],
-  ['node', 'caches.mjs'],
-  ['/usr/bin/python3', 'python_apps.py'],
-  ['/usr/bin/python3', 'django_cacheops.py'],
-  ['php', 'sessions.php'],
-  ['php', 'symfony.php'],
-])(
-  '%s %s: the same as with Redis, although the head is killed',
-  async (program, file) => {
-    const expected = await use(program, file, real.port, async () => {})
-    const store = await startStore({ replicas: 3 })
-    onTestFinished(store.stop)
-    // The application uses a member that survives, so that its connection stays open, as with Redis.
-    const [, middle] = await store.members()
-    const port = Number(new URL(middle?.redisUrl ?? '').port)
-    expect(await use(program, file, port, () => store.kill('head'))).toEqual(expected)
+/** Runs all applications. @returns their results by their files. */
+async function useAll(
+  port: number,
+  hooks: { beforeEach?(): Promise<unknown>; atHalf?(): Promise<unknown> } = {},
+) {
+  const rests = []
+  for (const [program, file] of APPLICATIONS) {
+    await hooks.beforeEach?.()
+    rests.push({ file, rest: await begin(program, file, port) })
+  }
+  await hooks.atHalf?.()
+  const results: Record<string, unknown> = {}
+  for (const { file, rest } of rests) results[file] = await rest()
+  return results
+}
+
+/** Starts HAProxy. @returns its port. */
+async function startBalancer(nodes: ThreeNodes): Promise<number> {
+  const [port = 0] = await findFreePorts(1)
+  const file = join(root, 'a', 'haproxy.cfg')
+  writeFileSync(file, nodes.example('**HAProxy**', 'a').replace('127.0.0.1:6379', `127.0.0.1:${port}`))
+  const balancer = spawn('/usr/sbin/haproxy', ['-db', '-f', file], { stdio: 'ignore' })
+  onTestFinished(() => void balancer.kill('SIGKILL'))
+  return port
+}
+
+test(
+  'the same as with Redis, although their own node is killed, frozen or cut off',
+  async () => {
+    const redis = await RedisWire.open(real.port)
+    await redis.ask('CONFIG', 'SET', 'requirepass', PASSWORD)
+    redis.close()
+    const expected = await useAll(real.port)
+    const nodes = await ThreeNodes.start()
+    await nodes.addUser('default', PASSWORD, ['admin:'])
+    const port = await startBalancer(nodes)
+    /** Opens a connection through the balancer. @returns it with its node, if it can write. */
+    const visit = async () => {
+      const wire = await RedisWire.open(port)
+      onTestFinished(() => wire.close())
+      await wire.ask('AUTH', PASSWORD)
+      expect(await wire.ask('DEL', 'none')).toBe(':0\r\n')
+      return { wire, at: nodes.namedIn((await wire.ask('CLIENT', 'INFO')).replace(/.* laddr=/s, '')) }
+    }
+    /** The balancer takes the nodes in turn, so the next connection goes to the node after this one. */
+    const untilVisited = (name: string) =>
+      vi.waitFor(
+        async () => {
+          const { wire, at } = await visit()
+          expect(at).toBe(name)
+          return wire
+        },
+        { ...PATIENCE, interval: 1 },
+      )
+
+    for (const [i, fault] of (['kill', 'freeze', 'cut'] as const).entries()) {
+      const [own = '', next = '', previous = ''] = [0, 1, 2].map(
+        (by) => NODE_NAMES[(i + by) % NODE_NAMES.length],
+      )
+      const witness = await untilVisited(own)
+      await untilVisited(next)
+      expect(await witness.ask('FLUSHALL')).toBe('+OK\r\n')
+      let heal = async () => {}
+      const results = await useAll(port, {
+        beforeEach: () => untilVisited(previous),
+        async atHalf() {
+          heal = await nodes.hit(own, fault)
+          await witness.untilClosed()
+          await nodes.untilServing([next, previous])
+          // The clients connect again by themselves. This waits until no connection can reach the failed node.
+          await expect
+            .poll(
+              async () => (await nodes.connect(next)).ask('PUBSUB', 'NUMSUB', 'socket.io-request#/#'),
+              PATIENCE,
+            )
+            .toContain(':3\r\n')
+          await vi.waitFor(() => Promise.all([visit(), visit(), visit()]), PATIENCE)
+        },
+      })
+      expect(results, fault).toEqual(expected)
+      await heal()
+    }
   },
-  STORY_TIMEOUT_MS,
+  2 * STORY_TIMEOUT_MS,
 )

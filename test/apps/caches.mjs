@@ -3,13 +3,12 @@
  * and LaunchDarkly's feature flags.
  */
 import { createRequire } from 'node:module'
-import { createClient } from 'redis'
-import { half, port, report } from './rig.mjs'
+import { half, nodeRedis, options, report } from './rig.mjs'
 
 const { RedisFeatureStore } = createRequire(import.meta.url)('@launchdarkly/node-server-sdk-redis')
 const { default: createHandler } = await import('@neshca/cache-handler/redis-strings')
 
-const client = await createClient({ url: `redis://127.0.0.1:${port}` }).connect()
+const client = await nodeRedis()
 const pages = await createHandler({ client, keyPrefix: 'next:', timeoutMs: 30_000 })
 const nowS = Math.floor(Date.now() / 1000)
 const lifespan = { expireAt: nowS + 900, expireAge: 900, staleAt: nowS + 600, staleAge: 600, revalidate: 600 }
@@ -21,8 +20,8 @@ const page = (body, tags) => ({
 })
 const bodyOf = async (key) => (await pages.get(key, { implicitTags: [] }))?.value.data.body ?? null
 
-const logger = { debug() {}, info() {}, warn() {}, error: console.error }
-const flags = RedisFeatureStore({ redisOpts: { host: '127.0.0.1', port }, cacheTTL: 0 })({
+const logger = { debug() {}, info() {}, warn() {}, error() {} }
+const flags = RedisFeatureStore({ redisOpts: options, cacheTTL: 0 })({
   basicConfiguration: { logger },
 })
 const kind = { namespace: 'features' }

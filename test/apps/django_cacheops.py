@@ -9,7 +9,7 @@ from django.conf import settings
 settings.configure(
     DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}},
     INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth", "cacheops"],
-    CACHEOPS_REDIS=f"redis://127.0.0.1:{os.environ['REDIS_PORT']}/2",
+    CACHEOPS_REDIS=f"redis://:secret@127.0.0.1:{os.environ['REDIS_PORT']}/2",
     CACHEOPS={"auth.group": {"ops": "all", "timeout": 600}},
     DEBUG=True,
 )

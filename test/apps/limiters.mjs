@@ -11,11 +11,10 @@ import Fastify from 'fastify'
 import Redis from 'ioredis'
 import { RedisStore } from 'rate-limit-redis'
 import { RateLimiterRedis } from 'rate-limiter-flexible'
-import { createClient } from 'redis'
-import { half, port, report } from './rig.mjs'
+import * as rig from './rig.mjs'
 
-const ioredis = new Redis(port, '127.0.0.1')
-const nodeRedis = await createClient({ url: `redis://127.0.0.1:${port}` }).connect()
+const ioredis = rig.ioredis()
+const nodeRedis = await rig.nodeRedis()
 
 const flexible = new RateLimiterRedis({ storeClient: ioredis, points: 5, duration: 600 })
 const consume = () =>
@@ -42,8 +41,7 @@ const inject = async () => (await fastify.inject('/')).statusCode
  */
 const errors = []
 const limiters = [1, 2].map(() => {
-  const clientOptions = { host: '127.0.0.1', port }
-  const options = { id: 'jobs', maxConcurrent: 2, datastore: 'ioredis', clientOptions, Redis }
+  const options = { id: 'jobs', maxConcurrent: 2, datastore: 'ioredis', clientOptions: rig.options, Redis }
   const limiter = new Bottleneck(options)
   limiter.on('error', (error) => errors.push(error.message))
   return limiter
@@ -65,10 +63,11 @@ async function work() {
     seen.express.push(await visit())
     seen.fastify.push(await inject())
   }
-  seen.bottleneck.push(await schedule(), most <= 2, await limiters[0].done(), errors)
+  seen.bottleneck.push(await schedule(), most <= 2, await limiters[0].done(), [...errors])
 }
 await work()
-await half()
+await rig.half()
+errors.length = 0 // A connection has broken during the pause.
 await work()
 seen.flexible.push((await flexible.penalty('user', 2)).consumedPoints, await flexible.delete('user'))
-report(seen)
+rig.report(seen)

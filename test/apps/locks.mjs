@@ -3,12 +3,11 @@
  * kill a server.
  */
 import { Redlock as Sesamecare } from '@sesamecare-oss/redlock'
-import Redis from 'ioredis'
 import { Mutex, Semaphore } from 'redis-semaphore'
 import Redlock from 'redlock'
-import { half, port, report } from './rig.mjs'
+import { half, ioredis, report } from './rig.mjs'
 
-const redis = new Redis(port, '127.0.0.1')
+const redis = ioredis()
 /** The two libraries have the same methods, except for the one that releases a lock. */
 const release = (lock) => (lock.release ?? lock.unlock).call(lock)
 const seen = {}
@@ -21,17 +20,17 @@ for (const [name, Lock] of Object.entries({ Redlock, Sesamecare })) {
       (lock) => release(lock).then(() => true),
       () => false,
     )
-  const held = await quick.acquire([name], 60_000)
+  const held = await quick.acquire([name], 600_000)
   seen[name] = [await isFree()]
   after.push(async () => {
     seen[name].push(await isFree())
-    await held.extend(60_000)
+    await held.extend(600_000)
     await release(held)
     seen[name].push(await isFree())
   })
 }
 
-const options = { acquireTimeout: 100, lockTimeout: 60_000 }
+const options = { acquireTimeout: 100, lockTimeout: 600_000 }
 const mutex = new Mutex(redis, 'mutex', options)
 await mutex.acquire()
 const permits = [1, 2, 3].map(() => new Semaphore(redis, 'semaphore', 2, options))

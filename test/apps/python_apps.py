@@ -10,19 +10,19 @@ from dogpile.cache import make_region
 from limits import parse, storage, strategies
 
 PORT = int(os.environ["REDIS_PORT"])
-URL = f"redis://127.0.0.1:{PORT}"
-client = redis.Redis(port=PORT)
+URL = f"redis://:secret@127.0.0.1:{PORT}"
+client = redis.Redis.from_url(URL)
 settings.configure(CACHES={"default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": f"{URL}/1"}})
 from django.core.cache import cache  # noqa: E402  this import needs the settings
 
-lock = client.lock("lock", timeout=60)
+lock = client.lock("lock", timeout=600)
 add = client.register_script("return redis.call('INCRBY', KEYS[1], ARGV[1])")
 window = parse("4/hour")
 counts = storage.storage_from_string(URL)
 limiters = [strategies.FixedWindowRateLimiter(counts), strategies.MovingWindowRateLimiter(counts)]
 region = make_region().configure(
     "dogpile.cache.redis",
-    arguments={"port": PORT, "distributed_lock": True, "thread_local_lock": False},
+    arguments={"url": URL, "distributed_lock": True, "thread_local_lock": False},
 )
 made = []
 
@@ -44,4 +44,6 @@ print("half", flush=True)
 sys.stdin.readline()
 seen += [client.lock("lock").acquire(blocking=False), lock.extend(10), work()]
 lock.release()
+counts.reset()  # a script that lists keys
+seen.append([limiter.hit(window, "user", type(limiter).__name__) for limiter in limiters])
 print(json.dumps(seen))

@@ -2,7 +2,7 @@
 // PHP keeps its sessions in Redis, and locks each while a request uses it.
 $port = getenv('REDIS_PORT');
 ini_set('session.save_handler', 'redis');
-ini_set('session.save_path', "tcp://127.0.0.1:$port");
+ini_set('session.save_path', "tcp://127.0.0.1:$port?auth=secret");
 ini_set('redis.session.locking_enabled', '1');
 ini_set('session.use_cookies', '0');
 ini_set('session.cache_limiter', '');
@@ -22,5 +22,6 @@ fgets(STDIN);
 $seen[] = visit();
 $redis = new Redis();
 $redis->connect('127.0.0.1', (int) $port);
+$redis->auth('secret');
 $seen[] = $redis->exists('PHPREDIS_SESSION:visitor', 'PHPREDIS_SESSION:visitor_LOCK');
 fwrite(STDOUT, json_encode($seen) . "\n");

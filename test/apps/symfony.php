@@ -5,7 +5,7 @@ require 'Symfony/Component/Cache/autoload.php';
 use Symfony\Component\Cache\Adapter\RedisAdapter;
 use Symfony\Component\Cache\Adapter\RedisTagAwareAdapter;
 
-$redis = RedisAdapter::createConnection('redis://127.0.0.1:' . getenv('REDIS_PORT'));
+$redis = RedisAdapter::createConnection('redis://secret@127.0.0.1:' . getenv('REDIS_PORT'));
 $tagged = new RedisTagAwareAdapter($redis, 'tagged');
 $plain = new RedisAdapter($redis, 'plain');
 
