@@ -171,9 +171,11 @@ const counted = (kind: SubscriptionKind): Subcommand => ({
   arity: -2,
   serve: (session, args, reply, mayWait) => {
     const names = args.texts(2)
+    // A name that the user may not know is not sent to the other servers.
+    const asked = names.map((name) => (mayKnow(session, kind, name) ? name : ''))
     return serveEverywhere(
       session,
-      { task: COUNT_SUBSCRIBERS, input: { kind, names }, mayWait },
+      { task: COUNT_SUBSCRIBERS, input: { kind, names: asked }, mayWait },
       reply,
       (lists, to) => {
         to.array(2 * names.length)

@@ -15,6 +15,7 @@ import { ReplyError } from '../resp/reply-error.ts'
 
 const PAGE_KEYS = 256
 const COST_OF_CURSOR = 2
+const CURSORS_MAX = 1024
 
 interface Range {
   /** The prefix of the selected database. */
@@ -82,11 +83,11 @@ function cursorOf(space: ProgramKeyspace, key: Key): string {
 }
 
 /**
- * Finds the key after which a scan goes on. A cursor from an earlier request is searched for. If its key has
- * been deleted, the scan begins again: it then shows keys twice, which SCAN allows, and misses none.
+ * Finds the key after which a scan goes on. A cursor that this server does not know is searched for. If its key
+ * has been deleted, the scan begins again: it then shows keys twice, which SCAN allows, and misses none.
  */
 function positionOf(space: ProgramKeyspace, cursor: string, range: Range): Key | null {
-  const known = cursor === '0' ? null : space.scanCursors?.get(cursor)
+  const known = cursor === '0' ? null : space.host.scanCursors.get(cursor)
   if (known !== undefined) return known
   let after: Key | null = null
   for (const key of keysOf(space, range)) {
@@ -107,8 +108,10 @@ export const scanInScript: KeyspaceCommandHandler = (space, args, reply) => {
   for (const key of keysOf(space, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
     if (left-- === 0) {
       next = cursorOf(space, key)
-      space.scanCursors ??= new Map()
-      space.scanCursors.set(next, after)
+      const { scanCursors } = space.host
+      scanCursors.delete(next)
+      scanCursors.set(next, after)
+      if (scanCursors.size > CURSORS_MAX) scanCursors.delete(scanCursors.keys().next().value ?? '')
       break
     }
     after = key

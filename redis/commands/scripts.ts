@@ -15,10 +15,17 @@ import {
 import type { SessionCommand } from '../connection/session.ts'
 import { parseScriptFlags } from '../lua/shebang.ts'
 import { askOthersIfPossible, runTaskHere, serveEverywhere } from '../peers/everywhere.ts'
-import { FLUSH_SCRIPTS, HAS_SCRIPTS, KEEP_SCRIPT, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
+import {
+  FLUSH_SCRIPTS,
+  HAS_SCRIPTS,
+  KEEP_SCRIPT,
+  mayFindScriptElsewhere,
+  SCRIPT_HASH_LENGTH,
+} from '../peers/shared-scripts.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { runCommandInProgram } from '../programs/run-command.ts'
 import type { ScriptCacheAndInterpreter } from '../programs/script-cache.ts'
+import { sha1 } from '../programs/sha1.ts'
 import { ERR_TOO_MUCH_LUA, WorkMeter } from '../programs/work-meter.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
@@ -59,6 +66,9 @@ function asEval(
   return complete
 }
 
+/** The units of work for a command that a script may not call. */
+const COST_OF_REFUSAL = 12
+
 function run(
   space: ProgramKeyspace,
   args: RespRequestArguments,
@@ -84,6 +94,7 @@ function run(
       )
     } catch (error) {
       if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
+      space.spend(COST_OF_REFUSAL)
       inner.error(error.message)
     }
     return inner.memory
@@ -165,6 +176,9 @@ function evaluation(name: string, find: Find): RedisCommand {
   }
 }
 
+/** A longer script is not sent to the other proxies until they ask for it. */
+const SENT_SCRIPT_BYTES_MAX = 256 * 1024
+
 const SCRIPT: SubcommandTable = {
   load: {
     arity: 3,
@@ -172,15 +186,19 @@ const SCRIPT: SubcommandTable = {
       const { host } = listener
       const input = { source: args.text(2), owner: principal === null ? '' : sessionOwnerName(principal) }
       host.scripts.interpreter.load(input.source, multi.meter ?? new WorkMeter(host, ERR_TOO_MUCH_LUA))
+      const isNew = host.scripts.sourceOf(sha1(args.bytes(2))) === undefined
       reply.text(host.scripts.keep(input.source, input.owner))
-      if (listener.proxies) listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
+      if (listener.proxies && isNew && input.source.length <= SENT_SCRIPT_BYTES_MAX)
+        listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
     },
   },
   exists: {
     arity: -3,
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
-      const hashes = args.texts(2).map((hash) => hash.toLowerCase())
+      const hashes = args
+        .texts(2)
+        .map((hash) => (hash.length === SCRIPT_HASH_LENGTH ? hash.toLowerCase() : ''))
       const show = (others: boolean[][]) => (to: ReplyWriter) => {
         const lists = [runTaskHere(listener, HAS_SCRIPTS, hashes, session), ...others]
         to.array(hashes.length)

@@ -8,7 +8,7 @@ import { PeersSilentError } from './peer-requests.ts'
 /** The part of a command that each listener does. Its input and its output are plain data. */
 export interface ListenerTask<Input, Output> {
   readonly name: string
-  /** Set if it changes something. It must do no harm to repeat it. */
+  /** Set if it changes something. Its output must then be short. */
   readonly changes?: true
   /** @param asker - the client's connection, or null if that is at another server. */
   run(listener: RedisListenerServices, input: Input, meter: WorkMeter, asker: RedisSession | null): Output

@@ -1,4 +1,5 @@
 /** The messages between the Redis listeners of a cluster, other than what clients publish. */
+import { decodePlainData, encodePlainData } from '../../protocol/codec/plain-data.ts'
 import type { SubscriptionKind } from '../connection/client-state.ts'
 
 export type SubscriberCount = readonly [kind: SubscriptionKind, name: string, count: number]
@@ -16,12 +17,12 @@ export type ListenerMessage =
       readonly endsSweep: boolean
     }
 
-/** Such a message is a JSON object. A published one begins with a smaller byte. */
-const FIRST_BYTE = '{'.charCodeAt(0)
+/** The first byte of such a message. A published one begins with a smaller byte. */
+const MARK = 0x80
 
 export const encodeListenerMessage = (message: ListenerMessage): Uint8Array =>
-  Buffer.from(JSON.stringify(message))
+  Buffer.concat([Uint8Array.of(MARK), encodePlainData(message)])
 
-/** Decodes a message of another server, which has logged in as one. @returns null for a published message. */
+/** Decodes a message of another server. @returns null for a published message. */
 export const decodeListenerMessage = (payload: Uint8Array): ListenerMessage | null =>
-  payload[0] === FIRST_BYTE ? JSON.parse(new TextDecoder().decode(payload)) : null
+  payload[0] === MARK ? (decodePlainData(payload.subarray(1)) as ListenerMessage) : null

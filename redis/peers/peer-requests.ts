@@ -10,8 +10,10 @@ import { encodeListenerMessage, type ListenerMessage } from './messages.ts'
 
 const RESEND_MS = 1000
 const DEADLINE_MS = 10_000
-/** This fits the largest script, unless much of it is not text. */
-const ANSWER_BYTES_MAX = 20 * 1024 * 1024
+/** Requests and answers share the links with the chains, so they must not fill them. */
+const [REQUEST_BYTES_MAX, ANSWER_BYTES_MAX] = [1024 * 1024, 12 * 1024 * 1024]
+const PENDING_BYTES_MAX = 8 * 1024 * 1024
+const [REMEMBERED_MAX, REMEMBERED_BYTES_MAX] = [20_000, 100]
 
 /** Some listeners have not answered in time. */
 export class PeersSilentError extends Error {}
@@ -32,6 +34,10 @@ export class PeerRequests {
   /** The answers to other servers share the event loop with this server's clients. */
   readonly #queue: WorkQueue
   readonly #pending = new Map<number, Pending>()
+  #pendingBytes = 0
+  /** The short answers of the last one or two deadlines, so that a repeated request is not carried out again. */
+  #answered = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()] as const
+  #answeredMs = 0
   #lastId: number
 
   /**
@@ -46,7 +52,7 @@ export class PeerRequests {
   }
 
   /**
-   * Sends a request to all other listeners. It may arrive more than once.
+   * Sends a request to all other listeners, and repeats it until they answer.
    *
    * @param skipsSilent - whether the answers of the ready listeners are enough.
    * @throws {PeersSilentError | ReplyError} some have not answered, or one has refused.
@@ -56,6 +62,13 @@ export class PeerRequests {
     const payload = encodeListenerMessage({ type: 'request', id, name, input })
     const waitsFor = this.#awaited(skipsSilent)
     if (waitsFor.size === 0) return Promise.resolve([])
+    if (payload.length > REQUEST_BYTES_MAX)
+      return Promise.reject(
+        new ReplyError(`ERR a request to all nodes has at most ${REQUEST_BYTES_MAX} bytes; ask for less`),
+      )
+    if (this.#pendingBytes + payload.length > PENDING_BYTES_MAX)
+      return Promise.reject(new ReplyError('TRYAGAIN too many requests wait for the other nodes'))
+    this.#pendingBytes += payload.length
     for (const server of waitsFor) this.#store.peers.tell(payload, server)
     return new Promise((resolve, reject) =>
       this.#pending.set(id, { payload, waitsFor, outputs: [], skipsSilent, waitedMs: 0, resolve, reject }),
@@ -77,8 +90,12 @@ export class PeerRequests {
 
   onRequest(from: ServerId, { id, name, input }: Extract<ListenerMessage, { type: 'request' }>): void {
     this.#queue.add(() => {
-      const answer = this.#answerTo(id, name, input)
-      if (id !== 0) this.#store.peers.tell(answer, from)
+      if (id === 0) return void this.#answerTo(id, name, input)
+      const [key, [newer, older]] = [`${from} ${id}`, this.#answered]
+      const answer = newer.get(key) ?? older.get(key) ?? this.#answerTo(id, name, input)
+      if (answer.length <= REMEMBERED_BYTES_MAX && newer.size < REMEMBERED_MAX)
+        newer.set(key, new Uint8Array(answer))
+      this.#store.peers.tell(answer, from)
     })
   }
 
@@ -104,6 +121,11 @@ export class PeerRequests {
   }
 
   onTick(stepMs: number): void {
+    this.#answeredMs += stepMs
+    if (this.#answeredMs >= DEADLINE_MS) {
+      this.#answered = [new Map(), this.#answered[0]]
+      this.#answeredMs = 0
+    }
     if (this.#pending.size === 0) return
     const [present, ready] = [this.#awaited(false), this.#awaited(true)]
     for (const [id, pending] of this.#pending) {
@@ -122,6 +144,7 @@ export class PeerRequests {
 
   #end(id: number, pending: Pending, error: Error | null): void {
     this.#pending.delete(id)
+    this.#pendingBytes -= pending.payload.length
     if (error === null) pending.resolve(pending.outputs)
     else pending.reject(error)
   }

@@ -23,6 +23,6 @@ export const isSentinelChannel = (channel: string): boolean => CHANNELS.has(chan
 
 /** Whether a pattern matches only such channels. node-redis subscribes to patterns such as `[-+]sdown`. */
 export function isSentinelPattern(pattern: string): boolean {
-  const [, name] = /^\[(?:-\+|\+-)\]([a-z-]+)$/.exec(pattern) ?? []
+  const [, name] = /^\[-\+\]([a-z-]+)$/.exec(pattern) ?? []
   return name === undefined ? CHANNELS.has(pattern) : CHANNELS.has(`+${name}`) && CHANNELS.has(`-${name}`)
 }

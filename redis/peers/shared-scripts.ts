@@ -5,7 +5,7 @@
 import type { RedisListenerServices } from '../connection/session.ts'
 import { askOthersIfPossible, type ListenerTask } from './everywhere.ts'
 
-const HASH_LENGTH = 40
+export const SCRIPT_HASH_LENGTH = 40
 
 export const KEEP_SCRIPT: ListenerTask<{ source: string; owner: string }, string> = {
   name: 'keep-script',
@@ -36,7 +36,7 @@ export const mayFindScriptElsewhere = (
   hash: string,
 ): boolean =>
   proxies &&
-  hash.length === HASH_LENGTH &&
+  hash.length === SCRIPT_HASH_LENGTH &&
   host.scripts.sourceOf(hash) === undefined &&
   store.peers.list().length > 0
 

@@ -1,3 +1,4 @@
+import type { Key } from '../../protocol/ids.ts'
 import { isFatalStoreError } from '../listener/fatal-errors.ts'
 import type { RedisListenerRuntime } from '../listener/ports.ts'
 import { ReplyError } from '../resp/reply-error.ts'
@@ -10,6 +11,8 @@ import { ScriptCacheAndInterpreter } from './script-cache.ts'
 export class SharedProgramServices {
   readonly ports: RedisListenerRuntime
   readonly scripts = new ScriptCacheAndInterpreter()
+  /** For the last cursors that SCAN has given to scripts, the key after which each goes on. */
+  readonly scanCursors = new Map<string, Key | null>()
   /** Called as the work of a request advances, so that the server can send signs of life. */
   onWork: (units: number) => void = () => {}
   /** A long read of a collection pauses after this many units of work, so that other clients are served. */

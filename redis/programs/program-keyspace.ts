@@ -90,8 +90,6 @@ export class ProgramKeyspace {
   readonly events: KeyEvent[] = []
   /** The keys that the running command has changed, in that order. */
   changedByCommand: ChangedKey[] = []
-  /** For each cursor that SCAN has given to a script, the key after which it goes on. */
-  scanCursors: Map<string, Key | null> | null = null
   #messageBytes = 0
   readonly #changes = new PendingKeyChanges()
   #buffers: Map<Key, { readonly root: Uint8Array; readonly buffer: PartBuffer }> | null = null

@@ -35,6 +35,10 @@ export function runCommandInProgram(
   } catch (error) {
     if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
     space.undo()
+    // A failed command has thrown an exception, and it may have parsed a long argument as a number.
+    space.spend(
+      COST_OF_ERROR + (error.message.includes('float') ? args.byteLength / PARSED_BYTES_PER_UNIT : 0),
+    )
     reply.rewind(begun)
     reply.error(error.message)
   }
@@ -50,6 +54,7 @@ export function runSteps(space: ProgramKeyspace, steps: Iterator<void>, untilCos
 
 /** Reading this many arguments counts as one unit of work. */
 const ARGUMENTS_PER_UNIT = 4
+const [COST_OF_ERROR, PARSED_BYTES_PER_UNIT] = [3, 256]
 
 function beginCommand(space: ProgramKeyspace, command: RedisCommand, args: RespRequestArguments): void {
   space.spend(args.count / ARGUMENTS_PER_UNIT)

@@ -15,7 +15,7 @@ import {
   type SubscriptionKind,
 } from '../connection/client-state.ts'
 import { GLOB_PATTERN_BYTES_MAX, globLiteralPrefix, matchesGlob } from '../keys/glob.ts'
-import { isSentinelChannel } from '../peers/sentinel-channels.ts'
+import { isSentinelChannel, isSentinelPattern } from '../peers/sentinel-channels.ts'
 import { RemoteSubscriberCounts, SubscriberCountSender } from '../peers/subscriber-counts.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -54,6 +54,7 @@ const COMPARISONS_PER_US = 200
 export function canMatchKeyspaceEventChannel(kind: SubscriptionKind, name: string): boolean {
   if (kind === 'shardChannels') return false
   if (kind === 'channels') return name.startsWith(EVENTS)
+  if (isSentinelPattern(name)) return false
   const prefix = globLiteralPrefix(name)
   return prefix.startsWith(EVENTS) || (prefix !== name && EVENTS.startsWith(prefix))
 }

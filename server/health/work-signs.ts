@@ -91,7 +91,9 @@ export class WorkSigns {
   /** Sends a sign at once, and not at the end of the iteration. */
   send(servers: Iterable<ServerId>): void {
     const { id, options, outgoing, replicas } = this.#server
-    const { workSignCarrier: other } = options
+    // The second way costs a thread, so a server that can do without it uses it only once it has had bulk work.
+    const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
+    const other = isNeeded ? options.workSignCarrier : undefined
     const own = other?.isOnlyWay ? null : outgoing.carrier
     const message = { type: 'work-sign', server: id, incarnation: replicas.incarnation } as const
     for (const server of servers)

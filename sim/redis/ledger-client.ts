@@ -22,7 +22,7 @@ const FIELDS = 300
 const MOVE = `
   local moves = redis.call('incr', KEYS[2])
   for field = 1, moves == 1 and ${FIELDS} or 0 do redis.call('hset', KEYS[1], field, 0) end
-  redis.call('hincrby', KEYS[1], ARGV[1], -1) redis.call('hincrby', KEYS[1], ARGV[2], 1)
+  for i, field in ipairs(ARGV) do redis.call('hincrby', KEYS[1], field, i % 2 * 2 - 1) end
   redis.call('hset', KEYS[1], 'moves', moves)
   redis.call('del', '${MARK}' .. moves - 1) redis.call('set', '${MARK}' .. moves, '')`
 const LIST_MARKS = `return redis.call('keys', '${MARK}*')`
@@ -69,8 +69,16 @@ export class LedgerClient extends SimRedisClient {
   }
 
   #move(): Promise<unknown> {
-    const fields = [1, 2].map(() => `${this.rng.between(1, FIELDS)}`)
+    const fields = Array.from({ length: 16 }, () => `${this.rng.between(1, FIELDS)}`)
     return this.#ask(['eval', MOVE, '2', LEDGER, MOVES, ...fields])
+  }
+
+  /** Waits until a move has committed, or until these moves have ended. */
+  #untilMoved(moving: Promise<unknown>): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onMoved = resolve
+      void moving.then(() => resolve())
+    })
   }
 
   async #calculate(): Promise<void> {
@@ -79,10 +87,12 @@ export class LedgerClient extends SimRedisClient {
   }
 
   async #readLedger(): Promise<void> {
-    const moving = [1, 2, 3, 4].map(() => this.sleep(this.rng.scale(1, 100)).then(() => this.#move()))
-    await this.sleep(this.rng.scale(1, 100))
+    const address = this.anyAddress('any port')
+    await this.connectionTo(address).ask(['ping'])
+    const moving = [0, 1, 2, 3].map((i) => this.sleep(i * this.rng.scale(1, 20)).then(() => this.#move()))
+    await this.#untilMoved(Promise.all(moving))
     const leastMoves = this.#committedMoves
-    const reply = await this.#ask(['hgetall', LEDGER], this.anyAddress('any port'))
+    const reply = await this.#ask(['hgetall', LEDGER], address)
     const words = stringsInArrayReply(reply)
     const moves = Number(words[words.indexOf('moves') + 1] ?? 0)
     const sum = words.reduce((total, word, i) => (i % 2 === 1 ? total + Number(word) : total), -moves)
@@ -99,10 +109,7 @@ export class LedgerClient extends SimRedisClient {
     const address = this.anyAddress('any port')
     await this.connectionTo(address).ask(['ping'])
     const moving = this.#move()
-    await new Promise<void>((resolve) => {
-      this.#onMoved = resolve
-      void moving.then(() => resolve())
-    })
+    await this.#untilMoved(moving)
     const leastMoves = this.#committedMoves
     const reply = await this.#ask(['eval_ro', LIST_MARKS, '1', LOCK], address)
     const marks = stringsInArrayReply(reply).map((key) => Number(key.slice(MARK.length)))

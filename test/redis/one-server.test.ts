@@ -1,6 +1,8 @@
 /** The proxies of three servers act as one Redis, and as its sentinels. */
+
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
+import { isSentinelPattern } from '../../redis/peers/sentinel-channels.ts'
 import { sha1 } from '../../redis/programs/sha1.ts'
 import { MovingCluster, PATIENCE, wordsOf } from '../support/moving-cluster.ts'
 import type { RedisWire } from '../support/redis-wire.ts'
@@ -55,6 +57,10 @@ describe('subscribers', () => {
     expect(await words(a, 'PUBSUB', 'NUMSUB', 'news')).toEqual(['news', ':0'])
   })
 
+  test('a request that is too long is not sent to the other servers', async () => {
+    expect(await a.ask('PUBSUB', 'NUMSUB', 'x'.repeat(2_000_000))).toMatch(/^-ERR .* ask for less/)
+  })
+
   test('a transaction cannot wait for other servers, and says so', async () => {
     await a.ask('MULTI')
     await a.ask('PUBSUB', 'NUMSUB', 'news')
@@ -71,6 +77,16 @@ describe('clients', () => {
     expect(await a.ask('CLIENT', 'KILL', 'ID', ids[1] ?? '')).toBe(':1\r\n')
     await b.untilClosed()
     expect([await a.ask('PING'), await c.ask('PING')]).toEqual(['+PONG\r\n', '+PONG\r\n'])
+  })
+
+  test('a request that another server repeats is carried out once', async () => {
+    const { peerRequests } = cluster.node('n2').listeners.proxy
+    const onRequest = vi.spyOn(peerRequests, 'onRequest')
+    await a.ask('CLIENT', 'KILL', 'TYPE', 'normal')
+    const later = await cluster.connect('n2')
+    await later.ask('PING')
+    for (const call of [...onRequest.mock.calls]) peerRequests.onRequest(...call)
+    expect([await later.ask('GET', 'k'), await later.ask('PING')]).toEqual(['$-1\r\n', '+PONG\r\n'])
   })
 
   test('invalidations cannot be redirected to another server', async () => {
@@ -130,6 +146,12 @@ describe('sentinels', () => {
     expect(masters().map((master, i) => master !== before[i])).toEqual(
       before.map((master) => master === 'n2'),
     )
+  })
+
+  test('the patterns of node-redis match only their events', async () => {
+    await a.ask('PSUBSCRIBE', '[-+]sdown')
+    expect(cluster.node('n1').listeners.proxy.channels.eventsWanted).toBe(false)
+    expect(['[-+]sdown', '[+-]sdown', '*'].map(isSentinelPattern)).toEqual([true, false, false])
   })
 
   test('they list each other and no replicas, and know one name', async () => {

@@ -143,10 +143,12 @@ test(
     }
 
     const busy = await nodes.connect('b', 'nobody', 'no grants')
-    busy.send(Buffer.concat(Array(100).fill(encodeRequest(['EVAL', 'while true do end', '0']))))
+    busy.send(Buffer.concat(Array(5).fill(encodeRequest(['EVAL', 'while true do end', '0']))))
     await busy.reply()
-    await nodes.hit('b', 'freeze')
+    const heal = await nodes.hit('b', 'freeze')
     await nodes.untilServing(['a', 'c'])
+    busy.close()
+    await heal()
   },
   STORY_TIMEOUT_MS,
 )

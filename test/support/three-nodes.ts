@@ -2,6 +2,7 @@
  * The cluster of the README, with all defaults, except that it also takes Redis connections without TLS. Each
  * node has its own network namespace, so this needs root. The calling file must call `useNodes`.
  */
+import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
@@ -146,8 +147,10 @@ export class ThreeNodes {
       undos.push(() => this.#start(name).says('is ready'))
     } else if (fault === 'freeze') {
       for (const pid of pids) process.kill(pid, 'SIGSTOP')
-      undos.push(() => pids.splice(0).map((pid) => process.kill(pid, 'SIGCONT')))
-      onTestFinished(() => void undos[0]?.())
+      // A process that is still stopped after a failed test would never end.
+      const thaw = () => spawnSync('kill', ['-CONT', ...pids.splice(0).map(String)])
+      undos.push(thaw)
+      onTestFinished(() => void thaw())
     } else
       for (const other of [
         ...NODE_NAMES.filter((each) => each !== name),
