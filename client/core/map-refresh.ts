@@ -59,12 +59,12 @@ function giveUpRefresh(state: ClientState): void {
 /**
  * Chooses the next server to ask for a cluster map. Servers that have not failed recently come first. If they
  * do not answer, the addresses that were given to `connect` are tried too, because a new server may listen at
- * one of them by now.
+ * one of them by now. So they are if the map lacks addresses, because its sender may be cut off for good.
  */
 function choosePeer(state: ClientState): string | null {
   const { routing, health, bootstrap } = state
   const well = routing.servers.filter((server) => !health.isSuspect(server))
-  const isHopeful = well.length > 0 && state.mapFailures < routing.servers.length
+  const isHopeful = well.length > 0 && state.mapFailures < routing.servers.length && !routing.lacksAddresses
   const peers = isHopeful ? well : [...routing.servers, ...bootstrap]
   return peers[state.mapCursor++ % peers.length] ?? null
 }

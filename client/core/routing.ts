@@ -116,6 +116,13 @@ export class RequestRouter {
     return [...this.#addresses.keys()].sort()
   }
 
+  /** Whether a chain has a member whose address is unknown. A server that has just restarted knows only its own. */
+  get lacksAddresses(): boolean {
+    return [...this.#chains.values()].some(({ config }) =>
+      config.members.some(({ server }) => !this.#addresses.has(server)),
+    )
+  }
+
   /** Names a server in an error. Its address comes from the cluster, and may be one that we cannot reach. */
   describe(server: string | null): string {
     const address = this.#addresses.get(asServerId(server ?? ''))

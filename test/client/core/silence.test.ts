@@ -171,3 +171,27 @@ describe('writes during a failover', () => {
     expect([once.take(), driver.take()]).toEqual([[], []])
   })
 })
+
+test('a client whose map lacks addresses also asks at the addresses that it was given', () => {
+  // n1 has restarted without its coordinators, so it knows the members of its chain, but only its own address.
+  const { n1 } = map.addresses as Record<string, unknown>
+  const lacking = { ...map, addresses: { n1 } } as typeof map
+  const asked = (known: typeof map) => {
+    const driver = Driver.knowing(known)
+    const targets = new Set<string>()
+    driver.get({ policy: 'head' })
+    for (let ms = 0; ms < 3000; ms += 20)
+      for (const { to, message } of pass(driver, 20)) {
+        if (message.type !== 'map-request') {
+          const failure = { type: 'failure', code: 'NOT_SERVING', message: '' } as const
+          driver.reply(to, { type: 'failed', call: message.call, failure, map: null })
+          continue
+        }
+        targets.add(to)
+        driver.reply(to, { type: 'map-reply', call: message.call, map: known })
+      }
+    return [...targets].sort()
+  }
+  expect(asked(map)).toEqual(['n1', 'n2', 'n3'])
+  expect(asked(lacking)).toEqual(['@a', '@b', 'n1'])
+})
