@@ -269,9 +269,6 @@ export class InMemoryChainLog {
   isDirty(key: Key): boolean {
     return this.#byKey().has(key)
   }
-  get hasDirtyKeys(): boolean {
-    return this.#byKey().size > 0
-  }
   get dirtyKeyCount(): number {
     return this.#byKey().size
   }

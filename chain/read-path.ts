@@ -63,7 +63,7 @@ export function mayAnswerLocally(replica: Replica, command: ReadCommand): boolea
 }
 
 function touchesDirty(replica: Replica, command: ReadCommand): boolean {
-  if (!replica.log.hasDirtyKeys) return false
+  if (replica.log.dirtyKeyCount === 0) return false
   if (command.type !== 'scan') {
     // Mutant: dirty-reads
     for (const key of command.keys) if (replica.log.isDirty(key)) return true

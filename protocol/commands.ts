@@ -184,8 +184,8 @@ export interface ChangefeedCommand {
    */
   readonly waitMs: Millis
   /**
-   * If true, the keyspace events of each entry come before its changes, under `KEY_EVENTS_CHANGE_KEY`, and the
-   * cleanup after a trim is left out. It counts only with the empty prefix, because events name all keys.
+   * If true, the keyspace events of each entry come before its changes, under `KEY_EVENTS_CHANGE_KEY`, and
+   * the cleanup after a trim is left out. It counts only with the empty prefix, because events name all keys.
    */
   readonly withEvents?: true
   /**

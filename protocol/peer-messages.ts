@@ -1,8 +1,7 @@
 /** All messages between data servers. */
 
 import type { ChainMessage } from './chain-messages.ts'
-import type { ServerId } from './ids.ts'
-import { asChainId, type Incarnation, type Millis } from './ids.ts'
+import { asChainId, type Incarnation, type Millis, type ServerId } from './ids.ts'
 
 export type PeerMessage = ReplicaMessage | PubSubMessage | HealthProbe | HealthProbeReply | WorkSign
 
@@ -24,8 +23,8 @@ export interface OpaqueReplicationMessage {
 }
 
 /**
- * A message between the Redis listeners of two servers, such as what a client has sent with PUBLISH. It is not
- * replicated, and belongs to no chain.
+ * A message between the Redis listeners of two servers, such as what a client has sent with PUBLISH. It is
+ * not replicated, and belongs to no chain.
  */
 export interface PubSubMessage {
   readonly type: 'pubsub'
@@ -59,8 +58,9 @@ export interface HealthProbeReply {
 }
 
 /**
- * A sign of life from a server whose event loop is held by long work, so that it answers no probes. It belongs
- * to no chain, and extends no lease. It names its sender, because it may come over a connection of its own.
+ * A sign of life from a server whose event loop is held by long work, so that it answers no probes. It
+ * belongs to no chain, and extends no lease. It names its sender, because it may come over a connection of
+ * its own.
  */
 export interface WorkSign {
   readonly type: 'work-sign'

@@ -7,8 +7,7 @@ import { type AccessGrant, ROLES } from './access.ts'
 import { FieldWriter } from './codec/field-writer.ts'
 import { CodecError, FieldReader } from './codec/fields.ts'
 import type { ProgramCall, ReadResult, WriteResult } from './commands.ts'
-import type { Key, Seq } from './ids.ts'
-import { asSeq } from './ids.ts'
+import { asSeq, type Key, type Seq } from './ids.ts'
 
 /** The arguments of a request, the name of the command included, as parts of one array of bytes. */
 export interface RedisCommandArguments {
@@ -33,8 +32,8 @@ export interface AbsentSince {
 }
 
 /**
- * The version that a key had when a Redis client sent WATCH for it, or the moment at which it was absent. Null
- * stands for an absent key at a replica that remembers no deletions.
+ * The version that a key had when a Redis client sent WATCH for it, or the moment at which it was absent.
+ * Null stands for an absent key at a replica that remembers no deletions.
  */
 export type WatchedVersion = Seq | AbsentSince | null
 export type WatchedKeyVersions = ReadonlyMap<Key, WatchedVersion>

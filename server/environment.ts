@@ -138,7 +138,9 @@ export interface DurableStoreCallbacks {
    * @param key - the key that cannot be read, if that is known.
    */
   onDamage(reason: string, key?: Key | null): void
-  /** Called while the store applies or encodes writes, with the units of that work (`health/work-signs.ts`). */
+  /**
+   * Called while the store applies or encodes writes, with the units of that work (`health/work-signs.ts`).
+   */
   onWork?(units: number): void
 }
 

@@ -9,14 +9,15 @@ import { clearTimeout, setTimeout } from 'node:timers'
 import { CLUSTER_MEMBER_PRINCIPAL, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
 import { formatAddress } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
-import type {
-  Address,
-  HandshakeRefusal,
-  Transport,
-  TransportEvents,
-  TransportLimits,
+import {
+  type Address,
+  checkClusterNodeOrSiteName,
+  type HandshakeRefusal,
+  TRANSPORT_LIMITS,
+  type Transport,
+  type TransportEvents,
+  type TransportLimits,
 } from '../protocol/transport.ts'
-import { checkClusterNodeOrSiteName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
 import {
   describeVersionMismatch,
   newestCommonProtocolVersion,

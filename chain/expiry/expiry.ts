@@ -4,8 +4,7 @@
  * reads one (`withExpiryDeletions`), or when a replica asks about one for a read (`expiry-reads.ts`).
  */
 
-import type { WriteCommand } from '../../protocol/commands.ts'
-import { isExpired } from '../../protocol/commands.ts'
+import { isExpired, type WriteCommand } from '../../protocol/commands.ts'
 import type { Entry, KeyWrite } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Millis } from '../../protocol/ids.ts'
 import type { KeyEvent } from '../../protocol/key-events.ts'
@@ -144,8 +143,8 @@ export function flagIfEntryHasExpiringKeys({ expiry }: Replica, { writes }: Entr
 const expires = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== 0
 
 /**
- * Returns the events of a write: `expired` for each key that it has found or replaced after the key's end, and
- * then those of its program. A write that replaces such a key would otherwise hide that it has expired.
+ * Returns the events of a write: `expired` for each key that it has found or replaced after the key's end,
+ * and then those of its program. A write that replaces such a key would otherwise hide that it has expired.
  *
  * @param found - the expired keys that the write has read.
  */

@@ -1,4 +1,6 @@
-/** Lets a program find out whether a key has been absent ever since an earlier read (`recent-deletions.ts`). */
+/**
+ * Lets a program find out whether a key has been absent ever since an earlier read (`recent-deletions.ts`).
+ */
 
 import { lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { Key } from '../../protocol/ids.ts'

@@ -1,6 +1,7 @@
 /**
- * Remembers which keys were deleted recently, for Redis's WATCH. An absent key has no version, so nothing else
- * shows that it was created and deleted again:
+ * Remembers which keys were deleted recently, for Redis's WATCH. An absent key has no version, so nothing
+ * else shows that it was created and deleted again:
+ *
  * 1. A client watches a lock, which is absent, and reads a row.
  * 2. Another client takes the lock, changes the row, and deletes the lock.
  * 3. The first client finds the lock absent, and stores the old row in its cache.
@@ -11,7 +12,7 @@ import { isReservedKey } from '../../protocol/collections.ts'
 import { type Entry, entryVersion, type KeyWrite } from '../../protocol/entry.ts'
 import type { Key } from '../../protocol/ids.ts'
 
-/** At least this many deleted keys are remembered, and at most twice as many. */
+/** The number of deleted keys in one generation. The current and the previous one are remembered. */
 const GENERATION_KEYS = 16_384
 
 export class RecentDeletions {

@@ -15,8 +15,8 @@ export interface CoordinatorSocketEvents {
 export interface CoordinatorSocket {
   write(bytes: Uint8Array): void
   /**
-   * Called while long work holds the event loop. The socket must send what was written all the same, and it may
-   * send this ping in addition.
+   * Called while long work holds the event loop. The socket must send what was written all the same, and it
+   * may send this ping in addition.
    */
   keepAlive?(ping: Uint8Array): void
   /** Ends the link at once. Unsent bytes may be lost. Idempotent. */

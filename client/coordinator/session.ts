@@ -455,7 +455,7 @@ export class CoordinatorSession {
     const connection = this.#connection
     if (!connection) return
     const nowMs = this.#platform.timers.nowMs()
-    // What has arrived during long work has not been read yet, so that time is judged at the next beat.
+    // Replies that arrived during long work are still unread, so that time counts only at the next beat.
     const readUntilMs = this.#wasHeld ? this.#beatAtMs : nowMs
     this.#beatAtMs = nowMs
     this.#wasHeld = false

@@ -1,8 +1,7 @@
 import { formatAddress } from '../../protocol/address.ts'
 import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddressAndLocation } from '../../protocol/cluster.ts'
-import type { ChainId, ServerId } from '../../protocol/ids.ts'
-import { asServerId } from '../../protocol/ids.ts'
+import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import type { MembersServingStrongReads } from '../../protocol/replication.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import type { Address } from '../../protocol/transport.ts'
@@ -116,7 +115,10 @@ export class RequestRouter {
     return [...this.#addresses.keys()].sort()
   }
 
-  /** Whether a chain has a member whose address is unknown. A server that has just restarted knows only its own. */
+  /**
+   * Whether a chain has a member whose address is unknown. A server that has just restarted knows only its
+   * own.
+   */
   get lacksAddresses(): boolean {
     return [...this.#chains.values()].some(({ config }) =>
       config.members.some(({ server }) => !this.#addresses.has(server)),

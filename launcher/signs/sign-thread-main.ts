@@ -10,7 +10,7 @@ import type { FromSignThread, SignThreadOptions, ToSignThread } from './messages
 
 /** A sign is repeated for five seconds at most. */
 const [REPEATS, REPEAT_EVERY_MS] = [25, 200]
-/** It is repeated only if the process has used this much CPU time meanwhile, and so does not hang on a disk. */
+/** The CPU time that the process must have used for a sign to be repeated. A hung disk uses none. */
 const REPEAT_CPU_MS_MIN = 10
 
 const { tls: firstTls, ...options }: SignThreadOptions = workerData

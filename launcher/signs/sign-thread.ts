@@ -1,11 +1,11 @@
 /**
  * A thread that sends a server's signs of life while long work holds the main thread
- * (docs/architecture/health.md#long-work). It has connections of its own to the other servers, and repeats the last
- * sign while the process uses the CPU, because a garbage collection advances no count.
+ * (docs/architecture/health.md#long-work). It has connections of its own to the other servers, and repeats
+ * the last sign while the process uses the CPU, because a garbage collection advances no count.
  *
- * A plain TCP socket takes any number of writes from a busy main thread. But Node.js sends only one write of a
- * TLS socket in each iteration of the event loop, and the NATS client none. So with TLS the thread also carries
- * the connection to the coordinators, of which a session has only one.
+ * A plain TCP socket takes any number of writes from a busy main thread. But Node.js sends only one write of
+ * a TLS socket in each iteration of the event loop, and the NATS client none. So with TLS the thread also
+ * carries the connection to the coordinators, of which a session has only one.
  */
 
 import { Worker } from 'node:worker_threads'

@@ -7,7 +7,9 @@ import { HashOrSetCollection } from './hash-or-set.ts'
 import { RedisList, replaceKeyWithList } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
 
-/** No log entry holds more members than this. A smaller collection is copied if the limit on work allows it. */
+/**
+ * No log entry holds more members than this. A smaller collection is copied if the limit on work allows it.
+ */
 const COPIED_MAX = CHAIN_LIMITS.writesPerEntryMax
 
 export const POINTER_KEY_ADVICE =

@@ -16,7 +16,9 @@ import { commandWithSubcommands, type Subcommand, type SubcommandTable } from '.
 
 /** The maximum number of subscriptions of each kind for one connection. */
 const SUBSCRIPTIONS_MAX = 10_000
-/** The units of work for looking at a name or a subscriber, and the characters that are compared for one unit. */
+/**
+ * The units of work for looking at a name or a subscriber, and the characters that are compared for one unit.
+ */
 const [COST_OF_NAME, COST_OF_SUBSCRIBER, COMPARISONS_PER_UNIT] = [1 / 4, 1 / 64, 256]
 
 /** Whether a request subscribes to keyspace events, so that the change feed has to begin first. */
@@ -149,7 +151,10 @@ const COUNT_SUBSCRIBERS: ListenerTask<{ kind: SubscriptionKind; names: string[] 
 
 export const PUB_SUB_TASKS = [LIST_NAMES, COUNT_SUBSCRIBERS]
 
-/** Creates a subcommand that shows the names with subscribers, except those that the user may not subscribe to. */
+/**
+ * Creates a subcommand that shows the names with subscribers, except those that the user may not subscribe
+ * to.
+ */
 const listed = (
   kind: SubscriptionKind,
   arity: number,

@@ -83,8 +83,8 @@ function cursorOf(space: ProgramKeyspace, key: Key): string {
 }
 
 /**
- * Finds the key after which a scan goes on. A cursor that this server does not know is searched for. If its key
- * has been deleted, the scan begins again: it then shows keys twice, which SCAN allows, and misses none.
+ * Finds the key after which a scan goes on. A cursor that this server does not know is searched for. If its
+ * key has been deleted, the scan begins again: it then shows keys twice, which SCAN allows, and misses none.
  */
 function positionOf(space: ProgramKeyspace, cursor: string, range: Range): Key | null {
   const known = cursor === '0' ? null : space.host.scanCursors.get(cursor)

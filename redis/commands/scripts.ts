@@ -186,10 +186,12 @@ const SCRIPT: SubcommandTable = {
       const { host } = listener
       const input = { source: args.text(2), owner: principal === null ? '' : sessionOwnerName(principal) }
       host.scripts.interpreter.load(input.source, multi.meter ?? new WorkMeter(host, ERR_TOO_MUCH_LUA))
-      const isNew = host.scripts.sourceOf(sha1(args.bytes(2))) === undefined
+      const isSent =
+        listener.proxies &&
+        input.source.length <= SENT_SCRIPT_BYTES_MAX &&
+        host.scripts.sourceOf(sha1(args.bytes(2))) === undefined
       reply.text(host.scripts.keep(input.source, input.owner))
-      if (listener.proxies && isNew && input.source.length <= SENT_SCRIPT_BYTES_MAX)
-        listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
+      if (isSent) listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
     },
   },
   exists: {

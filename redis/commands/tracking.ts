@@ -1,7 +1,7 @@
 /** The subcommands of CLIENT for client-side caching. */
 
 import type { ClientTrackingOptions } from '../connection/client-state.ts'
-import type { RedisListenerServices, RedisSession, SessionCommandHandler } from '../connection/session.ts'
+import { isProxyWithPeers, type RedisSession, type SessionCommandHandler } from '../connection/session.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -13,8 +13,6 @@ const PREFIXES_MAX = 1000
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 
 const AT_THIS_NODE = ' at this node; open both connections at the same node, or use RESP3 without REDIRECT'
-const isOneOfSeveral = ({ proxies, store }: RedisListenerServices): boolean =>
-  proxies && store.peers.list().length > 0
 
 /** Reads the options of CLIENT TRACKING ON. @throws {ReplyError} they exclude each other. */
 function modeOf(session: RedisSession, args: RespRequestArguments): ClientTrackingOptions {
@@ -29,7 +27,7 @@ function modeOf(session: RedisSession, args: RespRequestArguments): ClientTracki
       const { principal, listener } = session
       if (![...listener.sessions].some((other) => other.id === redirect && other.principal === principal))
         throw new ReplyError(
-          `ERR The client ID you want redirect to does not exist${isOneOfSeveral(listener) ? AT_THIS_NODE : ''}`,
+          `ERR The client ID you want redirect to does not exist${isProxyWithPeers(listener) ? AT_THIS_NODE : ''}`,
         )
       i++
     } else if (option === 'PREFIX' && value !== null) {

@@ -20,7 +20,7 @@ import type {
   SessionCommandHandler,
 } from '../connection/session.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import { WORK_UNITS_MAX, WorkMeter } from '../programs/work-meter.ts'
+import { ARGUMENTS_PER_UNIT, WORK_UNITS_MAX, WorkMeter } from '../programs/work-meter.ts'
 import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -82,8 +82,9 @@ export const watchedKeysThatWereAbsent = (
     : extractCommandKeys(command, args).filter((key) => multi.watched.get(key) === null)
 
 /**
- * Runs a read together with a check of whether its `absent` keys exist by now. With Raft, the replicas remember
- * no deletions, so EXEC alone would miss this:
+ * Runs a read together with a check of whether its `absent` keys exist by now. With Raft, the replicas
+ * remember no deletions, so EXEC alone would miss this:
+ *
  * 1. The client watches x, which is absent.
  * 2. Another client creates x, and our client reads it.
  * 3. x is deleted. EXEC finds x absent again, although the transaction rests on the value that was read.
@@ -163,7 +164,7 @@ function showAll(
         )
       meter.spend(
         (command.flags.includes('fast') && command.name !== 'client' ? 1 : COST_OF_SLOW_COMMAND) +
-          args.count / 4,
+          args.count / ARGUMENTS_PER_UNIT,
       )
       const before = reply.length
       command.serve(session, args, reply, false)

@@ -15,6 +15,7 @@ import type { ClientSocket } from '../listener/ports.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-clients.ts'
 import { fetchScript, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
+import { ARGUMENTS_PER_UNIT, BYTES_PER_UNIT } from '../programs/work-meter.ts'
 import { lookUpCommand } from '../registry.ts'
 import { ReplyError, RespProtocolError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
@@ -22,20 +23,18 @@ import { isHttpRequest, type RespRequestArguments, RespRequestReader } from '../
 import { RedisClientState } from './client-state.ts'
 import { MultiExecState } from './multi-state.ts'
 import { CommandPipeline } from './pipeline.ts'
-import type {
-  DeferredReply,
-  RedisListenerServices,
-  RedisSession,
-  SessionCommand,
-  SessionCommandHandler,
+import {
+  checkCommandAllowedWhileSubscribed,
+  type DeferredReply,
+  type RedisListenerServices,
+  type RedisSession,
+  type SessionCommand,
+  type SessionCommandHandler,
 } from './session.ts'
-import { checkCommandAllowedWhileSubscribed } from './session.ts'
 
 const QUIT_GRACE_MS = 500
 /** While reads are gathered into a batch, the time slice is checked after this many bytes of them. */
 const UNCHECKED_BYTES = 4096
-/** Reading a request counts as one unit of work for this many arguments, or bytes. */
-const [ARGUMENTS_PER_UNIT, BYTES_PER_UNIT] = [4, 1024]
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */

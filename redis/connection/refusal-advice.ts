@@ -7,7 +7,7 @@ import { ERR_TOO_MUCH_LUA } from '../programs/work-meter.ts'
 /** Matches the errors for too much work, for too large an entry, and for too long a reply. */
 const TOO_LARGE = /^ERR (.*; the limit is \d+$|.* units of work|the replies have more than)/
 
-/** For each group of commands: how to read in parts, and about how many short members one request may read. */
+/** The advice for a refused read, by command group: how much one request may read, and how to page. */
 const READS: Readonly<Record<string, string>> = {
   hash: 'One request may read about 103,000 short fields; use HSCAN',
   set: 'One request may read about 103,000 short members; use SSCAN',
@@ -22,7 +22,9 @@ const WRITES: Readonly<Record<string, string>> = {
   list: 'One request may add about 32,000 short items',
 }
 
-/** Returns an error with advice if it says that these requests were too large, and any other one unchanged. */
+/**
+ * Returns an error with advice if it says that these requests were too large, and any other one unchanged.
+ */
 export function withAdvice(error: string, requests: readonly RedisRequest[]): string {
   const [first] = requests
   if (first === undefined || !TOO_LARGE.test(error)) return error

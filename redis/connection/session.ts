@@ -172,6 +172,10 @@ export const reportsRedisReplicaRole = ({
 export const reportedRedisMode = ({ proxies }: RedisListenerServices): string =>
   proxies ? 'standalone' : 'cluster'
 
+/** Whether this is a proxy in a cluster that has other servers. */
+export const isProxyWithPeers = ({ proxies, store }: RedisListenerServices): boolean =>
+  proxies && store.peers.list().length > 0
+
 /** @throws {ReplyError} this is a proxy, which refuses cluster commands as a standalone server does. */
 export function requireClusterMode({ proxies }: RedisListenerServices): void {
   if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')

@@ -159,7 +159,10 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.onBug = options.onBug
   }
 
-  /** Returns a number below 2^52. Counting up from two of them, a million steps meet with a chance of 1 in 2 billion. */
+  /**
+   * Returns a number below 2^52. Counting up from two of them, a million steps meet with a chance of 1 in 2
+   * billion.
+   */
   #randomStart(): number {
     return 1 + Number(Buffer.from(this.ports.randomBytes(8)).readBigUInt64BE() >> 12n)
   }

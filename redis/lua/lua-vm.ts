@@ -4,7 +4,7 @@
  */
 
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import type { WorkMeter } from '../programs/work-meter.ts'
+import { BYTES_PER_UNIT, type WorkMeter } from '../programs/work-meter.ts'
 import { ScriptLimitError } from '../resp/reply-error.ts'
 import {
   addToFunctionTable,
@@ -45,7 +45,6 @@ const COMPILED = '\x1b'
 
 const FIRST_SCRATCH_BYTES = 64 * 1024
 const SHORT_BYTES = 64
-const BYTES_PER_UNIT = 1024
 
 export class LuaVm {
   readonly api: LuaCApi

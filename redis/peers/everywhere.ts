@@ -1,5 +1,12 @@
-/** Carries out a command at the listeners of all servers, so that the proxies of a cluster act as one Redis. */
-import type { DeferredReply, RedisListenerServices, RedisSession } from '../connection/session.ts'
+/**
+ * Carries out a command at the listeners of all servers, so that the proxies of a cluster act as one Redis.
+ */
+import {
+  type DeferredReply,
+  isProxyWithPeers,
+  type RedisListenerServices,
+  type RedisSession,
+} from '../connection/session.ts'
 import { ERR_TOO_MUCH_WORK, WorkMeter } from '../programs/work-meter.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -30,7 +37,8 @@ export function runTaskHere<Input, Output>(
 }
 
 /**
- * Runs a task at this listener and, if this is a proxy, at all others. It fails if one of them cannot be asked.
+ * Runs a task at this listener and, if this is a proxy, at all others. It fails if one of them cannot be
+ * asked.
  *
  * @param show - writes the reply from the outputs of all listeners.
  */
@@ -43,7 +51,7 @@ export function serveEverywhere<Input, Output>(
   const { listener } = session
   const finish = (others: unknown[]) => (to: ReplyWriter) =>
     show([runTaskHere(listener, task, input, session), ...(others as Output[])], to)
-  if (!listener.proxies || listener.store.peers.list().length === 0) return void finish([])(reply)
+  if (!isProxyWithPeers(listener)) return void finish([])(reply)
   if (!mayWait) throw new ReplyError('ERR this command has to ask the other nodes, so send it outside MULTI')
   return listener.peerRequests.ask(task.name, input).then(finish, (error: unknown) => {
     if (!(error instanceof PeersSilentError)) throw error
@@ -51,7 +59,10 @@ export function serveEverywhere<Input, Output>(
   })
 }
 
-/** Asks the other ready listeners, for a command that can do without them. It returns no outputs if that fails. */
+/**
+ * Asks the other ready listeners, for a command that can do without them. It returns no outputs if that
+ * fails.
+ */
 export function askOthersIfPossible<Input, Output>(
   listener: RedisListenerServices,
   task: ListenerTask<Input, Output>,

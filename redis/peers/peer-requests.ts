@@ -35,7 +35,9 @@ export class PeerRequests {
   readonly #queue: WorkQueue
   readonly #pending = new Map<number, Pending>()
   #pendingBytes = 0
-  /** The short answers of the last one or two deadlines, so that a repeated request is not carried out again. */
+  /**
+   * The short answers of the last one or two deadlines, so that a repeated request is not carried out again.
+   */
   #answered = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()] as const
   #answeredMs = 0
   #lastId: number

@@ -1,7 +1,7 @@
 /**
- * Lets a proxy answer as a Redis Sentinel. Every proxy can serve every request, so each client may have another
- * master. It is chosen from the ready proxies by a rendezvous hash of the client's address. So sentinels that
- * see the same proxies agree, and if one of these fails, only its own clients move.
+ * Lets a proxy answer as a Redis Sentinel. Every proxy can serve every request, so each client may have
+ * another master. It is chosen from the ready proxies by a rendezvous hash of the client's address. So
+ * sentinels that see the same proxies agree, and if one of these fails, only its own clients move.
  */
 
 import type { RedisClientState } from '../connection/client-state.ts'

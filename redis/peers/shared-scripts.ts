@@ -1,8 +1,8 @@
 /**
- * Lets every proxy run a script that any server knows. A loaded script is sent to the other proxies, so that it
- * outlives its server. A proxy that still lacks a script, as after a restart, asks the others for it.
+ * Lets every proxy run a script that any server knows. A loaded script is sent to the other proxies, so that
+ * it outlives its server. A proxy that still lacks a script, as after a restart, asks the others for it.
  */
-import type { RedisListenerServices } from '../connection/session.ts'
+import { isProxyWithPeers, type RedisListenerServices } from '../connection/session.ts'
 import { askOthersIfPossible, type ListenerTask } from './everywhere.ts'
 
 export const SCRIPT_HASH_LENGTH = 40
@@ -31,14 +31,10 @@ const FIND_SCRIPT: ListenerTask<string, string | null> = {
 export const SCRIPT_TASKS = [KEEP_SCRIPT, FLUSH_SCRIPTS, HAS_SCRIPTS, FIND_SCRIPT]
 
 /** Whether this is a proxy that lacks a script which another server may have. */
-export const mayFindScriptElsewhere = (
-  { proxies, host, store }: RedisListenerServices,
-  hash: string,
-): boolean =>
-  proxies &&
+export const mayFindScriptElsewhere = (listener: RedisListenerServices, hash: string): boolean =>
   hash.length === SCRIPT_HASH_LENGTH &&
-  host.scripts.sourceOf(hash) === undefined &&
-  store.peers.list().length > 0
+  listener.host.scripts.sourceOf(hash) === undefined &&
+  isProxyWithPeers(listener)
 
 /** Copies a script from another server, if a ready one has it. */
 export async function fetchScript(listener: RedisListenerServices, hash: string): Promise<void> {

@@ -1,7 +1,7 @@
 /**
- * Tells the proxies how many subscribers this listener has, so that their PUBLISH can count them without asking.
- * A changed count is sent at once. Messages may be lost, so each second a *sweep* repeats some more of the
- * counts. At the end of a sweep, the receiver forgets the names that it has not been told again.
+ * Tells the proxies how many subscribers this listener has, so that their PUBLISH can count them without
+ * asking. A changed count is sent at once. Messages may be lost, so each second a *sweep* repeats some more
+ * of the counts. At the end of a sweep, the receiver forgets the names that it has not been told again.
  */
 import type { ServerId } from '../../protocol/ids.ts'
 import type { EventLoop } from '../../protocol/timers.ts'

@@ -11,7 +11,7 @@ import { ScriptCacheAndInterpreter } from './script-cache.ts'
 export class SharedProgramServices {
   readonly ports: RedisListenerRuntime
   readonly scripts = new ScriptCacheAndInterpreter()
-  /** For the last cursors that SCAN has given to scripts, the key after which each goes on. */
+  /** Maps the last cursors that SCAN has given to scripts to the key after which each continues. */
   readonly scanCursors = new Map<string, Key | null>()
   /** Called as the work of a request advances, so that the server can send signs of life. */
   onWork: (units: number) => void = () => {}

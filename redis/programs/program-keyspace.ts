@@ -8,7 +8,7 @@ import {
   isCollectionRoot,
   isReservedKey,
 } from '../../protocol/collections.ts'
-import type { Expiry, Mutation, VersionedValue } from '../../protocol/commands.ts'
+import { type Expiry, isExpired, type Mutation, type VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
 import type { KeyEvent } from '../../protocol/key-events.ts'
 import { MILLIS_MAX, MULTI_GET_BYTES_MAX } from '../../protocol/limits.ts'
@@ -16,10 +16,9 @@ import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import { mixBits } from '../resp/numbers.ts'
 import { BatchAbortedError, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
-import type { ChangedKey } from './key-changes.ts'
-import { PendingKeyChanges } from './key-changes.ts'
+import { type ChangedKey, PendingKeyChanges } from './key-changes.ts'
 import type { SharedProgramServices } from './program-host.ts'
-import { ERR_TOO_MUCH_LUA, ERR_TOO_MUCH_WORK, WorkMeter } from './work-meter.ts'
+import { BYTES_PER_UNIT, ERR_TOO_MUCH_LUA, ERR_TOO_MUCH_WORK, WorkMeter } from './work-meter.ts'
 
 const ZERO = asMillis(0)
 export const EXPIRY_NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
@@ -44,8 +43,6 @@ const COST_OF_WALKED = 1.2
 const COST_OF_PAGE = 8
 /** A calculation that examines each byte of a value counts one unit of work for this many bytes. */
 const CALCULATED_PER_UNIT = 256
-/** Copying this many bytes of keys and values counts as one unit of work. */
-const BYTES_PER_UNIT = 1024
 /** The units of work for publishing a pub/sub message, which is sent to all servers and subscribers. */
 const COST_OF_MESSAGE = 12
 /** The units of work for a key that a listing only passes. */
@@ -406,11 +403,12 @@ export class ProgramKeyspace {
     if (stored === undefined) throw new ReplyError('ERR a write cannot list keys with this --replication')
     this.spend(COST_OF_PAGE + COST_OF_PASSED * (stored.passed + this.#changes.size))
     const keys: Key[] = []
-    for (const { key, value, expiresAtWallMs } of stored.items) {
+    for (const item of stored.items) {
+      const { key, value } = item
       this.spendOnItem(key.length + value.length, COST_OF_WALKED)
       if (this.#changes.item(key) !== undefined) continue
       // A lookup lets the replica decide about a key that is past its time.
-      if (expiresAtWallMs === 0 || expiresAtWallMs > this.wallMs || this.item(key) !== null) keys.push(key)
+      if (!isExpired(item, this.wallMs) || this.item(key) !== null) keys.push(key)
     }
     const last = stored.items.at(-1)?.key ?? null
     for (const key of this.#changes.keys) {

@@ -180,7 +180,9 @@ export function runProgram(
   }
 }
 
-/** The units of work for a watched key. They do not count toward the limit, because WATCH has one of its own. */
+/**
+ * The units of work for a watched key. They do not count toward the limit, because WATCH has one of its own.
+ */
 const COST_OF_WATCHED = 2
 
 function hasChanged(state: ProgramStoreView, key: Key, watched: WatchedVersion): boolean {
@@ -256,8 +258,8 @@ function decodeProgram(
 
 /**
  * Refuses Lua scripts under quorum replication, where every replica runs the commands itself and must get the
- * same result. Scripts are not deterministic: their work and their memory depend on
- * earlier scripts, and they can see memory addresses.
+ * same result. Scripts are not deterministic: their work and their memory depend on earlier scripts, and
+ * they can see memory addresses.
  *
  * @throws {ReplyError} one of the requests is a script.
  */

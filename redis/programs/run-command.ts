@@ -1,11 +1,12 @@
 /** Runs one command on a snapshot of the keys, whether a client has sent it or a script has called it. */
-import type { RedisCommand } from '../command.ts'
-import { extractCommandKeys, type RedisRequest } from '../command.ts'
+
+import { extractCommandKeys, type RedisCommand, type RedisRequest } from '../command.ts'
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { addCommandEvents } from './command-events.ts'
 import type { ProgramKeyspace } from './program-keyspace.ts'
+import { ARGUMENTS_PER_UNIT } from './work-meter.ts'
 
 /**
  * Runs one command of a batch (a program) and writes its reply. If the reply is an error, the command has
@@ -52,8 +53,6 @@ export function runSteps(space: ProgramKeyspace, steps: Iterator<void>, untilCos
   return false
 }
 
-/** Reading this many arguments counts as one unit of work. */
-const ARGUMENTS_PER_UNIT = 4
 const [COST_OF_ERROR, PARSED_BYTES_PER_UNIT] = [3, 256]
 
 function beginCommand(space: ProgramKeyspace, command: RedisCommand, args: RespRequestArguments): void {

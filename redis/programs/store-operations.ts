@@ -116,7 +116,7 @@ export function runKeylessBatch(work: AtomicRequestBatch, session: RedisSession)
     wanted.push(key)
     throw new BatchAbortedError('ERR the script needs a key')
   }
-  // With one chain, any key leads to it.
+  // Any key routes the request correctly, because there is only one chain.
   const undeclared = { isOnlyChain: listener.topology.isOneChain, use, useAll: () => use(asKey('*')) }
   const state = {
     newest: () => null,

@@ -7,6 +7,10 @@ import { BatchAbortedError } from '../resp/reply-error.ts'
 
 /** The most units of work for the commands of one request. Its scripts may calculate as much again. */
 export const WORK_UNITS_MAX = 128_000
+/** Reading this many arguments counts as one unit of work. */
+export const ARGUMENTS_PER_UNIT = 4
+/** Copying this many bytes counts as one unit of work. */
+export const BYTES_PER_UNIT = 1024
 
 /** The errors for a request that has reached a limit. The listener adds advice (`refusal-advice.ts`). */
 export const ERR_TOO_MUCH_WORK = `ERR this request reads or writes too much at once: the limit is ${WORK_UNITS_MAX} units of work; no key was changed`

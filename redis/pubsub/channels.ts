@@ -176,8 +176,8 @@ export class PubSubBroker {
 
   /**
    * Publishes a message whose delivery must be queued. The promise resolves only after the delivery, which
-   * slows the publisher down (backpressure). Its value is that of `publish`. Returns
-   * null and does nothing if `publish` would be quick.
+   * slows the publisher down (backpressure). Its value is that of `publish`. Returns null and does nothing
+   * if `publish` would be quick.
    */
   publishSlowly(payload: Uint8Array): Promise<number> | null {
     const message = messageIn(payload)
@@ -284,7 +284,9 @@ export class PubSubBroker {
   }
 }
 
-/** Encodes a message for other servers. @throws {ReplyError} the channel's name is too long, or is reserved. */
+/**
+ * Encodes a message for other servers. @throws {ReplyError} the channel's name is too long, or is reserved.
+ */
 export function encodePubSubMessageForServers(
   kind: 'channels' | 'shardChannels',
   channel: string,

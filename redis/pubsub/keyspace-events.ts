@@ -1,9 +1,8 @@
 /**
  * Keyspace events. The log entry of a Redis command holds its events (`protocol/key-events.ts`). Those of any
  * other write follow from its changes: `set`, `expire` (a value with a time to live was set), `del` or
- * `expired`. A server that is the head of some
- * chains sends only the events of these chains, so that a client that subscribes at all masters gets each
- * event once.
+ * `expired`. A server that is the head of some chains sends only the events of these chains, so that a client
+ * that subscribes at all masters gets each event once.
  *
  * Redis has no message that reports a gap in the events. So a subscriber that may have missed an event is
  * disconnected.
@@ -90,7 +89,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   /** The time when the subscribers were last disconnected, or when the first one subscribed. */
   #sinceMs = 0
   readonly wantsEvents = true
-  /** For each chain, the events of the last entry that had any. */
+  /** The events of each chain's last entry that had any. */
   readonly #recorded = new Map<ChainId, RecordedEvents>()
   /** The last change of each chain. */
   readonly #last = new Map<ChainId, DecodedChange>()

@@ -46,7 +46,7 @@ export interface RedisPeerLinks {
   tell(payload: Uint8Array, to?: ServerId): void
   /** Registers a function that is called when another server is in the middle of long work. */
   onBusy(listener: (server: ServerId) => void): void
-  /** Registers the receiver of such messages, and of the server's ticks. A pause counts as one tick. */
+  /** Registers the receiver of other listeners' messages, and of ticks. A pause counts as one tick. */
   listen(events: { onTold(payload: Uint8Array, from: ServerId): void; onTick(stepMs: number): void }): void
 }
 

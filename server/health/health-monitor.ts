@@ -7,8 +7,12 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type ClusterMap, serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asMillis, type Incarnation, type ServerId } from '../../protocol/ids.ts'
-import type { WorkSign } from '../../protocol/peer-messages.ts'
-import { type HealthProbe, type HealthProbeReply, NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
+import {
+  type HealthProbe,
+  type HealthProbeReply,
+  NO_CHAIN_ID,
+  type WorkSign,
+} from '../../protocol/peer-messages.ts'
 import type { DataServerComponents } from '../context.ts'
 import { type ClockSample, toClockSample, WallClockSensor } from './clock-sensor.ts'
 import { CutOffDetector } from './cut-off-detector.ts'
@@ -287,8 +291,8 @@ export class HealthMonitor {
   }
 
   /**
-   * Returns whether another server takes clients, as far as this one knows. A `silent` one may still have some.
-   * A server that has lost only the coordinators is `ready` for as long as it is heard.
+   * Returns whether another server takes clients, as far as this one knows. A `silent` one may still have
+   * some. A server that has lost only the coordinators is `ready` for as long as it is heard.
    */
   presenceOf(server: ServerId): 'ready' | 'silent' | 'gone' {
     const state = this.#links.get(server)?.sensor.health?.state

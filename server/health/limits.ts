@@ -41,7 +41,9 @@ export const HEALTH_SENSOR_PARAMETERS = {
   spareDiskProbeEveryMs: 30_000,
   /** The lag of the event loop counts only while the process uses less than this share of a core. */
   idleCpuShare: 0.2,
-  /** During long work, the lag counts only below this share. A node's coordinator takes a part of its quota. */
+  /**
+   * During long work, the lag counts only below this share. A node's coordinator takes a part of its quota.
+   */
   starvedCpuShare: 0.08,
   /**
    * A process is busy from this share of a core on, and until it uses less than `calmCpuShare`. The share is

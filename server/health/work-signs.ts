@@ -1,7 +1,7 @@
 /**
  * Tells the other servers and the coordinators that this server lives, while long work holds its event loop
- * (docs/architecture/health.md#long-work). A sign is sent only as the count of that work advances. So a process
- * that freezes in the middle of it falls silent like any other.
+ * (docs/architecture/health.md#long-work). A sign is sent as the count of that work advances, and the sign
+ * thread repeats it only while the process uses CPU time. So a process that freezes falls silent as usual.
  */
 
 import type { ServerId } from '../../protocol/ids.ts'
@@ -16,7 +16,7 @@ const SIGN_EVERY_MS = 100
 const LONG_MS = 50
 /** The syncs that follow long work, or this much work in one iteration, are large and compete for the CPU. */
 const [BULK_UNITS, BULK_MS] = [8000, 2000]
-/** What has waited for long work is handled between the next two ticks. */
+/** The number of ticks after long work within which the messages that waited for it are handled. */
 const DELAYED_TICKS = 2
 
 /** A second way to the other servers, which does not need this server's event loop. */
@@ -58,7 +58,9 @@ export class WorkSigns {
     this.#look()
   }
 
-  /** Notes that the next step of an iteration begins. It counts only in an iteration that has had much work. */
+  /**
+   * Notes that the next step of an iteration begins. It counts only in an iteration that has had much work.
+   */
   nextStep(): void {
     if (this.#beganMs !== null) this.#look()
   }
@@ -91,7 +93,8 @@ export class WorkSigns {
   /** Sends a sign at once, and not at the end of the iteration. */
   send(servers: Iterable<ServerId>): void {
     const { id, options, outgoing, replicas } = this.#server
-    // The second way costs a thread, so a server that can do without it uses it only once it has had bulk work.
+    // The second way costs a thread, so a server that can do without it uses it only once it has had bulk
+    // work.
     const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
     const other = isNeeded ? options.workSignCarrier : undefined
     const own = other?.isOnlyWay ? null : outgoing.carrier

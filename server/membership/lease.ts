@@ -222,7 +222,8 @@ export class ServerLease {
     const checks = [this.#fenceCheck(fenceVersion)]
     await this.#state(Math.max(wantedMs, earlierMs), checks)
     if (this.#isOver || this.#server.storageError !== null) return
-    // Long work must not lengthen the lease, or a busy server that freezes would hold up its chain for longer.
+    // Long work must not lengthen the lease, or a busy server that freezes would hold up its chain for
+    // longer.
     if (this.#server.work?.hasDelayed !== true) this.#roundTripsMs.push(clock.nowMs() - sentAtMs)
     if (this.#roundTripsMs.length > SAMPLES) this.#roundTripsMs.shift()
     // Mutant: no-drift-margin

@@ -55,9 +55,9 @@ export class PeerRouter {
   }
 
   /**
-   * Sends a message of the Redis listener to one or all other servers, at most once, and in order while the link is up. The
-   * message is dropped if the link is congested. Otherwise a fast publisher could break the link, which the
-   * chains also use for writes.
+   * Sends a message of the Redis listener to one or all other servers, at most once, and in order while the
+   * link is up. The message is dropped if the link is congested. Otherwise a fast publisher could break the
+   * link, which the chains also use for writes.
    */
   publish(payload: Uint8Array, to?: ServerId): void {
     const { id, view, outgoing, iteration } = this.#server

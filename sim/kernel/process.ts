@@ -207,8 +207,8 @@ export class SimProcess {
   }
 
   /**
-   * Runs an action from inside long work, at the point that `occupy` has reached. It is dropped if the process
-   * is stopped or has ended by then.
+   * Runs an action from inside long work, at the point that `occupy` has reached. It is dropped if the
+   * process is stopped or has ended by then.
    */
   inWork(action: () => void): void {
     const { incarnation } = this

@@ -1,6 +1,6 @@
 /**
- * A client whose requests take long, or see many keys at once. It moves amounts between the fields of one large
- * hash, the *ledger*, and checks each answer against the entries that had committed when it asked.
+ * A client whose requests take long, or see many keys at once. It moves amounts between the fields of one
+ * large hash, the *ledger*, and checks each answer against the entries that had committed when it asked.
  */
 import { asKey } from '../../protocol/ids.ts'
 import { SimRedisClient } from './client.ts'
@@ -26,7 +26,9 @@ const MOVE = `
   redis.call('hset', KEYS[1], 'moves', moves)
   redis.call('del', '${MARK}' .. moves - 1) redis.call('set', '${MARK}' .. moves, '')`
 const LIST_MARKS = `return redis.call('keys', '${MARK}*')`
-/** The longest loop takes 2.4 s at the slowest simulated server, which is longer than most session timeouts. */
+/**
+ * The longest loop takes 2.4 s at the slowest simulated server, which is longer than most session timeouts.
+ */
 const LOOPS_MAX = 6_000_000
 
 export class LedgerClient extends SimRedisClient {

@@ -33,7 +33,8 @@ export function createSimRedisServerExtension(
   // A unit of work takes as long as on a warm server, on a quarter of a core, or on a cold one with less.
   const usPerUnit = process.rng.fork('work').pick([1, 4, 40, 40])
   programs.readSliceUnits = 1 // A long read pauses after each page.
-  // Other work takes no time. To make requests queue, the stopwatch also jumps ahead each time that it is read.
+  // Other work takes no time. To make requests queue, the stopwatch also jumps ahead each time that it is
+  // read.
   const msPerLook = process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
   let looks = 0
   return {

@@ -83,7 +83,8 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
   }
 
   /**
-   * Expects a keyspace event for each change. The tests against redis-server check which event a command names.
+   * Expects a keyspace event for each change. The tests against redis-server check which event a command
+   * names.
    */
   #onChange({ key, value, expiresAtWallMs, chain, atUs, event: named }: CommittedKeyWrite): void {
     const connection = this.#subscribed

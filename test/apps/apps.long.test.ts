@@ -1,8 +1,8 @@
 /**
  * Runs real applications that use Redis, each with the simplest example from its README, on three nodes. The
- * HAProxy of docs/REDIS.md spreads the connections of an application over the nodes. Each application does half
- * of its work, a fault hits the node of its first connection, and it does the rest. Its results must be the same
- * as with a real Redis server.
+ * HAProxy of docs/REDIS.md spreads the connections of an application over the nodes. Each application does
+ * half of its work, a fault hits the node of its first connection, and it does the rest. Its results must be
+ * the same as with a real Redis server.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
@@ -139,7 +139,8 @@ test(
           heal = await nodes.hit(own, fault)
           await witness.untilClosed()
           await nodes.untilServing([next, previous])
-          // The clients connect again by themselves. This waits until no connection can reach the failed node.
+          // The clients connect again by themselves. This waits until no connection can reach the failed
+          // node.
           await expect
             .poll(
               async () => (await nodes.connect(next)).ask('PUBSUB', 'NUMSUB', 'socket.io-request#/#'),

@@ -6,7 +6,8 @@ import { Redis as RedisExtension } from '@hocuspocus/extension-redis'
 import { Hocuspocus } from '@hocuspocus/server'
 import { half, ioredis, report, untilSubscribed } from './rig.mjs'
 
-// The extension misses an answer that overtakes the reply to its own PUBLISH, and then waits out this timeout.
+// The extension misses an answer that overtakes the reply to its own PUBLISH, and then waits out this
+// timeout.
 const extensions = [1, 2].map(
   () => new RedisExtension({ createClient: ioredis, awaitInitialSyncTimeout: 3000 }),
 )

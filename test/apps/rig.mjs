@@ -14,7 +14,9 @@ export const nodeRedis = () =>
     .on('error', () => {})
     .connect()
 
-/** Waits until these connections of ioredis have made their subscriptions, as they do after each reconnect. */
+/**
+ * Waits until these connections of ioredis have made their subscriptions, as they do after each reconnect.
+ */
 export const untilSubscribed = (clients) => Promise.all(clients.map((client) => client.ping()))
 
 /** Tells the test that half of the work is done, and waits until it says "go on". */

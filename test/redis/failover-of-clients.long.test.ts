@@ -1,6 +1,6 @@
 /**
- * Runs the examples at the beginning of docs/REDIS.md. Each writes all the time, while faults hit its own node,
- * which is also the first of its list. The times are printed.
+ * Runs the examples at the beginning of docs/REDIS.md. Each writes all the time, while faults hit its own
+ * node, which is also the first of its list. The times are printed.
  */
 import { spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -14,7 +14,9 @@ import { NODE_NAMES, type NodeFault, ThreeNodes } from '../support/three-nodes.t
 
 useNodes()
 
-/** Each loop prints when a write began, and when it ended. It prints `failed` instead if the write has failed. */
+/**
+ * Each loop prints when a write began, and when it ended. It prints `failed` instead if the write has failed.
+ */
 const JS_LOOP = `
 for (;; await new Promise((resolve) => setTimeout(resolve, 50))) {
   const began = Date.now()

@@ -52,7 +52,9 @@ function cutIntoPieces(): void {
   solo.listener.host.readSliceUnits = 500
 }
 
-/** Changes members all over the three collections: some that a paused read has passed, and some ahead of it. */
+/**
+ * Changes members all over the three collections: some that a paused read has passed, and some ahead of it.
+ */
 async function changeAll(piece: number): Promise<void> {
   const some = numbers(40).map((each) => `${(Number(each) * 97 + piece) % MEMBERS}`)
   const fresh = numbers(40, MEMBERS * piece)

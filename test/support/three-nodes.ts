@@ -88,7 +88,9 @@ export class ThreeNodes {
     )
   }
 
-  /** Returns the code below a text of docs/REDIS.md, with the addresses of this cluster. `first` is 10.0.0.1. */
+  /**
+   * Returns the code below a text of docs/REDIS.md, with the addresses of this cluster. `first` is 10.0.0.1.
+   */
   example(below: string, first: string): string {
     const page = readFileSync(join(import.meta.dirname, '../../docs/REDIS.md'), 'utf8')
     const [, code = ''] = /```\w+\n(.*?)```/s.exec(page.slice(page.indexOf(below))) ?? []

@@ -173,7 +173,8 @@ describe('writes during a failover', () => {
 })
 
 test('a client whose map lacks addresses also asks at the addresses that it was given', () => {
-  // n1 has restarted without its coordinators, so it knows the members of its chain, but only its own address.
+  // n1 has restarted without its coordinators, so it knows the members of its chain, but only its own
+  // address.
   const { n1 } = map.addresses as Record<string, unknown>
   const lacking = { ...map, addresses: { n1 } } as typeof map
   const asked = (known: typeof map) => {

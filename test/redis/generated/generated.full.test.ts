@@ -171,7 +171,7 @@ test('generated requests cause the same events, aborts and invalidations', {
         ours: ours?.replies[at] ?? '',
         theirs: theirs?.replies[at] ?? '',
       }))
-      // The test above judges the replies. The data of the servers may differ from here on.
+      // The test above checks the replies. The data of the servers may differ from here on.
       if (!answered.every(areSame)) break
       if (answered.some(isFailedOverflow)) continue
       const shown = step.sent

@@ -2,11 +2,16 @@
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { KEYS } from './forms.ts'
 
-/** A write of this key follows each request. Its own event and invalidation show that all others have arrived. */
+/**
+ * A write of this key follows each request. Its own event and invalidation show that all others have arrived.
+ */
 const END = 'end'
 
 export interface SideEffects {
-  /** The keyspace events in their order, each as its name and its key. `expired` has no fixed time, and is last. */
+  /**
+   * The keyspace events in their order, each as its name and its key. `expired` has no fixed time, and is
+   * last.
+   */
   readonly events: readonly string[]
   /** The keys whose watchers could not run their transactions. */
   readonly aborted: readonly string[]
