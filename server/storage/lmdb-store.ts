@@ -200,7 +200,9 @@ export class LmdbStore implements DurableStore {
   scan(options: ScanOptions): StoredItem[] {
     const layers = this.#layers()
     const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStartKey(options))
-    return this.#reporting(() => scanOverlaysAndLmdb(layers, stored, options))
+    const items = this.#reporting(() => scanOverlaysAndLmdb(layers, stored, options))
+    this.#file.readAhead.onScanned(items.length)
+    return items
   }
 
   apply(entry: Entry): void {
@@ -477,7 +479,11 @@ export class LmdbStore implements DurableStore {
     }
     const page: StoreSnapshot['page'] = (after, bytesMax, prefix = asKey('')) => {
       const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
-      return read(() => scanOverlaysAndLmdb(layers, reading?.from(scanStartKey(options)) ?? null, options))
+      const found = read(() =>
+        scanOverlaysAndLmdb(layers, reading?.from(scanStartKey(options)) ?? null, options),
+      )
+      this.#file.readAhead.onScanned(found.length)
+      return found
     }
     function* items(): Generator<StoredItem, void> {
       let count = 0

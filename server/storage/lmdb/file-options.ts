@@ -18,6 +18,7 @@ export const buildLmdbOpenOptions = (path: string) =>
   ({
     path,
     noSubdir: false,
+    noReadAhead: true, // see read-ahead.ts
     pageSize: PAGE_BYTES,
     mapSize: MAP_BYTES,
     maxDbs: SUB_DATABASE_NAMES.length,

@@ -19,6 +19,7 @@ import { OpenFile, putMeta, type StoredMeta } from './open-file.ts'
 import type { SealedOverlay, UnflushedItem } from './overlay.ts'
 import { encodeOrderedNumber } from './physical-keys.ts'
 import { EncodedWriteBatch } from './prepared-writes.ts'
+import { FileReadAhead } from './read-ahead.ts'
 import { encodeClientSessionRecord } from './session-codec.ts'
 import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
 import { runInWriterThread } from './writer-thread.ts'
@@ -40,6 +41,7 @@ interface Reading {
 export class StoreFile implements CompactableFile {
   readonly #path: string
   readonly #onDamage: (error: DamagedRowError) => void
+  readonly readAhead: FileReadAhead
   #opened: OpenFile | null = null
   #meta: StoredMeta | null = null
   size: StoreFileUsage = { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0 }
@@ -66,11 +68,13 @@ export class StoreFile implements CompactableFile {
     replaceFileIfOrdered(path)
     prepareStoreDirectory(path)
     const fileBytes = storeFileBytes(path)
-    if (fileBytes === 0) return
-    this.#opened = new OpenFile(path)
-    this.#meta = this.#opened.readMeta()
-    this.#checkCounts()
-    this.#measure(fileBytes)
+    if (fileBytes > 0) {
+      this.#opened = new OpenFile(path)
+      this.#meta = this.#opened.readMeta()
+      this.#checkCounts()
+      this.#measure(fileBytes)
+    }
+    this.readAhead = new FileReadAhead(path, () => this.size.fileBytes)
   }
 
   /** Whether the file exists. Nothing may be read until it does. */
@@ -101,6 +105,7 @@ export class StoreFile implements CompactableFile {
     try {
       return [...this.#file.readSessions()]
     } catch (error) {
+      this.readAhead.close()
       void this.#file.close()
       throw error
     }
@@ -222,6 +227,7 @@ export class StoreFile implements CompactableFile {
     const { count, share } = this.compactions
     if (share !== null) throw new Error('the store is being compacted already')
     if (!this.exists) return
+    this.readAhead.begin()
     /** The release of the replaced file, unless it has to wait for a reader. */
     let released: Promise<unknown> | null = null
     const compaction = compactFile({
@@ -267,6 +273,7 @@ export class StoreFile implements CompactableFile {
   /** Abandons a running compaction, and closes the file. Every `Reading` must have ended. */
   async close(): Promise<void> {
     this.#isClosed = true
+    this.readAhead.close()
     while (this.#background.size > 0) await Promise.all(this.#background)
     await runInWriterThread(async () => ({ type: 'close', file: buildLmdbOpenOptions(this.#path) }))
     await this.#opened?.close()

@@ -1,0 +1,89 @@
+/**
+ * Decides when a store's file is read ahead. The kernel does not do that for LMDB's memory map
+ * (`noReadAhead`). It would read hundreds of KiB around each missing page, and the server would wait for all
+ * of them. A flag of the map cannot change while a file grows, so this class reads the whole file into the
+ * page cache instead, in the background, if that is worth it:
+ * - A small file is read when it is opened.
+ * - A larger one is read when a scan, a join, a backup or a compaction needs it from the disk, if it fits.
+ */
+import { open } from 'node:fs/promises'
+import { totalmem } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { DATA_FILE } from './file-options.ts'
+
+const SMALL_FILE_BYTES = 256 * 1024 * 1024
+const CHUNK_BYTES = 1024 * 1024
+/** The files of all stores fit if they need at most this share of the memory that the process may use. */
+const MEMORY_SHARE = 1 / 2
+/** A scan counts as cold if the process has waited for this many pages during so many of its items. */
+const COLD_SCAN = { items: 1024, pageFaults: 16 }
+/**
+ * A file is not read again for this long. If it has left the cache so soon, other programs need the memory.
+ */
+const PAUSE_MS = 10 * 60_000
+
+const all = new Set<FileReadAhead>()
+/** The files are read one after the other. This promise never rejects. */
+let queue = Promise.resolve()
+
+export class FileReadAhead {
+  readonly #path: string
+  readonly #fileBytes: () => number
+  #items = 0
+  #pageFaults = 0
+  #begunAtMs = Number.NEGATIVE_INFINITY
+
+  /** @param path - the directory of the store. */
+  constructor(path: string, fileBytes: () => number) {
+    this.#path = path
+    this.#fileBytes = fileBytes
+    all.add(this)
+    if (fileBytes() <= SMALL_FILE_BYTES) this.begin()
+  }
+
+  /** Notes that a scan has returned this many items. */
+  onScanned(items: number): void {
+    this.#items += items
+    if (this.#items < COLD_SCAN.items) return
+    const before = this.#pageFaults
+    this.#items = 0
+    this.#pageFaults = process.resourceUsage().majorPageFault
+    if (before > 0 && this.#pageFaults - before >= COLD_SCAN.pageFaults) this.begin()
+  }
+
+  /** Reads the file in the background, unless it does not fit into memory or has just been read. */
+  begin(): void {
+    const nowMs = performance.now()
+    const bytes = [...all].reduce((sum, one) => sum + one.#fileBytes(), 0)
+    if (this.#fileBytes() <= CHUNK_BYTES || bytes > MEMORY_SHARE * memoryBytes()) return
+    if (nowMs - this.#begunAtMs < PAUSE_MS) return
+    this.#begunAtMs = nowMs
+    // An error needs no report here. A request that needs the same page meets it, too.
+    queue = queue.then(() => this.#read()).catch(() => {})
+  }
+
+  close(): void {
+    all.delete(this)
+  }
+
+  async #read(): Promise<void> {
+    if (!all.has(this)) return
+    const chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+    const file = await open(join(this.#path, DATA_FILE), 'r')
+    try {
+      while (all.has(this)) {
+        const begunMs = performance.now()
+        if ((await file.read(chunk, 0, CHUNK_BYTES, null)).bytesRead === 0) return
+        // Leave half of the disk's time to the syncs of the log.
+        await sleep(performance.now() - begunMs, undefined, { ref: false })
+      }
+    } finally {
+      await file.close()
+    }
+  }
+}
+
+/** Returns the memory of the machine, or the limit of the process's control group if that is less. */
+const memoryBytes = (): number =>
+  Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY)
