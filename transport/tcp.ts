@@ -14,7 +14,7 @@ import { listen } from './listen.ts'
 import { createSocketServer } from './socket-server.ts'
 import { CLOSE_GRACE_MS, OutboundTcpTransport, type TcpTransportOptions } from './tcp-dial.ts'
 import type { ListenerTlsCertificates } from './tls-options.ts'
-import { UserQuotas } from './user-quotas.ts'
+import { MAIN_CONNECTION_SHARE, UserQuotas } from './user-quotas.ts'
 
 export interface TcpServerTransportOptions extends TcpTransportOptions {
   readonly host: string
@@ -26,11 +26,11 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
   readonly frameTimeoutMs?: number
   /**
    * The most incoming connections. If authentication is required, the cluster's own processes are not
-   * counted, and each user has a quota: half of the connections that the other users leave free. Default:
+   * counted, and each user has a quota of those that the others leave free (`UserQuotas`). Default:
    * 10,000.
    */
   readonly connectionsMax?: number
-  /** Most connections from one address. Default: half of `connectionsMax`. */
+  /** Most connections from one address. Default: nine tenths of `connectionsMax`. */
   readonly connectionsPerAddressMax?: number
   /**
    * Most connections that have not finished hello and authentication. When another one arrives, the oldest is
@@ -97,9 +97,9 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
       admits: (socket) => this.#asks || this.#admits(socket),
       onSocket: (socket) => this.#onConnection(socket),
     })
-    const { connectionsPerAddressMax = Math.ceil(connectionsMax / 2) } = options
+    const { connectionsPerAddressMax = Math.ceil(MAIN_CONNECTION_SHARE * connectionsMax) } = options
     this.#addresses = new PerAddressConnectionLimiter(connectionsPerAddressMax, connectionsMax)
-    this.#users = new UserQuotas(connectionsMax)
+    this.#users = new UserQuotas(connectionsMax, MAIN_CONNECTION_SHARE)
     this.#held = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
     this.#gate = gate === undefined ? null : new ScramAuthenticator(gate)
     this.#forgetChanges =

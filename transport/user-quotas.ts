@@ -1,5 +1,8 @@
 import { NON_USER_SESSION_OWNER } from '../protocol/access.ts'
 
+/** The share of a port's connections that its main user may have, and also one address. */
+export const MAIN_CONNECTION_SHARE = 9 / 10
+
 /**
  * Divides a limited resource of a process, such as connections, among users. A user may have half of what the
  * other users leave free, so some always remains for a new user. This quota does not apply to operators, or
@@ -8,10 +11,16 @@ import { NON_USER_SESSION_OWNER } from '../protocol/access.ts'
 export class UserQuotas {
   readonly #max: number
   readonly #taken = new Map<string, number>()
+  readonly #mainShare: number
   #all = 0
 
-  constructor(max: number) {
+  /**
+   * @param mainShare - the share for a user who has at least as much as all other users together, such as the
+   * only one. Default: half, as for the others.
+   */
+  constructor(max: number, mainShare = 1 / 2) {
     this.#max = max
+    this.#mainShare = mainShare
   }
 
   /**
@@ -22,7 +31,9 @@ export class UserQuotas {
   take(owner: string, amount = 1): boolean {
     const own = this.#taken.get(owner) ?? 0
     const left = this.#max - (this.#all - own)
-    if (own + amount > (owner === NON_USER_SESSION_OWNER ? left : Math.ceil(left / 2))) return false
+    const ofOtherUsers = this.#all - own - (this.#taken.get(NON_USER_SESSION_OWNER) ?? 0)
+    const share = owner === NON_USER_SESSION_OWNER ? 1 : own >= ofOtherUsers ? this.#mainShare : 1 / 2
+    if (own + amount > Math.max(Math.ceil(left / 2), Math.floor(share * left))) return false
     this.#count(owner, own + amount)
     this.#all += amount
     return true

@@ -7,7 +7,7 @@ import { type Principal, sessionOwnerName } from '../../protocol/access.ts'
 import type { Key, ServerId } from '../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
-import { UserQuotas } from '../../transport/user-quotas.ts'
+import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../transport/user-quotas.ts'
 import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from '../access/logins.ts'
 import { findPermissionRefusal, mayStaySubscribed } from '../access/permissions.ts'
 import { isWriteCommand, type RedisCommand } from '../command.ts'
@@ -46,7 +46,7 @@ export interface RedisListenerCoreOptions {
   /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
   readonly proxies?: boolean
   readonly access?: RedisAuthenticator
-  /** Default: 10,000. One user may take half of the connections that other users leave free. */
+  /** Default: 10,000. Each user has a quota of those that the others leave free (`UserQuotas`). */
   readonly connectionsMax?: number
   /**
    * Limits for connections that have not logged in. Default: 1000 connections, with 10 s for each to log in.
@@ -120,7 +120,10 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.heldReplies = new PendingReplyMemory(
       options.heldRepliesBytesMax ?? REDIS_LISTENER_LIMITS.heldRepliesBytesMax,
     )
-    this.#connectionSlots = new UserQuotas(options.connectionsMax ?? REDIS_LISTENER_LIMITS.connectionsMax)
+    this.#connectionSlots = new UserQuotas(
+      options.connectionsMax ?? REDIS_LISTENER_LIMITS.connectionsMax,
+      MAIN_CONNECTION_SHARE,
+    )
     const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = REDIS_LISTENER_LIMITS
     this.unauthenticated = new UnauthenticatedClientLimiter(
       options.unauthenticated ?? { countMax, timeoutMs },

@@ -22,7 +22,7 @@ export interface TcpRedisListenerOptions extends RedisListenerCoreOptions {
   readonly tls?: ProcessTlsCertificates | null
   /** Whether a port with TLS now also takes plain connections. Default: never. */
   readonly takesPlain?: () => boolean
-  /** Default: half of `connectionsMax`. */
+  /** Default: 9,000. */
   readonly connectionsPerAddressMax?: number
 }
 

@@ -10,7 +10,7 @@ export const REDIS_VERSION = '7.0.15'
 export const REDIS_LISTENER_LIMITS = {
   connectionsMax: 10_000,
   /** The limit for one IP address, so that a single machine cannot take all connections. */
-  connectionsPerAddressMax: 5_000,
+  connectionsPerAddressMax: 9_000,
   /**
    * The maximum number of connections that have not logged in yet. A further one closes the oldest of them.
    */

@@ -127,14 +127,16 @@ test('one user cannot take the connections of others', async () => {
     socket.write(`AUTH ${name} x\r\n`)
     return { socket, closed, said: await answer(socket, 5) }
   }
-  const anns = [await login('ann'), await login('ann'), await login('ann')]
-  expect(anns.map(({ said }) => said)).toEqual(Array(3).fill('+OK\r\n'))
+  const anns = []
+  while (anns.length < 5) anns.push(await login('ann'))
+  expect(anns.map(({ said }) => said)).toEqual(Array(5).fill('+OK\r\n'))
   const refused = await login('ann')
   expect(refused.said).toBe('-ERR max number of clients of this user reached\r\n')
-  expect((await login('bob')).said).toBe('+OK\r\n')
-  anns[0]?.socket.destroy()
   refused.socket.destroy()
-  while (solo.listener.sessionCount > 3) await new Promise((resolve) => setTimeout(resolve, 5))
+  await expect.poll(() => solo.listener.sessionCount).toBe(5)
+  expect((await login('bob')).said).toBe('+OK\r\n')
+  for (const { socket } of anns.slice(0, 2)) socket.destroy()
+  while (solo.listener.sessionCount > 4) await new Promise((resolve) => setTimeout(resolve, 5))
   expect((await login('ann')).said).toBe('+OK\r\n')
 })
 

@@ -180,7 +180,7 @@ test('users cannot take the connection slots of members, from whatever address',
 test('one user cannot take the connection slots of others', async () => {
   const own = new Ear()
   const small = await listen('n1', own, { ...proofOf(), connectionsMax: 4, connectionsPerAddressMax: 4 })
-  for (const name of ['client-1', 'client-2', 'client-3']) dial(name, ANNS, small)
+  for (const name of ['client-1', 'client-2', 'client-3', 'client-5']) dial(name, ANNS, small)
   await own.until('one is refused', () => own.errors.length > 0)
   expect(own.errors[0]?.reason).toBe('user "ann" has too many connections')
   dial('client-4', BOBS, small)
