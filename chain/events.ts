@@ -102,6 +102,8 @@ export type ReplicaEvent =
     }
   /** A client has returned a delegation, so it no longer answers reads of the key from its cache. */
   | { readonly type: 'returned'; readonly key: Key; readonly holder: CacheDelegationHolder }
+  /** A write that the head has held for clients that cached its keys may now be evaluated again. */
+  | { readonly type: 'released-write'; readonly request: RequestId }
   /** A client watches for changes (see `changefeed/`). */
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangefeedCommand }
   /**
@@ -140,7 +142,7 @@ export type ReplicaEvent =
 
 export type ReplicaExtensionEvent = Extract<
   ReplicaEvent,
-  { type: 'lease' | 'returned' | 'changes' | 'store-flushed' | 'space' }
+  { type: 'lease' | 'returned' | 'released-write' | 'changes' | 'store-flushed' | 'space' }
 >
 
 const CORE_MESSAGES = [
@@ -200,7 +202,10 @@ export type CleanStoreRead = ClientRead & {
 }
 
 /** A request that has waited in the replica, and may now continue. */
-export type ResumedRequestEvent = Extract<ReplicaEvent, { type: 'read' | 'write' | 'cleared-read' }>
+export type ResumedRequestEvent = Extract<
+  ReplicaEvent,
+  { type: 'read' | 'write' | 'cleared-read' | 'released-write' }
+>
 
 /** A record of the write-ahead log. Recovery replays the records in order. */
 export type WriteAheadLogRecord =
@@ -291,6 +296,8 @@ export interface ReplicaOutbox {
   defer?(event: ResumedRequestEvent): void
   /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache keys. */
   recall?(holder: CacheDelegationHolder, key: Key): void
+  /** Tells the client of a write that it waits for such a recall. The reply follows later. */
+  onWriteHeld?(request: RequestId): void
   /** Whether the client still waits for the reply to a request. Default: true. */
   isWanted?(request: RequestId): boolean
   /** Sends a report to the manager (docs/architecture/failover.md). It replaces the previous report. */

@@ -32,6 +32,14 @@ import {
   recallAllCacheDelegations,
   recallDelegationsForEntry,
 } from './client-caches/delegations.ts'
+import { HeldWriteTable } from './client-caches/held-write-table.ts'
+import {
+  holdWriteBehindHeldOnes,
+  holdWriteOfCachedKeys,
+  onWriteReleased,
+  releaseWritesOfKey,
+  reviewHeldWrites,
+} from './client-caches/held-writes.ts'
 import {
   flagIfEntryHasCollectionParts,
   flagIfLogHasDirtyCollectionParts,
@@ -59,6 +67,7 @@ import {
   holdWriteWhileLeaving,
   isHeadReplacedWhileDirty,
   mustHoldWrites,
+  postponeDrainingWhileDelegating,
   reportLeavingProgress,
   retryOrTimeOutParkedRequests,
 } from './leaving/leaving.ts'
@@ -139,6 +148,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     clientSessions: newClientSessionsState(),
     slots: newSlotMoveState(),
     delegations: new CacheDelegationTable(),
+    heldWrites: new HeldWriteTable(),
     expiry: newExpiryState(),
     collections: newCollectionsState(),
     programRunner: options.programRunner ?? noOpProgramRunner,
@@ -167,6 +177,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       return false
     }
     if (holdWriteIfWindowFull(replica, write, out)) return false
+    if (holdWriteBehindHeldOnes(replica, write, out)) return false
     return !isRefused(write, validateWriteOrder(replica, identity), out)
   },
 
@@ -185,17 +196,19 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   admitOutcome(replica, write, outcome, context, out) {
     const { identity, owner, command } = write
-    const { writes, result } = outcome
+    const { result } = outcome
     if (refuseOrParkForUndeclaredKeys(replica, write, context.usedKeys, out)) return null
     if (
       identity !== null &&
       isRefused(write, validateStoredResultQuota(replica, owner, identity, result), out)
     )
       return null
+    const writes = withExpiryDeletions(outcome.writes, context.hiddenKeys, replica.wallMs)
+    if (holdWriteOfCachedKeys(replica, write, writes, out)) return null
     const events = eventsOfWrite(replica, command, outcome, context.hiddenKeys)
     return {
       origin: entryOriginForWrite(write, result),
-      writes: withExpiryDeletions(writes, context.hiddenKeys, replica.wallMs),
+      writes,
       sessions: command.type === 'open-session' ? newSessionOpeningChange(owner) : null,
       ...(events.length > 0 && { events: encodeKeyEvents(events) }),
     }
@@ -308,7 +321,10 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
           return out.reply(event.request, failureForDamagedRow(replica, error))
         }
       case 'returned':
-        return onCacheDelegationReturned(replica, event.key, event.holder, out)
+        onCacheDelegationReturned(replica, event.key, event.holder, out)
+        return releaseWritesOfKey(replica, event.key, out)
+      case 'released-write':
+        return onWriteReleased(replica, event.request, out)
       case 'store-flushed':
         return markSlotMoveDurableIfFlushed(replica)
       case 'space':
@@ -350,7 +366,11 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     if (config?.members[0]?.server === server) expiry.verdicts.sendAgain()
   },
 
-  beforeTick: expireCacheDelegations,
+  beforeTick(replica, out) {
+    postponeDrainingWhileDelegating(replica)
+    expireCacheDelegations(replica, out)
+    reviewHeldWrites(replica, out)
+  },
 
   afterTick(replica, out) {
     dropReadsOfDisconnectedClients(replica, out)
@@ -410,11 +430,15 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   afterConfig(replica, previous, out) {
     beginLeavingOrStepDownIfOrdered(replica, previous, out)
     retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
+    reviewHeldWrites(replica, out)
   },
 
   beforeLeave: recallAllCacheDelegations,
 
-  afterLeave: redirectAllParkedRequests,
+  afterLeave(replica, out) {
+    redirectAllParkedRequests(replica, out)
+    reviewHeldWrites(replica, out)
+  },
 }
 
 function isRefused({ request }: ClientWrite, refusal: Failure | null, out: ReplicaOutbox): boolean {

@@ -156,6 +156,7 @@ export class Client extends EventEmitter<ClientEvents> {
 
   #get(key: Bytes, options: GetOptions): Promise<StoredValue | null> {
     return new Promise((resolve, reject) => {
+      if (options === NO_OPTIONS) return this.#calls.get(parseKeyArgument(key), resolve, reject)
       checkOptionFields('get', options, GET_OPTION_FIELDS)
       const done = (result: OperationResult) => resolve(toStoredValues(result)[0] ?? null)
       this.#calls.read([parseKeyArgument(key)], options, done, reject)

@@ -84,9 +84,9 @@ export interface ConnectOptions {
    * acknowledged.
    *
    * Caching slows writers down. A write of a cached key waits until every client that caches it has answered,
-   * usually for one round trip. If such a client has died or is partitioned, that write and all later writes
-   * of its chain wait for up to a second. So use the cache for keys that are read far more often than they
-   * are written.
+   * usually for one round trip. If such a client has died or is partitioned, that write waits for up to a
+   * second, and so do the writes that must follow it. Other writes do not wait. Use the cache for keys that
+   * are read far more often than they are written.
    *
    * `true` caches at most 10,000 keys and 64 MiB. `keysMax` and `bytesMax` set other limits. Default: false.
    * A cluster whose replication protocol has no such caches refuses the option.

@@ -3,6 +3,7 @@ import type { ClientToServerMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientPayloads } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
+import type { VersionedValue } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import {
   asMillis,
@@ -19,16 +20,22 @@ import { slotOfKey } from '../protocol/slots.ts'
 import { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
 import type { Address, HandshakeRefusal, Transport, TransportEvents } from '../protocol/transport.ts'
-import { lookUpCachedRead } from './core/delegated-reads.ts'
-import type { ClientOutbox, OperationResult, SubmittedOperation } from './core/events.ts'
+import { lookUpCachedRead, wantsDelegation } from './core/delegated-reads.ts'
+import type { OperationResult, SubmittedOperation } from './core/events.ts'
+import { type FastReadOptions, type FastReadOutbox, FastReads } from './core/fast-reads.ts'
 import { CLIENT_TICK_MS } from './core/limits.ts'
 import type { ClientState } from './core/state.ts'
-import { readClockAndDetectSuspend, step } from './core/step.ts'
+import { readClockAndDetectSuspend } from './core/step.ts'
 
 /** The callbacks of one operation. Exactly one of them is called, once. */
 export interface OperationResultCallbacks {
   done(result: OperationResult): void
   failed(error: StoreError): void
+}
+
+/** The callbacks of a read that begins on the fast path. `found` is called if it also ends there. */
+export interface FastReadCallbacks extends OperationResultCallbacks {
+  found(value: VersionedValue | null): void
 }
 
 /** Hears of the engine's connections and maps. It must not call the engine back, except to read from it. */
@@ -41,6 +48,13 @@ export interface ClientEngineObserver {
   onMap(configs: readonly ChainConfig[]): void
 }
 
+/**
+ * If a large batch of answers leads to as many new reads, one batch would go back and forth, and client and
+ * server would take turns. So its first half is sent before the iteration ends, if that has at least this
+ * many reads.
+ */
+const EARLY_SEND_READS = 32
+
 /** How often an idle client checks whether it should request a map. */
 const SLOW_TICK_MS = 700
 
@@ -49,9 +63,10 @@ const SLOW_TICK_MS = 700
  * reports each operation's result. All requests that are issued in one iteration of the event loop are sent
  * as one batch per server.
  */
-export class ClientEngine implements ClientOutbox {
+export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
   readonly loop: EventLoop
   readonly #state: ClientState
+  readonly #fastReads: FastReads<FastReadCallbacks>
   readonly #bootstrap: ReadonlyMap<string, Address>
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
@@ -60,6 +75,11 @@ export class ClientEngine implements ClientOutbox {
    * The messages for each server that will be sent together at the end of this iteration of the event loop.
    */
   readonly #batches = new Map<string, ClientToServerMessage[]>()
+  /** How many messages `#batches` has, and how many of them are reads on the fast path. */
+  #unsentCount = 0
+  #unsentReadCount = 0
+  /** How many reads on the fast path were answered since the last batch was sent. */
+  #answeredCount = 0
   #nextId = 1
   #isSendPlanned = false
   /**
@@ -90,6 +110,7 @@ export class ClientEngine implements ClientOutbox {
   constructor(options: { state: ClientState; bootstrap: ReadonlyMap<string, Address>; loop: EventLoop }) {
     this.loop = options.loop
     this.#state = options.state
+    this.#fastReads = new FastReads(options.state, this)
     const clocks = { monotonicMs: () => this.loop.timers.nowMs(), wallMs: () => this.loop.wallMs() }
     this.#sleep = options.state.cache === null ? null : new SuspendDetector(clocks)
     this.#bootstrap = options.bootstrap
@@ -129,7 +150,7 @@ export class ClientEngine implements ClientOutbox {
     return new Promise((ready, refused) => {
       this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, endsIfRefused, ready, refused }
       for (const map of maps) this.learnMap(map)
-      step(this.#state, { type: 'start', nowMs: this.#now() }, this)
+      this.#fastReads.step({ type: 'start', nowMs: this.#now() })
       this.#startTicking()
       if (maps.length > 0) this.#checkReady()
     })
@@ -166,7 +187,7 @@ export class ClientEngine implements ClientOutbox {
   /** Adopts the newer parts of a map that the caller got from another source. */
   learnMap(map: ClusterMap): void {
     const message = { type: 'map-reply', call: 0, map } as const
-    step(this.#state, { type: 'message', nowMs: this.#now(), from: '', message }, this)
+    this.#fastReads.step({ type: 'message', nowMs: this.#now(), from: '', message })
   }
 
   endOf(chain: ChainId): number | null {
@@ -194,20 +215,50 @@ export class ClientEngine implements ClientOutbox {
     return this.#sleep === null ? null : lookUpCachedRead(this.#state, key, this.#now(), this)
   }
 
+  /**
+   * Sends a strong read of one key on the fast path, after `cached` has missed.
+   *
+   * @returns false if the caller must submit the read.
+   */
+  beginFastRead(key: Key, waiter: FastReadCallbacks, options: FastReadOptions): boolean {
+    const fastReads = this.#fastReads
+    if (wantsDelegation(this.#state)) return false
+    if (!fastReads.hasUnsent) fastReads.setNow(this.#now())
+    if (!fastReads.begin(key, waiter, options)) return false
+    this.#startTicking()
+    const count = ++this.#unsentReadCount
+    // Other requests wait for the end of the iteration, because until then their callers may abort them
+    // unsent.
+    const isHalf = count >= EARLY_SEND_READS && count === this.#answeredCount >> 1
+    if (isHalf && count === this.#unsentCount && count === fastReads.count) this.#sendAll()
+    return true
+  }
+
+  completeFastRead(waiter: FastReadCallbacks, found: VersionedValue | null): void {
+    this.#answeredCount++
+    waiter.found(found)
+  }
+
+  registerFastRead(waiter: FastReadCallbacks): RequestId {
+    const id = this.newId()
+    this.#waiters.set(id, waiter)
+    return id
+  }
+
   submit(operation: SubmittedOperation, waiter: OperationResultCallbacks, isAbortable = false): void {
     this.#waiters.set(operation.id, waiter)
-    step(this.#state, { type: 'submit', nowMs: this.#now(), operation, isAbortable }, this)
+    this.#fastReads.step({ type: 'submit', nowMs: this.#now(), operation, isAbortable })
     if (this.#ticker === null && this.#waiters.size > 0) this.#startTicking()
   }
 
   /** Fails operations that were submitted as abortable, unless they have ended. */
   abort(ids: readonly RequestId[], reason: unknown): void {
-    step(this.#state, { type: 'abort', nowMs: this.#now(), ids, reason }, this)
+    this.#fastReads.step({ type: 'abort', nowMs: this.#now(), ids, reason })
   }
 
   async close(): Promise<void> {
     this.#batches.clear()
-    step(this.#state, { type: 'close', nowMs: this.#now() }, this)
+    this.#fastReads.step({ type: 'close', nowMs: this.#now() })
     this.#whenReady?.ready(false)
     this.#whenReady = null
     this.#slowTicker?.cancel()
@@ -224,6 +275,7 @@ export class ClientEngine implements ClientOutbox {
       this.#batches.set(to, batch)
     }
     batch.push(message)
+    this.#unsentCount++
     if (this.#isSendPlanned) return
     this.#isSendPlanned = true
     this.loop.nextIteration(() => {
@@ -269,11 +321,19 @@ export class ClientEngine implements ClientOutbox {
 
   #endIteration(): void {
     this.#isSendPlanned = false
-    for (const [peer, batch] of this.#batches) this.#sendBatch(peer, batch)
-    this.#transport?.flush()
+    this.#sendAll()
     if (this.#refused.length === 0) return
     for (const peer of new Set(this.#refused.splice(0)))
       this.#onDown(peer, 'its queue is full, or its address unknown')
+  }
+
+  #sendAll(): void {
+    this.#unsentCount = 0
+    this.#unsentReadCount = 0
+    this.#answeredCount = 0
+    if (this.#fastReads.hasUnsent) this.#fastReads.onSent(this.loop.timers.nowMs())
+    for (const [peer, batch] of this.#batches) if (batch.length > 0) this.#sendBatch(peer, batch)
+    this.#transport?.flush()
   }
 
   #sendBatch(peer: string, batch: ClientToServerMessage[]): void {
@@ -288,7 +348,7 @@ export class ClientEngine implements ClientOutbox {
       for (const message of decodeServerToClientBatch(payload)) {
         if (message.type === 'failed' && message.failure.code === 'OTHER_CLUSTER')
           this.lastFailure = new StoreError('OTHER_CLUSTER', `${from}: ${message.failure.message}`)
-        step(this.#state, { type: 'message', nowMs, from, message }, this)
+        this.#fastReads.step({ type: 'message', nowMs, from, message })
         if (message.type === 'map-reply' || (message.type === 'failed' && message.map !== null))
           this.observer?.onMap(this.configs)
       }
@@ -315,7 +375,7 @@ export class ClientEngine implements ClientOutbox {
     // We close connections ourselves to bootstrap peers, and to servers that have left the map.
     if (this.#addresses.has(peer)) this.observer?.onDown(peer, reason)
     this.wasRefused = isRefused
-    step(this.#state, { type: 'down', nowMs: this.#now(), peer, reason }, this)
+    this.#fastReads.step({ type: 'down', nowMs: this.#now(), peer, reason })
   }
 
   /**
@@ -338,13 +398,14 @@ export class ClientEngine implements ClientOutbox {
   #onSlowTick(): void {
     // The servers are asked for the map in rotation. So this also finds those that have died or returned.
     if (this.observer?.hasListeners) this.#state.mapWanted = true
-    step(this.#state, { type: 'slow-tick', nowMs: this.#now() }, this)
+    this.#fastReads.step({ type: 'slow-tick', nowMs: this.#now() })
   }
 
   #onTick(): void {
-    step(this.#state, { type: 'tick', nowMs: this.#now() }, this)
+    this.#fastReads.step({ type: 'tick', nowMs: this.#now() })
     this.#checkReady()
-    if (this.#waiters.size > 0 || this.#whenReady !== null || this.#ticker === null) return
+    if (this.#waiters.size + this.#fastReads.count > 0 || this.#whenReady !== null || this.#ticker === null)
+      return
     this.#ticker.cancel()
     this.#ticker = null
   }

@@ -4,6 +4,7 @@ import type {
   ProgramCall,
   ReadCommand,
   ReadResult,
+  VersionedValue,
   WriteCommand,
   WriteResult,
 } from '../protocol/commands.ts'
@@ -23,9 +24,10 @@ import {
   parseTimeoutOption,
 } from './arguments.ts'
 import type { OperationResult, RequestDestination } from './core/events.ts'
+import type { FastReadOptions } from './core/fast-reads.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { runTracedOperation } from './diagnostics.ts'
-import type { ClientEngine } from './engine.ts'
+import type { ClientEngine, FastReadCallbacks } from './engine.ts'
 import type { OptionsSchema } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
 import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
@@ -35,7 +37,7 @@ import {
   toServerStatus,
   toStoredValues,
 } from './results.ts'
-import type { StoredValue } from './stored-value.ts'
+import { StoredValue } from './stored-value.ts'
 import { checkTotalKeyBytes, slotOfCommand } from './transaction.ts'
 
 type Failed = (error: Error) => void
@@ -53,14 +55,20 @@ interface KeyAt {
 export class OperationSubmitter {
   readonly #engine: ClientEngine
   readonly #abortable: AbortableCalls
-  readonly #timeoutMs: number
-  readonly #policy: ReadPolicy
+  readonly #defaults: FastReadOptions
 
   constructor(options: { engine: ClientEngine; timeoutMs: number; readPolicy: ReadPolicy }) {
     this.#engine = options.engine
     this.#abortable = new AbortableCalls(options.engine)
-    this.#timeoutMs = options.timeoutMs
-    this.#policy = options.readPolicy
+    this.#defaults = { timeoutMs: options.timeoutMs, policy: options.readPolicy }
+  }
+
+  /** Reads one key with this client's defaults: from the cache, on the fast path, or like any other read. */
+  get(key: Key, resolve: (value: StoredValue | null) => void, reject: Failed): void {
+    const cached = this.#engine.cached(key)
+    if (cached !== null) return resolve(toStoredValues(cached)[0] ?? null)
+    if (!this.#engine.beginFastRead(key, new PendingGet(key, resolve, reject), this.#defaults))
+      this.read([key], {}, (result) => resolve(toStoredValues(result)[0] ?? null), reject)
   }
 
   /** Reads keys of one chain. Exactly one of `done` and `failed` is called. */
@@ -148,7 +156,10 @@ export class OperationSubmitter {
         destination,
         command,
         consistency: parseReadConsistencyOption(options.consistency),
-        policy: options.readPolicy === undefined ? this.#policy : parseReadPolicyOption(options.readPolicy),
+        policy:
+          options.readPolicy === undefined
+            ? this.#defaults.policy
+            : parseReadPolicyOption(options.readPolicy),
         timeoutMs: this.timeoutOf(options),
         bytes: bytesOfCommand(command),
       },
@@ -189,7 +200,7 @@ export class OperationSubmitter {
           id: this.#engine.newId(),
           destination: { type: 'slot', slot: slotOfCommand(built) },
           command: built,
-          policy: this.#policy,
+          policy: this.#defaults.policy,
           timeoutMs: this.timeoutOf(options),
           bytes: bytesOfCommand(built),
         },
@@ -246,7 +257,7 @@ export class OperationSubmitter {
   }
 
   timeoutOf(options: CallOptions): number {
-    return options.timeoutMs === undefined ? this.#timeoutMs : parseTimeoutOption(options.timeoutMs)
+    return options.timeoutMs === undefined ? this.#defaults.timeoutMs : parseTimeoutOption(options.timeoutMs)
   }
 
   /** Groups keys by the chain that has them. */
@@ -272,5 +283,28 @@ export class OperationSubmitter {
       'CROSS_CHAIN',
       `transaction: ${names} are of different chains; give all keys one {tag}`,
     )
+  }
+}
+
+/** Settles the promise of a `get` that has begun on the fast path. */
+class PendingGet implements FastReadCallbacks {
+  readonly #key: Key
+  readonly #resolve: (value: StoredValue | null) => void
+  readonly failed: Failed
+
+  constructor(key: Key, resolve: (value: StoredValue | null) => void, reject: Failed) {
+    this.#key = key
+    this.#resolve = resolve
+    this.failed = reject
+  }
+
+  found(value: VersionedValue | null): void {
+    this.#resolve(value === null ? null : new StoredValue(value, true))
+  }
+
+  done(result: OperationResult): void {
+    const error = errorIfKeyHoldsCollection(result, [this.#key])
+    if (error === null) this.#resolve(toStoredValues(result)[0] ?? null)
+    else this.failed(error)
   }
 }

@@ -80,6 +80,8 @@ interface ServerProcessOptions {
   readonly delegationMs?: number
   /** The longest time for which a head collects writes; 0 for never. Default: that of the chain's limits. */
   readonly groupCommitMs?: number
+  /** Whether reads of clean keys may take the fast path. Default: true. */
+  readonly hasFastPath?: boolean
   /**
    * The longest time for which a change waits in memory before it goes to the store. Default: the store's.
    */
@@ -185,6 +187,7 @@ async function startParts(
     fsync: FSYNC_BY_DURABILITY[durability],
     ...(options.storeDelayMs !== undefined && { store: { batchDelayMs: options.storeDelayMs } }),
     protocol: options.protocolNamed(replication),
+    hasFastPath: options.hasFastPath ?? true,
     limits: {
       ...(options.joinRate !== undefined && { copyShare: options.joinRate }),
       ...(options.delegationMs !== undefined && { delegationMs: options.delegationMs }),
@@ -350,6 +353,8 @@ interface Parts {
 async function stopAll(parts: Parts): Promise<void> {
   const { server, membership, compactor, redis, http, signs, tls, data, memory, logger } = parts
   compactor.stop()
+  // The next head cannot begin while a client caches keys of this one. So go on serving until none does.
+  await server.delegations.end()
   server.loseSession() // stop serving before the session is closed
   await membership?.stop()
   await redis?.close()

@@ -66,10 +66,14 @@ export const sessionOwnerName = ({ member, name, generation = '' }: Principal): 
  * const ann = { name: 'ann', member: false, grants: [{ role: 'write', prefix: asKey('users/') }] }
  * hasRoleOnPrefix(ann, 'read', asKey('users/7')) // true
  */
-export const hasRoleOnPrefix = (principal: Principal, role: Role, prefix: Key): boolean =>
-  principal.grants.some(
-    (grant) => ROLES.indexOf(grant.role) >= ROLES.indexOf(role) && prefix.startsWith(grant.prefix),
-  )
+export function hasRoleOnPrefix({ grants }: Principal, role: Role, prefix: Key): boolean {
+  // Every request passes here, so it allocates nothing.
+  for (const grant of grants) {
+    const hasRole = grant.role === role || grant.role === 'admin' || role === 'read'
+    if (hasRole && (grant.prefix === '' || prefix.startsWith(grant.prefix))) return true
+  }
+  return false
+}
 
 /** The scheme of ZooKeeper's `addauth` with which an admin shows a ticket to our coordinators. */
 export const ADMIN_TICKET_AUTH_SCHEME = 'ticket'

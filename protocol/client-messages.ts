@@ -99,3 +99,8 @@ export type ServerToClientMessage =
    * which the client got the right to cache it. The client replies `returned`.
    */
   | { readonly type: 'recall'; readonly call: number; readonly chain: ChainId; readonly key: Key }
+  /**
+   * The write `call` has arrived, and waits at the head for clients that cache its keys. Its reply follows
+   * later. It no longer needs room on the way to the head, so the client may send other writes.
+   */
+  | { readonly type: 'held'; readonly call: number }

@@ -55,6 +55,7 @@ export function serverToClientMessageBytes(message: ServerToClientMessage): numb
     return MESSAGE_BYTES + readOrWriteBytes(message.result)
   if (message.type === 'changes-reply') return MESSAGE_BYTES + changesBytes(message.result)
   if (message.type === 'status-reply') return MESSAGE_BYTES + message.json.length
+  if (message.type === 'held') return MESSAGE_BYTES
   if (message.type === 'recall') return MESSAGE_BYTES + message.key.length
   const { map } = message
   return 1024 + (map === null ? 0 : clusterMapToJson(map).length)

@@ -120,7 +120,8 @@ export const REPLICATION_PROTOCOLS = {
     readers: 'tail',
     members: 'managed',
     rebuildsDamagedMembers: true,
-    operations: ALL_REPLICATION_FEATURES,
+    // Only a head delegates, and this one answers no reads.
+    operations: ALL_REPLICATION_FEATURES.filter((feature) => feature !== 'delegations'),
     tickMs: CHAIN_TICK_MS,
   },
   raft: {

@@ -20,13 +20,13 @@ export interface ProtocolVersionRange {
 /**
  * The first protocol version from which a cluster can roll to the next. Every chain runs at least this one.
  */
-export const FIRST_UPGRADABLE_PROTOCOL_VERSION = 8
+export const FIRST_UPGRADABLE_PROTOCOL_VERSION = 9
 
 /**
  * The protocol versions of this build. `oldest` must not exceed the `newest` of the previous release, or the
  * two releases could not work together during a rolling upgrade.
  */
-export const SUPPORTED_PROTOCOL_VERSIONS: ProtocolVersionRange = { oldest: 8, newest: 8 }
+export const SUPPORTED_PROTOCOL_VERSIONS: ProtocolVersionRange = { oldest: 9, newest: 9 }
 
 /** Returns the newest version that both sides speak; null if they have none in common. */
 export function newestCommonProtocolVersion(

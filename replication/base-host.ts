@@ -122,7 +122,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
       this.run(event)
     } catch (error) {
       this.stopAtDamagedRow(error)
-      if ('request' in event) this.reply(event.request, this.#failureAfterStop(event.type === 'write'))
+      if ('request' in event) this.reply(event.request, this.#failureAfterStop(event.type.endsWith('write')))
     }
     this.touch()
   }

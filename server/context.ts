@@ -114,6 +114,8 @@ export interface DataServerOptions {
    * Default: 64 MiB.
    */
   readonly logLagBytes?: number | undefined
+  /** Whether clean reads may take the fast path. The simulator also runs without it. Default: true. */
+  readonly hasFastPath?: boolean
   /** Whether an idle server ticks less often. Default: true. */
   readonly rests?: boolean
   /** Returns the client addresses of the coordinators, for the status. Default: the status names none. */

@@ -84,6 +84,8 @@ export interface SimClusterAndWorkloadSpec {
   readonly pace: number
   /** Whether data servers tick less often while they have nothing to do, as real ones do. */
   readonly rests: boolean
+  /** Whether clean reads take the fast paths of servers and clients, as real ones do. */
+  readonly hasFastPath: boolean
   /** Whether scrubs run all the time. If not, the first one begins after minutes, as in production. */
   readonly scrubsOften: boolean
   /** Number of clients of the coordinators' tree, and the range of their pause between two operations. */
@@ -119,6 +121,7 @@ export const SMALL_CLUSTER_SPEC: SimClusterAndWorkloadSpec = {
   iterationUs: 0,
   pace: 1,
   rests: false,
+  hasFastPath: false,
   scrubsOften: false,
   znodeClients: 0,
   znodeThinkMs: [50, 800],

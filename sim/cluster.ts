@@ -331,6 +331,7 @@ export class SimCluster extends SimWorld {
         replication,
         tickMs: TICK_MS * pace,
         rests: this.shape.rests,
+        hasFastPath: this.shape.hasFastPath,
         logLagBytes: this.shape.logLagBytes,
         limits: {
           ...CHAIN_LIMITS,
@@ -390,6 +391,7 @@ export class SimCluster extends SimWorld {
       mayLoseMessages: index % 3 === 2,
       caches: this.#caches(index),
       lostRecalls,
+      hasFastPath: this.shape.hasFastPath,
       codec,
       tickMs: CLIENT_TICK_MS,
     })

@@ -175,6 +175,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
     iterationUs: rng.pick([0, 0, 0, 20, 200]),
     pace: rng.pick([1, 2, 2]),
     rests: true,
+    hasFastPath: rng.fork('fast path').chance(0.5),
     scrubsOften: rng.fork('scrubs').chance(SCRUB_SHARE),
     ...drawReplication(rng, servers, options),
     ...(isLeaderless(options.replication ?? 'craq') && drawLeaderless(rng.fork('leaderless'))),

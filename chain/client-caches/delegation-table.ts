@@ -1,6 +1,6 @@
 /**
- * Tracks delegations. A delegation is a client's right to answer reads of one key from its cache. A log entry
- * that writes the key must wait until the delegation has ended. `delegations.ts` has the protocol.
+ * Tracks delegations. A delegation is a client's right to answer reads of one key from its cache. A write of
+ * the key must wait until the delegation has ended. `delegations.ts` has the protocol.
  */
 import { asMillis, asSeq, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import type { CacheDelegationHolder } from '../events.ts'
@@ -15,9 +15,8 @@ interface Held {
    */
   awaitedBy: Seq
   /**
-   * The time at which this delegation (a client's right to cache the key) expires if a write waits for it.
-   * While no write waits, this field is unused: the delegation can be renewed, and expires at the client's
-   * `untilMs`.
+   * The time at which this delegation (a client's right to cache the key) expires once it has been recalled.
+   * Until then, this field is unused: the delegation can be renewed, and expires at the client's `untilMs`.
    */
   endsAt: Millis
   /**
@@ -46,13 +45,15 @@ export class CacheDelegationTable {
   readonly #clients = new Map<string, Client>()
   /** All delegations by key, and then by client. */
   readonly #byKey = new Map<Key, Map<string, Held>>()
+  /** The delegations that their clients were asked to return. */
+  readonly #recalled = new Set<Held>()
   /** The delegations that keep a write from committing, ordered by the seq of that write. */
   readonly #awaited = new Set<Held>()
   /** The seq of the newest write that has had to wait until a client stopped caching its key. */
   #newestWaiting = NO_SEQ
   #waitingSince = asMillis(0)
   #count = 0
-  /** The total time during which writes have waited until clients stopped caching their keys. */
+  /** The total time during which at least one recall was unanswered. */
   waitedMs = 0
 
   get count(): number {
@@ -63,14 +64,15 @@ export class CacheDelegationTable {
     return [...this.#byKey.keys()]
   }
 
-  /**
-   * Counts one recall (a request to stop caching a key) for every delegation. @returns all delegations, so
-   * that the caller can send the recalls.
-   */
-  askAll(): readonly (CacheDelegationHolder & { readonly key: Key })[] {
-    const all = [...this.#byKey.values()].flatMap((holders) => [...holders.values()])
-    for (const { client } of all) this.#countRecall(client)
-    return all
+  /** Whether any client may still cache this key. */
+  has(key: Key): boolean {
+    return this.#byKey.has(key)
+  }
+
+  /** Whether a recall of any key that passes `test` is unanswered. */
+  hasRecalled(test: (key: Key) => boolean): boolean {
+    for (const { key } of this.#recalled) if (test(key)) return true
+    return false
   }
 
   /**
@@ -85,8 +87,8 @@ export class CacheDelegationTable {
 
   /**
    * Adds a delegation (a client's right to cache a key), and replaces an older one of the same key and
-   * client. It also extends the client's other delegations until `untilMs`, unless a write is waiting for
-   * them to end.
+   * client. It also extends the client's other delegations until `untilMs`, unless they have been
+   * recalled.
    *
    * @param keyUntilMs - when the key expires. Default: never.
    * @returns how many recalls this client has been sent.
@@ -116,30 +118,36 @@ export class CacheDelegationTable {
   }
 
   /**
-   * Makes the new entry at `seq` wait until no client caches `key` any more. @returns the clients that must
-   * be asked to stop caching it.
+   * Fixes the end of each delegation of `key`, so that nothing extends it any more. Those that the key's time
+   * to live has ended are removed.
+   *
+   * @returns the clients that must be asked to stop caching the key. Each is named only once.
    */
-  waitFor(key: Key, seq: Seq, nowMs: Millis): readonly CacheDelegationHolder[] {
-    if (seq < this.#newestWaiting) this.#replaceFrom(seq)
-    for (const held of this.#byKey.get(key)?.values() ?? [])
-      if (held.keyEndsAt <= nowMs) this.#remove(held, nowMs)
-    const asked = [...(this.#byKey.get(key)?.values() ?? [])].filter(({ awaitedBy }) => awaitedBy === NO_SEQ)
-    if (asked.length === 0) return asked
-    if (this.#awaited.size === 0) this.#waitingSince = nowMs
-    this.#newestWaiting = seq
-    for (const delegation of asked) {
-      delegation.awaitedBy = seq
-      const untilMs = this.#clients.get(delegation.client)?.untilMs ?? nowMs
-      delegation.endsAt = asMillis(Math.min(untilMs, delegation.keyEndsAt))
-      this.#awaited.add(delegation)
-      this.#countRecall(delegation.client)
+  recall(key: Key, nowMs: Millis): readonly CacheDelegationHolder[] {
+    const asked: Held[] = []
+    for (const delegation of this.#byKey.get(key)?.values() ?? []) {
+      const owner = this.#clients.get(delegation.client)
+      if (owner === undefined || delegation.keyEndsAt <= nowMs) this.#remove(delegation, nowMs)
+      else if (!this.#recalled.has(delegation)) {
+        if (this.#recalled.size === 0) this.#waitingSince = nowMs
+        delegation.endsAt = asMillis(Math.min(owner.untilMs, delegation.keyEndsAt))
+        this.#recalled.add(delegation)
+        owner.recalls++
+        asked.push(delegation)
+      }
     }
     return asked
   }
 
-  #countRecall(client: string): void {
-    const owner = this.#clients.get(client)
-    if (owner !== undefined) owner.recalls++
+  /** Makes the new entry at `seq` wait until no client caches `key` any more. Call `recall` first. */
+  waitFor(key: Key, seq: Seq): void {
+    if (seq < this.#newestWaiting) this.#replaceFrom(seq)
+    for (const delegation of this.#byKey.get(key)?.values() ?? []) {
+      if (delegation.awaitedBy !== NO_SEQ) continue
+      delegation.awaitedBy = seq
+      this.#awaited.add(delegation)
+      this.#newestWaiting = seq
+    }
   }
 
   /**
@@ -163,7 +171,7 @@ export class CacheDelegationTable {
 
   /** Removes the delegations that have expired. */
   expire(nowMs: Millis): void {
-    for (const delegation of this.#awaited) if (delegation.endsAt <= nowMs) this.#remove(delegation, nowMs)
+    for (const delegation of this.#recalled) if (delegation.endsAt <= nowMs) this.#remove(delegation, nowMs)
     for (const [name, { untilMs, keys }] of this.#clients) {
       if (untilMs > nowMs) continue
       for (const key of keys) {
@@ -181,7 +189,8 @@ export class CacheDelegationTable {
     const holders = this.#byKey.get(key)
     holders?.delete(client)
     if (holders?.size === 0) this.#byKey.delete(key)
-    if (this.#awaited.delete(delegation) && this.#awaited.size === 0)
+    this.#awaited.delete(delegation)
+    if (this.#recalled.delete(delegation) && this.#recalled.size === 0)
       this.waitedMs += nowMs - this.#waitingSince
   }
 }

@@ -46,10 +46,18 @@ export const isSteppingDownAsHead = (replica: Replica): boolean =>
  * Whether this leaving replica is still draining its pending writes. A head accepts no new writes meanwhile,
  * so that every client learns the outcome of its write. Draining has a timeout, because a write cannot commit
  * while another member or a link is down.
+ *
+ * It begins only when no client caches keys any more. Otherwise all writes would wait for a dead client.
  */
 export const isDrainingWrites = (replica: Replica): boolean =>
   replica.leavingSince !== null &&
+  replica.delegations.count === 0 &&
   replica.nowMs - replica.leavingSince < timeoutWithRoundTripMs(replica, replica.limits.retryMs * 4)
+
+/** Keeps the timeout of draining from running before the draining has begun. It is called at each tick. */
+export function postponeDrainingWhileDelegating(replica: Replica): void {
+  if (replica.leavingSince !== null && replica.delegations.count > 0) replica.leavingSince = replica.nowMs
+}
 
 /**
  * Sets what a replica that steps down or leaves reports to the manager. A head that steps down reports
@@ -113,7 +121,6 @@ export function beginLeavingOrStepDownIfOrdered(
   if (hasYielded(previous)) replica.leavingSince = null // restart the timeout for a later leave
   replica.leavingSince = isLeaving ? (replica.leavingSince ?? replica.nowMs) : null
   if (isSteppingDownAsHead(replica)) replica.leavingSince = replica.nowMs
-  if (!isLeaving) return
-  failAllWaitingReads(replica, 'is leaving the chain', out)
-  recallAllCacheDelegations(replica, out)
+  if (isLeaving) failAllWaitingReads(replica, 'is leaving the chain', out)
+  if (replica.leavingSince !== null) recallAllCacheDelegations(replica, out)
 }

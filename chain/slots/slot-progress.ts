@@ -3,7 +3,9 @@
  * its progress, so that the manager can tell a slow copy from a stalled one. The source's head reports when
  * the copy has caught up, so that the manager can order the handover.
  */
+
 import type { ReplicaReport } from '../../protocol/cluster.ts'
+import { isInSlots } from '../client-caches/delegations.ts'
 import { isHead, type Replica } from '../state.ts'
 import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
 import { durableSlotMoveReport } from './slot-report.ts'
@@ -52,9 +54,16 @@ function copiedOf(replica: Replica): ReplicaReport['copied'] {
   return isHead(replica) ? progress.report : undefined
 }
 
-/** Returns the number of the move for which the source's head awaits the order to give the slots up. */
+/**
+ * Returns the number of the move for which the source's head awaits the order to give the slots up. The head
+ * asks for the order only when no client caches keys of those slots, because the whole log would wait for
+ * that client.
+ */
 function caughtUpOf(replica: Replica): ReplicaReport['caughtUp'] {
   const { caughtUp } = replica.slots
-  if (caughtUp === null || caughtUp.move !== replica.config?.moving?.number) return undefined
-  return isHead(replica) ? caughtUp.move : undefined
+  const move = replica.config?.moving
+  if (caughtUp === null || caughtUp.move !== move?.number || !isHead(replica)) return undefined
+  // Mutant: handover-waits-for-caches
+  if (replica.delegations.hasRecalled(isInSlots(move.slots))) return undefined
+  return caughtUp.move
 }

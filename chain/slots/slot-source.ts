@@ -11,6 +11,7 @@ import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import { asKey, asMillis, asSeq, type Key, type LogPosition, type ServerId } from '../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../protocol/slots.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
+import { recallSlots } from '../client-caches/delegations.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { addScannedRows, beginRecount, WHOLE_STORE } from '../recovery/recount.ts'
 import { isHead, type Replica } from '../state.ts'
@@ -72,7 +73,10 @@ export function onSlotsPageRequest(
   const isUpToDate = page.hasAll && message.isChecked && page.upTo?.seq === commit.seq
   // Mutant: whole-before-given-up
   const hasGivenUp = given !== null
-  if (isUpToDate && given === null) replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
+  if (isUpToDate && given === null) {
+    if (replica.slots.caughtUp?.move !== move.number) recallSlots(replica, move.slots, out)
+    replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
+  }
   const isHeld = isUpToDate && !hasGivenUp && waitsForOrder(replica, message)
   replica.slots.heldRequest = isHeld ? { from, message, awaitsOrder: true } : null
   if (isHeld) return

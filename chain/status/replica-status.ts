@@ -65,7 +65,7 @@ export const isReplicaIdle = (replica: Replica): boolean =>
   replica.behindReads.length + replica.changefeed.waiting.length + replica.parked.length === 0 &&
   replica.expiry.verdicts.count === 0 &&
   !hasBackgroundWork(replica) &&
-  replica.delegations.count === 0 &&
+  replica.delegations.count + replica.heldWrites.count === 0 &&
   replica.upstream?.linked !== false &&
   replica.slots.sweep === null &&
   !replica.config?.joining &&

@@ -73,7 +73,7 @@ const METHOD = grouped('Measurement:', {
     'Slices of each system at each point in one start. Default: 1 to 5, fewer if there are many points',
   ),
   seconds: numberOption('Length of one slice. Default: 0.4, and longer with delays or faults'),
-  'warm-up': numberOption('Seconds for which each system works before it is measured. Default: 4'),
+  'warm-up': numberOption('Seconds for which each system works before it is measured. Default: 10'),
   seed: numberOption('Seed of the workload and of the simulator. Default: 1'),
 })
 

@@ -6,6 +6,7 @@ import { bindOptions, parseBindOptions } from '../options/bind-options.ts'
 import { allowInsecureBindOption, refuseInsecureBind } from '../options/open-binds.ts'
 import {
   flagOption,
+  flagOptionDefaultOn,
   numberOption,
   numberOptionWithDefault,
   requiredStringOption,
@@ -59,6 +60,9 @@ export const serverCommand = defineCommand({
       CHAIN_LIMITS.batchIntervalMsMax,
       'Milliseconds for which the head of a chain that is busy with reads may collect writes; 0 sends each write at once. Only craq and chain collect writes. Give all servers the same',
     ),
+    'fast-path': flagOptionDefaultOn(
+      'Answer reads of clean keys on a shorter way. Only craq and chain have it, so a fair comparison of protocols needs --no-fast-path',
+    ),
     'store-delay-ms': numberOptionWithDefault(
       5000,
       'Milliseconds after which changes are copied from memory to the store at the latest. They are in the log already, so a longer time loses nothing, but a restart takes longer',
@@ -106,6 +110,7 @@ export const serverCommand = defineCommand({
         sessionTimeoutMs: args['session-timeout'] ?? null,
         delegationMs: args['delegation-time'],
         groupCommitMs: args['group-commit-ms'],
+        hasFastPath: args['fast-path'],
         storeDelayMs: args['store-delay-ms'],
         coordinators: splitCommaList(args.coordinator),
         clusterName: args.cluster,

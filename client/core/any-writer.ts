@@ -25,7 +25,9 @@ export function chooseMemberForWrite(
   const policy = ('policy' in operation ? operation.policy : null) ?? 'spread'
   const refuser = request.lastFailure === null ? null : request.server
   // Large writes gain nothing from sharing a message. Each goes to the next member, so that all links are used.
-  routing.nextRead(operation.bytes < LARGE_WRITE_BYTES ? state : { nowMs: state.nowMs, outstandingCount: 0 })
+  routing.nextRead(
+    operation.bytes < LARGE_WRITE_BYTES ? state : { nowMs: state.nowMs, outstandingCount: 0, health },
+  )
   const preferred = routing.reader(route, policy, health, refuser)
   if (preferred !== null && health.contact(preferred) === 'good') return preferred
   for (const server of route.allReaders) {

@@ -11,7 +11,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { chooseMemberForWrite } from './any-writer.ts'
 import type { ChainWriteSession } from './chain-session.ts'
-import { shouldRequestDelegation } from './delegated-reads.ts'
+import { seekDelegation } from './delegated-reads.ts'
 import { describeOperationForError } from './describe.ts'
 import type { ClientOutbox, OperationResult, ReadOperation, WriteOperation } from './events.ts'
 import { requestClusterMapIfDue } from './map-refresh.ts'
@@ -21,6 +21,7 @@ import {
   getChainWriteSession,
   mayWriteHaveBeenApplied,
   type PendingRequest,
+  type SentAttempt,
   usesWriteSessions,
 } from './state.ts'
 import {
@@ -104,7 +105,7 @@ function findChain(
  * that chain. It keeps its order relative to the client's other writes.
  */
 // Mutant: order-ends-at-chain
-function assignToChain(state: ClientState, request: PendingRequest, chain: ChainId): void {
+export function assignToChain(state: ClientState, request: PendingRequest, chain: ChainId): void {
   releaseRequestNumber(state, request)
   request.chain = chain
   request.session = getChainWriteSession(state, chain)
@@ -144,7 +145,8 @@ function dispatchRead(
   const server = route === null ? null : state.routing.reader(route, operation.policy, state.health, avoid)
   if (route === null || server === null) return backOffBeforeRetry(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
-  sendRequestAttempt(state, request, server, out)
+  const head = avoid === null ? seekDelegation(state, operation, { route, server }, out) : null
+  sendRequestAttempt(state, request, head ?? server, out, head !== null)
 }
 
 /**
@@ -236,7 +238,8 @@ function admit(
   session: ChainWriteSession<PendingRequest>,
 ): void {
   request.isInWindow = true
-  session.window.usedBytes += request.operation.bytes
+  request.windowBytes = request.operation.bytes
+  session.window.usedBytes += request.windowBytes
   if (!usesWriteSessions(state)) return
   request.sessionId = session.id
   request.requestNumber = session.takeNumber()
@@ -322,32 +325,43 @@ function drainQueue(state: ClientState, session: ChainWriteSession<PendingReques
   }
 }
 
+/** @param delegate - whether a read asks for a delegation. Default: false. */
 export function sendRequestAttempt(
   state: ClientState,
   request: PendingRequest,
   server: string,
   out: ClientOutbox,
+  delegate = false,
 ): void {
   const call = state.nextCall++
+  noteAttemptSent(state, request, { server, call, sentAtMs: state.nowMs })
+  out.send(server, messageOf(request, call, delegate))
+}
+
+/** Records the attempt in flight, and when it needs attention. */
+export function noteAttemptSent(
+  state: ClientState,
+  request: PendingRequest,
+  { server, call, sentAtMs }: SentAttempt,
+): void {
   state.waiting.delete(request)
   state.calls.set(call, request)
   request.phase = 'in-flight'
   request.call = call
   request.server = server
-  request.sentAtMs = state.nowMs
+  request.sentAtMs = sentAtMs
   const { operation } = request
   // A server holds a watch's `changes` request for up to `waitMs` if nothing changes. Add that time to the
   // timeout of the attempt.
   const waitMs =
     operation.type === 'read' && operation.command.type === 'changes' ? operation.command.waitMs : 0
   const patient = request.operation.type === 'status' || !isRequestSafeToRetry(state, request)
-  const { nowMs, limits, health } = state
+  const { limits, health } = state
   const tryMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server))
-  request.tryUntilMs = patient ? request.deadlineMs : Math.min(request.deadlineMs, nowMs + tryMs)
+  request.tryUntilMs = patient ? request.deadlineMs : Math.min(request.deadlineMs, sentAtMs + tryMs)
   // Check for silence before the attempt times out, unless the server may hold the request on purpose.
   const isHeld = operation.type === 'read' && operation.command.type === 'changes'
-  request.wakeAtMs = isHeld ? request.tryUntilMs : Math.min(request.tryUntilMs, nowMs + limits.hedgeMinMs)
-  out.send(server, messageOf(state, request, call))
+  request.wakeAtMs = isHeld ? request.tryUntilMs : Math.min(request.tryUntilMs, sentAtMs + limits.hedgeMinMs)
 }
 
 /**
@@ -359,7 +373,7 @@ export const isRequestSafeToRetry = (state: ClientState, request: PendingRequest
   request.opens !== null ||
   (request.operation.type === 'write' && usesWriteSessions(state))
 
-function messageOf(state: ClientState, request: PendingRequest, call: number): ClientToServerMessage {
+function messageOf(request: PendingRequest, call: number, delegate: boolean): ClientToServerMessage {
   const { operation, chain, session } = request
   if (operation.type === 'status') return { type: 'status-request', call }
   if (chain === null || session === null) throw new Error('a request was sent before it had a chain')
@@ -372,7 +386,7 @@ function messageOf(state: ClientState, request: PendingRequest, call: number): C
   const options =
     consistency.type === 'strong' ? STRONG_READ_OPTIONS : { consistency, atLeast: asSeq(session.atLeast) }
   const read = { type: 'read', call, chain, command, options } as const
-  return shouldRequestDelegation(state, operation) ? { delegate: true, ...read } : read
+  return delegate ? { delegate, ...read } : read
 }
 
 /**
@@ -423,13 +437,21 @@ export function restartAsNewWrite(state: ClientState, request: PendingRequest, o
   dispatchRequest(state, request, out)
 }
 
+/** Frees a write's room in the send window, so that queued writes can be sent. */
+export function releaseWindowBytes(state: ClientState, request: PendingRequest): void {
+  const { session } = request
+  if (session === null) return
+  session.window.usedBytes -= request.windowBytes
+  request.windowBytes = 0
+  if (session.queue.length > 0) state.draining.push(session)
+}
+
 /** Frees a write's room in the send window, and its request number. */
 export function releaseRequestNumber(state: ClientState, request: PendingRequest): void {
   const { session, sessionId, requestNumber } = request
   if (session === null || !request.isInWindow) return
   request.isInWindow = false
-  session.window.usedBytes -= request.operation.bytes
-  if (session.queue.length > 0) state.draining.push(session)
+  releaseWindowBytes(state, request)
   if (sessionId === null || requestNumber === null) return
   session.retire(sessionId, requestNumber)
   unblockNextWrites(state, request)

@@ -1,39 +1,102 @@
 /**
- * The client's cache for strong reads (docs/architecture/chain.md). A replica that answers a read can grant a
- * delegation, which is a short lease on the key. No write of the key commits until the delegation expires or
- * the client returns it. So the cached value is the newest committed one, and a cached read is linearizable.
+ * The client's cache for strong reads (docs/architecture/chain.md). When the head answers a read, it can
+ * grant a delegation, which is a short lease on the key. No write of the key commits until the delegation
+ * expires or the client returns it. So the cached value is the newest committed one, and a cached read is
+ * linearizable.
  *
  * The client counts the delegation's time from when it sent the read, and subtracts a tenth (`CLOCK_DRIFT_FRACTION_MAX`),
  * because its clock may be slow. The replica counts the whole time, from a later moment.
  */
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
-import type { ChainId, Key, Millis } from '../../protocol/ids.ts'
+import { type CacheDelegation, STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
+import type { ChainId, Key, Millis, ServerId } from '../../protocol/ids.ts'
 import { UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
-import type { ClientOutbox, OperationResult, SubmittedOperation } from './events.ts'
-import type { CachedRead, DelegationExpiry } from './read-cache.ts'
-import type { ClientState, PendingRequest } from './state.ts'
+import type { ClientOutbox, OperationResult, ReadOperation, SubmittedOperation } from './events.ts'
+import type { CachedRead, DelegationExpiry, ValueResult } from './read-cache.ts'
+import type { ChainRoute } from './routing.ts'
+import { type CacheFill, type ClientState, getChainWriteSession, type PendingRequest } from './state.ts'
 
 /**
  * Returns the key if this is a strong read of one key, the only kind of read that the client may cache.
  * Otherwise returns null.
  */
-function keyToDelegate(operation: SubmittedOperation): Key | null {
+export function keyOfStrongGet(operation: SubmittedOperation): Key | null {
   if (operation.type !== 'read' || operation.consistency.type !== 'strong') return null
   const { command } = operation
   return command.type === 'get' && command.keys.length === 1 ? (command.keys[0] ?? null) : null
 }
 
+/** The head counts as distant if its reads take this much longer than those of another replica. */
+const DISTANT_MS = 5
+/** With more unanswered reads that only fetch a delegation, the oldest is forgotten. */
+const CACHE_FILLS_MAX = 1024
+
+/** Whether a miss should now ask for a delegation. If not, the miss is counted. */
+export function wantsDelegation({ cache, routing }: ClientState): boolean {
+  if (cache === null || !routing.delegates) return false
+  const { paysOff } = cache
+  if (!paysOff) cache.count('plainMiss')
+  return paysOff
+}
+
 /**
- * Whether this read should ask the replica for a delegation: a short lease that lets the client cache the
- * value.
+ * Asks for a delegation of a read's key, if it is worth it. Only the head grants one. If the read policy
+ * prefers other replicas, or the head is distant, the caller must not wait for it. A second read then fills
+ * the cache.
+ *
+ * @param chosen - the replica that the read would go to without a cache.
+ * @returns the head if the read itself must go there and ask, otherwise null.
  */
-export const shouldRequestDelegation = (
-  { cache, routing }: ClientState,
-  operation: SubmittedOperation,
-): boolean => cache !== null && routing.delegates && keyToDelegate(operation) !== null
+export function seekDelegation(
+  state: ClientState,
+  operation: ReadOperation,
+  chosen: { readonly route: ChainRoute; readonly server: ServerId },
+  out: ClientOutbox,
+): ServerId | null {
+  const key = state.cache === null ? null : keyOfStrongGet(operation)
+  const { route, server } = chosen
+  const { head, allReaders, readers, config } = route
+  const { health } = state
+  if (key === null || head === null || !allReaders.includes(head) || health.isAvoided(head)) return null
+  if (!wantsDelegation(state)) return null
+  state.cache?.count('delegation')
+  const isNear = health.latencyMs(head) <= health.latencyMs(server) + DISTANT_MS
+  if (isNear && readers[operation.policy].includes(head)) return head
+  fillCache(state, { server: head, chain: config.chain, key }, out)
+  return null
+}
+
+/** Sends a read that no caller waits for. `onCacheFilled` takes its answer. */
+function fillCache(
+  state: ClientState,
+  { server, chain, key }: Pick<CacheFill, 'server' | 'chain' | 'key'>,
+  out: ClientOutbox,
+): void {
+  const { cacheFills } = state
+  const call = state.nextCall++
+  cacheFills.set(call, { call, server, sentAtMs: state.nowMs, chain, key })
+  if (cacheFills.size > CACHE_FILLS_MAX) cacheFills.delete(cacheFills.keys().next().value ?? call)
+  const command = { type: 'get', keys: [key] } as const
+  out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS, delegate: true })
+}
+
+/** Handles an answer that no request waits for. It may belong to a read that fills the cache. */
+export function onCacheFilled(
+  state: ClientState,
+  call: number,
+  result: OperationResult,
+  out: ClientOutbox,
+): void {
+  const fill = state.cacheFills.get(call)
+  if (fill === undefined || result.type !== 'values') return
+  state.cacheFills.delete(call)
+  state.health.answered(fill.server, state.nowMs - fill.sentAtMs, call)
+  // A hit will show this state, so a later eventual read must not show an older one.
+  getChainWriteSession(state, fill.chain).sawCommitted(result.at)
+  keepOrReturn(state, fill, result, out)
+}
 
 /** Answers a read from the cache if possible. Returns false if the operation must be sent to a server. */
 export function tryAnswerFromCache(
@@ -49,7 +112,7 @@ export function tryAnswerFromCache(
     for (const key of keysOfCommand(operation.command)) giveBack(state, key, cache.take(key), out)
     return false
   }
-  const key = keyToDelegate(operation)
+  const key = keyOfStrongGet(operation)
   const result = key === null ? null : lookUpCachedRead(state, key, state.nowMs, out)
   if (result !== null) out.complete(operation.id, result)
   return result !== null
@@ -91,33 +154,15 @@ function refresh(
   const { server, chain } = time
   // The next read replaces the one in flight, so wait as long as this replica may need for its answer.
   const againMs = Math.max(REFRESH_AGAIN_MS, state.health.patienceMs(server))
-  if (time.refresh !== null && nowMs - time.refresh.sentAtMs < againMs) return
+  if (nowMs - time.refreshedAtMs < againMs) return
   // Delegations cannot be renewed once newer ones from the same replica have replaced them.
   if (state.delegations.get(nameOf(server, chain)) !== time) return
-  const call = state.nextCall++
-  time.refresh = { call, sentAtMs: nowMs }
-  const command = { type: 'get', keys: [key] } as const
-  out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS, delegate: true })
+  time.refreshedAtMs = nowMs
+  state.nowMs = nowMs
+  fillCache(state, { server, chain, key }, out)
 }
 
 const nameOf = (server: string, chain: ChainId) => `${server} ${chain}`
-
-/**
- * Handles the reply to the read that `refresh` has sent, and extends the leases on the keys cached from that
- * replica.
- */
-export function onDelegationsRefreshed(
-  state: ClientState,
-  from: string,
-  call: number,
-  result: OperationResult,
-): void {
-  const time = [...state.delegations.values()].find((one) => one.refresh?.call === call)
-  if (time?.refresh == null || time.server !== from) return
-  const { sentAtMs } = time.refresh
-  time.refresh = null
-  prolong(state, time, { sentAtMs, result })
-}
 
 /**
  * Caches the answer to a read, if the replica has granted a delegation (a lease to cache the key) with it.
@@ -128,23 +173,30 @@ export function cacheDelegatedRead(
   result: OperationResult,
   out: ClientOutbox,
 ): void {
-  const { chain, operation, sentAtMs } = request
-  const key = keyToDelegate(operation)
   if (result.type !== 'values' || result.delegation === undefined) return
-  if (state.cache === null || key === null || chain === null) return
+  const { chain, operation } = request
+  const key = keyOfStrongGet(operation)
   // A delegation (the lease to cache the key) starts at the time when the read was sent. If the read was
   // retried, we know the send time only of its latest attempt. So a delegation in the reply to an earlier
-  // attempt is given back.
-  const time = call === request.call ? prolong(state, { server: from, chain }, { sentAtMs, result }) : null
+  // attempt counts as expired, and is given back.
+  const sentAtMs = call === request.call ? request.sentAtMs : Number.NEGATIVE_INFINITY
+  if (key !== null && chain !== null)
+    keepOrReturn(state, { call, server: from, sentAtMs, chain, key }, result, out)
+}
+
+function keepOrReturn(state: ClientState, read: CacheFill, result: ValueResult, out: ClientOutbox): void {
+  const { call, server, sentAtMs, chain, key } = read
+  if (state.cache === null || result.delegation === undefined) return
+  const time = state.closed ? null : prolong(state, read, result.delegation)
   if (time === null) {
     // At the replica, this delegation has replaced any earlier one of the key. So a cached answer of an
     // earlier read would be left without a delegation, and no write would wait for it.
     giveBack(state, key, state.cache.take(key), out)
-    return out.send(from, { type: 'returned', call, chain, key })
+    return out.send(server, { type: 'returned', call, chain, key })
   }
   const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - CLOCK_DRIFT_FRACTION_MAX)
-  const read = { result, time, call, sentAtMs, keyUntilMs }
-  for (const [other, gone] of state.cache.keep(key, read)) giveBack(state, other, gone, out)
+  const cached = { result, time, call, sentAtMs, keyUntilMs }
+  for (const [other, gone] of state.cache.keep(key, cached)) giveBack(state, other, gone, out)
 }
 
 /**
@@ -154,16 +206,14 @@ export function cacheDelegatedRead(
  * - The older delegations have already expired.
  * - A `recall`, with which the replica takes a delegation back, was lost.
  *
- * @returns the expiry of the new delegation, or null if the answer has no delegation or came too late.
+ * @returns the expiry of the new delegation, or null if the answer came too late.
  */
 function prolong(
   state: ClientState,
-  { server, chain }: Pick<DelegationExpiry, 'server' | 'chain'>,
-  { sentAtMs, result }: { readonly sentAtMs: number; readonly result: OperationResult },
+  { server, chain, sentAtMs }: CacheFill,
+  { ms, recalls }: CacheDelegation,
 ): DelegationExpiry | null {
   const { delegations, nowMs, sleptAtMs } = state
-  if (result.type !== 'values' || result.delegation === undefined) return null
-  const { ms, recalls } = result.delegation
   const untilMs = sentAtMs + ms * (1 - CLOCK_DRIFT_FRACTION_MAX) - UNDETECTED_SUSPEND_MS_MAX
   if (untilMs <= nowMs || sentAtMs <= sleptAtMs) return null
   const known = delegations.get(nameOf(server, chain))
@@ -174,7 +224,7 @@ function prolong(
     known.lengthMs = ms
     return known
   }
-  const time = { server, chain, untilMs, lengthMs: ms, recalls, refresh: null }
+  const time = { server, chain, untilMs, lengthMs: ms, recalls, refreshedAtMs: Number.NEGATIVE_INFINITY }
   delegations.set(nameOf(server, chain), time)
   return time
 }
@@ -191,6 +241,7 @@ export function onDelegationRecall(
 ): void {
   const time = state.delegations.get(nameOf(from, chain))
   if (time !== undefined) time.recalls++
+  state.cache?.count('recall')
   // Mutant: recall-ignored
   state.cache?.take(key)
   out.send(from, { type: 'returned', call, chain, key })

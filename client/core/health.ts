@@ -36,6 +36,8 @@ const LAST_SLOW_FACTOR = 4
 
 /** Tracks each peer's latency, and which peers have failed or been slow recently. */
 export class ServerHealthTracker {
+  /** The latency of reads at all peers together, as a moving average over about 64 answers, or 0. */
+  readLatencyMs = 0
   readonly #suspectMs: number
   readonly #peers = new Map<string, Peer>()
   #nowMs: Millis | 0 = 0
@@ -131,6 +133,7 @@ export class ServerHealthTracker {
     peer.suspectUntilMs = 0
     peer.contact = 'good'
     peer.heardAtMs = this.#nowMs
+    this.readLatencyMs += (latencyMs - this.readLatencyMs) / 64
     const errorMs = peer.latencyMs === 0 ? 0 : latencyMs - peer.latencyMs
     peer.deviationMs += (Math.abs(errorMs) - peer.deviationMs) / 4
     peer.latencyMs = peer.latencyMs === 0 ? latencyMs : peer.latencyMs + errorMs / 8

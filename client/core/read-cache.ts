@@ -12,7 +12,7 @@ export interface CacheLimits {
 /** The default limits of the cache. */
 export const DEFAULT_CACHE_LIMITS: CacheLimits = { keysMax: 10_000, bytesMax: 64 * 1024 * 1024 }
 
-type ValueResult = Extract<ReadResult, { type: 'values' }>
+export type ValueResult = Extract<ReadResult, { type: 'values' }>
 
 /**
  * The expiry time that all delegations (leases on cached keys) from one replica share. Each new delegation
@@ -29,8 +29,8 @@ export interface DelegationExpiry {
    * reports another count, a recall was lost.
    */
   recalls: number
-  /** The read in flight that will extend `untilMs`, or null if there is none. */
-  refresh: { readonly call: number; readonly sentAtMs: number } | null
+  /** When the last read was sent whose only purpose was to extend `untilMs`. */
+  refreshedAtMs: number
 }
 
 /** A cached answer to a read. It is valid while its delegation (the replica's lease on the key) lasts. */
@@ -53,6 +53,18 @@ const KEPT_MS_MAX = 5_000
 const ENTRY_BYTES = 256
 
 /**
+ * What the cache earns and pays, in units of one read from a server. A hit saves one. A delegation costs
+ * about one more, and a recall costs two messages and delays a write. A miss that asks for nothing earns a
+ * little, so that a cache without credit still tries one key in sixteen. Those are mostly the keys that are
+ * read often.
+ */
+const CREDIT = { hit: 1, plainMiss: 1 / 16, delegation: -1, recall: -4 } as const
+/** The cache forgives a debt beyond this, so that it soon tries again. */
+const DEBT_MAX = 4
+/** Even a tiny cache can save this much, so that a few recalls do not stop it. */
+const SAVINGS_MIN = 1024
+
+/**
  * The client's cache of strong reads. Each entry is valid while a replica's lease on its key lasts. When the
  * cache is full, the least recently used entry is evicted.
  */
@@ -63,12 +75,29 @@ export class ReadCache {
   #bytes = 0
   #slab = new Uint8Array(SLAB_BYTES)
   #slabUsed = 0
+  /** The credit at the beginning, which is enough to fill the cache. It never grows beyond that. */
+  readonly #creditMax: number
+  #credit: number
 
   /** @throws {RangeError} if a limit is not a positive number. */
   constructor(limits: CacheLimits) {
     if (!(limits.keysMax > 0 && limits.bytesMax > 0))
       throw new RangeError('cache: keysMax and bytesMax must be positive')
     this.#limits = limits
+    this.#creditMax = Math.max(limits.keysMax, SAVINGS_MIN)
+    this.#credit = this.#creditMax
+  }
+
+  /**
+   * Whether a miss should ask for a delegation. If keys are seldom read again before they are written, that
+   * would only cost time, and would send all reads to the head.
+   */
+  get paysOff(): boolean {
+    return this.#credit > 0
+  }
+
+  count(what: keyof typeof CREDIT): void {
+    this.#credit = Math.max(-DEBT_MAX, Math.min(this.#creditMax, this.#credit + CREDIT[what]))
   }
 
   /** Returns the answer to a read of this key; null if the key must be read from a replica. */
@@ -81,6 +110,7 @@ export class ReadCache {
     }
     this.#reads.delete(key)
     this.#reads.set(key, read)
+    this.count('hit')
     return read
   }
 

@@ -20,7 +20,8 @@ export function keepsWaiting(state: ClientState, request: PendingRequest, out: C
     return health.answeredCall(server) < call && nowMs - health.heardAtMs(server) < limits.tryTimeoutMs
 
   const { progress } = session
-  // The head answers writes in order. So this one, or its answer, is lost if a later one was answered.
+  // The head answers writes in order, unless a client caches their keys. So this one, or its answer, is
+  // probably lost if a later one was answered.
   if (state.mayLoseMessages && progress.call > call) return false
   if (nowMs - progress.atMs < limits.tryTimeoutMs * 2 ** progress.repeats) return true
   progress.atMs = nowMs

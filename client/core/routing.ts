@@ -37,6 +37,13 @@ export const countReadCandidates = (route: ChainRoute, policy: ReadPolicy): numb
 export const mustReadFromTail = (route: ChainRoute, policy: ReadPolicy): boolean =>
   policy === 'tail' && !route.isLeaderless
 
+/** What the router needs to know of its client to keep batches whole. */
+interface ClientLoad {
+  readonly nowMs: number
+  readonly outstandingCount: number
+  readonly health: ServerHealthTracker
+}
+
 type SetAddress = (server: ServerId, address: Address | null) => void
 
 /**
@@ -52,6 +59,12 @@ const EXPLORE = 1 / 64
  */
 const STAY_OUTSTANDING_MIN = 16
 const STAY_MS = 20
+/**
+ * A client with fewer requests in flight stays, too, while its reads take less than this time. Slower
+ * replicas are distant or saturated. Whole batches then save little, and a few clients could leave other
+ * replicas idle.
+ */
+const STAY_LATENCY_MS_MAX = 4
 
 /**
  * Decides where a request goes. It holds the newest configuration of every chain, and the servers' addresses.
@@ -247,8 +260,11 @@ export class RequestRouter {
   }
 
   /** Decides whether the next read goes to the same replica as the last one. */
-  nextRead({ nowMs, outstandingCount }: { readonly nowMs: number; readonly outstandingCount: number }): void {
-    this.#stays = outstandingCount >= STAY_OUTSTANDING_MIN && nowMs - this.#movedOnAtMs < STAY_MS
+  nextRead({ nowMs, outstandingCount, health }: ClientLoad): void {
+    const hasBatches =
+      outstandingCount >= STAY_OUTSTANDING_MIN ||
+      (outstandingCount > 1 && health.readLatencyMs > 0 && health.readLatencyMs < STAY_LATENCY_MS_MAX)
+    this.#stays = hasBatches && nowMs - this.#movedOnAtMs < STAY_MS
     if (!this.#stays) this.#movedOnAtMs = nowMs
   }
 

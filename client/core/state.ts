@@ -3,6 +3,7 @@ import {
   asMillis,
   type ChainId,
   type Epoch,
+  type Key,
   type Millis,
   NO_EPOCH,
   type RequestId,
@@ -29,7 +30,7 @@ export interface PendingRequest {
   /** When the attempt in flight times out. */
   tryUntilMs: number
   /** The attempts of a read after which another replica was asked too, oldest first. */
-  hedged: readonly HedgedTry[]
+  hedged: readonly SentAttempt[]
   /**
    * The id of the attempt in flight, which the server's reply repeats. It is 0 while no attempt is in flight.
    */
@@ -64,8 +65,10 @@ export interface PendingRequest {
   session: ChainWriteSession<PendingRequest> | null
   sessionId: SessionId | null
   requestNumber: SessionRequestNumber | null
-  /** Whether the write counts against the send window of `session`. */
+  /** Whether the write was admitted to the send window of `session`. */
   isInWindow: boolean
+  /** The bytes that it takes there. They are 0 once the head has held it. */
+  windowBytes: number
   /**
    * The write's position in each of its lanes (queues of writes that must be applied in order). Empty for a
    * request that is not ordered, such as a read.
@@ -76,10 +79,16 @@ export interface PendingRequest {
   readonly opens: ChainWriteSession<PendingRequest> | null
 }
 
-interface HedgedTry {
+export interface SentAttempt {
   readonly call: number
   readonly server: string
   readonly sentAtMs: number
+}
+
+/** A read that no caller waits for. It only fetches a delegation. */
+export interface CacheFill extends SentAttempt {
+  readonly chain: ChainId
+  readonly key: Key
 }
 
 interface Refresh {
@@ -134,6 +143,8 @@ export interface ClientState {
    * looked up by the names of its server and its chain.
    */
   readonly delegations: Map<string, DelegationExpiry>
+  /** The unanswered reads that only fetch a delegation, by their calls, oldest first. */
+  readonly cacheFills: Map<number, CacheFill>
   /**
    * When the client last noticed that the machine had been suspended. The clock stops during a suspension, so
    * a lease that was requested before this time cannot be trusted.
@@ -195,6 +206,7 @@ export function createClientState(options: ClientOptions): ClientState {
     draining: [],
     cache: options.cache ? new ReadCache(options.cache) : null,
     delegations: new Map(),
+    cacheFills: new Map(),
     sleptAtMs: Number.NEGATIVE_INFINITY,
     nowMs: asMillis(0),
     tickedAtMs: 0,
@@ -216,7 +228,7 @@ export function createClientState(options: ClientOptions): ClientState {
 }
 
 const NOBODY: readonly string[] = []
-const NO_TRIES: readonly HedgedTry[] = []
+const NO_TRIES: readonly SentAttempt[] = []
 const NO_POSITIONS: readonly WriteOrderQueueNode<PendingRequest>[] = []
 
 export const createPendingRequest = (
@@ -245,6 +257,7 @@ export const createPendingRequest = (
   sessionId: null,
   requestNumber: null,
   isInWindow: false,
+  windowBytes: 0,
   positions: NO_POSITIONS,
   lastFailure: null,
   opens,

@@ -26,13 +26,14 @@ import {
   failRequest,
   isRequestSafeToRetry,
   releaseRequestNumber,
+  releaseWindowBytes,
   restartAsNewWrite,
   sendRequestAttempt,
 } from './attempts.ts'
 import {
   cacheDelegatedRead,
+  onCacheFilled,
   onDelegationRecall,
-  onDelegationsRefreshed,
   returnAllDelegations,
   tryAnswerFromCache,
 } from './delegated-reads.ts'
@@ -187,6 +188,12 @@ function onMessage(
     case 'recall':
       onDelegationRecall(state, from, message, out)
       break
+    case 'held': {
+      const request = state.calls.get(message.call)
+      // Mutant: held-write-fills-window
+      if (request !== undefined) releaseWindowBytes(state, request)
+      break
+    }
     case 'map-reply':
       onMap(state, message.map, out)
       if (message.call === state.refresh?.call) onClusterMapArrived(state, out)
@@ -226,12 +233,11 @@ function onResult(
 ): void {
   const request = state.calls.get(call)
   // No request waits for this reply. There are two possible reasons:
-  // - It answers an internal read that renews the leases on cached keys. `onDelegationsRefreshed` handles
-  //   that.
+  // - It answers an internal read that only fetches a delegation.
   // - It is late: its request has timed out, or another attempt was answered first.
   if (request === undefined) {
     state.health.heard(from, call)
-    return onDelegationsRefreshed(state, from, call, result)
+    return onCacheFilled(state, call, result, out)
   }
   const { operation } = request
   const kind = READ_RESULTS.has(result.type) ? 'read' : result.type === 'status' ? 'status' : 'write'
@@ -497,6 +503,11 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
   const next = REQUEST_PHASE_TRANSITIONS[request.phase].woken
   if (next === 'send') return dispatchRequest(state, request, out)
   if (next === 'stay') return
+  if (blocksSession(state, request)) {
+    // The next attempt settles this one, and the write then gets a new number.
+    endRequestAttempt(request, { mayBeAnswered: true })
+    return dispatchRequest(state, request, out)
+  }
   if (nowMs < request.tryUntilMs || keepsWaiting(state, request, out))
     return checkUnansweredAttempt(state, request, out)
   const { server, session, operation } = request
@@ -508,6 +519,19 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
     { code: 'TIMEOUT', message: `no reply from ${state.routing.describe(server)}` },
     out,
   )
+}
+
+/**
+ * Whether a write in flight will soon use up the request numbers of its session. That happens if the head
+ * holds it for a client that caches its key, and answers thousands of later writes meanwhile.
+ */
+// Mutant: held-write-blocks-session
+function blocksSession({ tickedAtMs, limits }: ClientState, request: PendingRequest): boolean {
+  const { session, sessionId, requestNumber, settles, call, sentAtMs } = request
+  if (requestNumber === null || settles || session?.id !== sessionId) return false
+  // Measure up to the previous tick. If this process has been paused, the reply may wait in its socket now.
+  if (tickedAtMs - sentAtMs < limits.hedgeMinMs) return false
+  return session.progress.call > call && session.isHeldUpBy(requestNumber)
 }
 
 /**

@@ -3,8 +3,11 @@
  * routing, sessions, retries and batches. Only the promise that the client creates for each operation is left
  * out.
  */
+
 import { startClientEngine } from '../../client/connect.ts'
-import type { OperationResultCallbacks } from '../../client/engine.ts'
+import { keyOfStrongGet } from '../../client/core/delegated-reads.ts'
+import type { SubmittedOperation } from '../../client/core/events.ts'
+import type { ClientEngine, FastReadCallbacks } from '../../client/engine.ts'
 import { createRelayedTransportFactory } from '../links/relay-transport.ts'
 import {
   type CatenaryLoadClient,
@@ -31,7 +34,10 @@ export async function openCatenaryLoadTarget(
   const client: CatenaryLoadClient = {
     newId: () => engine.newId(),
     chains: () => engine.chains,
-    submit: (operation, done) => engine.submit(operation, waiterOf(done)),
+    submit: (operation, done) => {
+      const waiter = waiterOf(done)
+      if (!beginsFastRead(engine, operation, waiter)) engine.submit(operation, waiter)
+    },
   }
   return {
     submit: createCatenaryOperationSender(client, { policy, consistency, prefix }),
@@ -39,11 +45,23 @@ export async function openCatenaryLoadTarget(
   }
 }
 
+/** Sends a strong read of one key on the fast path, as `client.get` does. */
+function beginsFastRead(
+  engine: ClientEngine,
+  operation: SubmittedOperation,
+  waiter: FastReadCallbacks,
+): boolean {
+  const key = keyOfStrongGet(operation)
+  if (key === null || operation.type !== 'read' || engine.cached(key) !== null) return false
+  return engine.beginFastRead(key, waiter, operation)
+}
+
 /**
  * An overloaded client rejects an operation synchronously, but `done` must not be called from inside
  * `submit`.
  */
-const waiterOf = (done: LoadOperationCallback): OperationResultCallbacks => ({
+const waiterOf = (done: LoadOperationCallback): FastReadCallbacks => ({
   done: () => done(null),
+  found: () => done(null),
   failed: ({ message }) => queueMicrotask(() => done(message)),
 })

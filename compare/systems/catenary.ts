@@ -85,7 +85,11 @@ async function start(
       // Node.js would read these certificates at every start, and nothing here uses TLS.
       env: {
         NODE_EXTRA_CA_CERTS: '',
-        ...(isBare && { CATENARY_GROUP_COMMIT_MS: '0', CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}` }),
+        ...(isBare && {
+          CATENARY_GROUP_COMMIT_MS: '0',
+          CATENARY_FAST_PATH: 'false',
+          CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}`,
+        }),
       },
       logLevel: 'warn',
       ownZones: true,
@@ -104,6 +108,7 @@ async function start(
       ...(isBare
         ? [
             '--group-commit-ms 0',
+            '--no-fast-path',
             `--store-delay-ms ${STORE_DELAY_MS}`,
             '--demote-slow off, unless a member is made slow',
           ]

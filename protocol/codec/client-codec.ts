@@ -97,6 +97,7 @@ const SERVER = {
   'changes-moved': 9,
   'delegated-value': 10,
   recall: 11,
+  held: 12,
 } as const
 
 const STRONG = { type: 'strong' } as const
@@ -372,6 +373,9 @@ function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): vo
     case 'recall':
       writeDelegated(to, SERVER.recall, message)
       break
+    case 'held':
+      writeHead(to, SERVER.held, call)
+      break
     default:
       unreachable(message)
   }
@@ -480,6 +484,8 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       return { type: 'map-reply', call, map: clusterMapFromJson(reader.text()) }
     case SERVER.status:
       return { type: 'status-reply', call, json: reader.text() }
+    case SERVER.held:
+      return { type: 'held', call }
     case SERVER.recall:
       return { type: 'recall', call, chain: asChainId(reader.name()), key: reader.key() }
     default:

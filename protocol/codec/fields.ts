@@ -40,6 +40,7 @@ export function throwUnknownKind(what: string, kind: number): never {
 const SHORT_BYTES = 64
 /** The most characters that are passed to one call of `String.fromCharCode`. */
 const CHARACTERS_MAX = 4096
+const SMALL_BYTES = 512
 const LARGE_BYTES = 64 * 1024
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
@@ -211,7 +212,7 @@ export class FieldReader {
    */
   #keep(length: number): Uint8Array {
     const at = this.#take(length)
-    if (length <= SLAB_BYTES / 4) return copySmall(this.#view, at, length)
+    if (length <= SMALL_BYTES) return copySmall(this.#view, at, length)
     const isAlone = length >= LARGE_BYTES && length > 0.9 * this.#bytes.buffer.byteLength
     return isAlone ? this.#bytes.subarray(at, at + length) : this.#bytes.slice(at, at + length)
   }
@@ -268,7 +269,7 @@ const codesByLength = Array.from({ length: SHORT_BYTES + 1 }, (_, length) => Arr
  * Converts a key's bytes to a string with one character per byte. It builds the string in one call, not by
  * concatenation. V8 would have to copy a concatenated string when it is first used as the key of a Map.
  */
-function latin1(bytes: Uint8Array, from: number, end: number): string {
+export function latin1(bytes: Uint8Array, from: number, end: number): string {
   const codes = codesByLength[end - from]
   if (codes === undefined) return longLatin1(bytes, from, end)
   for (let i = 0; i < codes.length; i++) codes[i] = bytes[from + i] as number
@@ -284,9 +285,9 @@ function longLatin1(bytes: Uint8Array, from: number, end: number): string {
 
 /**
  * The size of the buffers into which many small values are copied together. A stored value keeps its whole
- * buffer from being garbage collected, so the size is small.
+ * buffer from being garbage collected, so the size is that of Node.js's own pool, and no more.
  */
-const SLAB_BYTES = 2048
+const SLAB_BYTES = 8192
 let slab = new ArrayBuffer(SLAB_BYTES)
 let slabView = new DataView(slab)
 let slabUsed = 0

@@ -11,7 +11,9 @@ import { adviceIfPeerUsesTls } from '../../transport/tls-mistakes.ts'
 import { extractCommandKeys, type RedisCommand } from '../command.ts'
 import { submitReadWithAbsentKeyCheck, watchedKeysThatWereAbsent } from '../commands/transactions.ts'
 import { databaseKeyPrefix } from '../keys/databases.ts'
+import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import type { ClientSocket } from '../listener/ports.ts'
+import type { ReplyBursts } from '../listener/reply-bursts.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-clients.ts'
 import { fetchScript, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
@@ -31,10 +33,13 @@ import {
   type SessionCommand,
   type SessionCommandHandler,
 } from './session.ts'
+import { answerGets } from './short-reads.ts'
 
 const QUIT_GRACE_MS = 500
-/** While reads are gathered into a batch, the time slice is checked after this many bytes of them. */
+/** Among cheap reads, the time slice is checked after this many bytes of requests. */
 const UNCHECKED_BYTES = 4096
+/** Longer replies are sent at once. To copy them would cost more than a burst saves. */
+const DEFERRED_BYTES_MAX = 4000
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
@@ -43,6 +48,7 @@ export interface RedisConnectionServices extends RedisListenerServices {
    * The reply buffer that all connections share. One connection sends its replies before the next one writes.
    */
   readonly reply: ReplyWriter
+  readonly bursts: ReplyBursts
   readonly unauthenticated: UnauthenticatedClientLimiter
   /** Counts the replies that clients have not read yet. */
   readonly unread: BufferMemoryLimit
@@ -89,6 +95,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    */
   #isQueued = false
   #countedInput = 0
+  /** Whether input has just arrived, and has needed nothing but the fast path so far. */
+  #isOnFastPath = false
+  /** The replies that wait for the listener's next burst. */
+  #deferred: Buffer | null = null
   /**
    * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP sets `none-yet`. That becomes
    * `all-but-next` for the following request, whose reply is left out.
@@ -186,7 +196,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.listener.statistics.inputBytes += chunk.length
     this.#reader.push(chunk)
     this.#isQueued = true
+    this.#isOnFastPath = true
     this.queue.run()
+    this.#isOnFastPath = false
     if (this.#isQueued) this.#balance()
   }
 
@@ -205,7 +217,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /** Handles a disconnect. A write that the client sent just before disconnecting is still executed. */
   #onHangUp(): void {
     this.queue.isAbandoned = true
-    if (!this.#isQueued) this.#onClose()
+    if (!this.#isQueued) this.#closeUnlessWriting()
+  }
+
+  /** Requests may wait behind a write, for example one that the head holds. They still get their turn. */
+  #closeUnlessWriting(): void {
+    const hasRequests = this.#held !== null || this.#reader.pendingBytes > 0
+    if (!(hasRequests && this.pipeline.isWriting)) this.#onClose()
   }
 
   #onClose(): void {
@@ -239,34 +257,54 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     } finally {
       this.#working = false
       this.#flush(reply)
-      if (this.queue.isAbandoned) this.#onClose()
+      if (this.queue.isAbandoned) this.#closeUnlessWriting()
       this.#balance()
     }
   }
 
   #loop(reply: ReplyWriter): void {
-    for (let checkAtByte = -1; ; ) {
+    for (let checkAtByte = -1, wasAnswered = false; ; ) {
       if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
-      if (reply.length > REDIS_LISTENER_LIMITS.flushBytes) this.#flush(reply)
-      // A read that has only joined a batch has cost less than these two checks, and has written nothing.
-      if (!this.pipeline.isGathering || this.#reader.takenBytes > checkAtByte) {
+      const isFull = reply.length > REDIS_LISTENER_LIMITS.flushBytes
+      if (isFull) this.#flush(reply)
+      // A read that was answered at once, or has only joined a batch, has cost less than these two checks.
+      if (!(wasAnswered || this.pipeline.isGathering) || isFull || this.#reader.takenBytes > checkAtByte) {
         checkAtByte = this.#reader.takenBytes + UNCHECKED_BYTES
         // The loop continues at the socket's `drain` event.
         if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes) return
         if (this.queue.isOver) return this.#rest()
       }
-      if (this.pipeline.hasMore) continue
+      wasAnswered = this.#answersGets(reply)
+      if (wasAnswered || this.pipeline.hasMore) continue
+      const { shortReadCount } = this.pipeline
       const args = this.#held ?? this.#next()
       if (args !== null && this.#replies === 'none-yet') this.#replies = 'all-but-next'
       if (args === null) {
         if (!this.pipeline.close()) return this.#endIfOver(reply)
       } else if (this.#take(args, reply)) {
         this.#held = null
+        wasAnswered = this.pipeline.shortReadCount > shortReadCount
+        this.#isOnFastPath &&= wasAnswered
       } else {
         this.#held = args === this.#held ? args : args.keep()
         if (!this.pipeline.close()) return
       }
     }
+  }
+
+  /** Answers the `GET`s that come next, unless a mode of this connection needs the usual path for them. */
+  #answersGets(reply: ReplyWriter): boolean {
+    const { multi, listener } = this
+    if (this.#held !== null || !this.pipeline.isClear || this.#broken !== null || this.#takesNoMore)
+      return false
+    // Mutant: get-ignores-modes
+    if (multi.isOpen || multi.watched.size > 0 || this.tracking !== null) return false
+    if (this.#replies !== 'all' || this.isSubscribed) return false
+    const count = callMarkingErrorsFatal(() => answerGets(this, this.#reader, reply))
+    if (count === 0) return false
+    listener.statistics.commands += count
+    this.lastCommand = 'get'
+    return true
   }
 
   /**
@@ -368,7 +406,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
         return this.#isIdle && this.#queue(command, args, reply)
       const done =
         command.serve === undefined
-          ? this.#add(command, args)
+          ? this.#add(command, args, reply)
           : this.#serve(command.name, command.serve, args, reply)
       if (!done) return false
       if (this.lastCommand !== command.name) this.lastCommand = command.name
@@ -412,9 +450,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /** Passes a command on keys to the pipeline. @returns false if it has to wait for earlier requests. */
-  #add(command: SessionCommand, args: RespRequestArguments): boolean {
+  #add(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
     const absent = this.multi.watched.size === 0 ? null : watchedKeysThatWereAbsent(this, command, args)
-    if (absent === null || absent.length === 0) return this.pipeline.add(command, args)
+    if (absent === null || absent.length === 0) return this.pipeline.add(command, args, reply)
     if (!this.#isIdle) return false
     submitReadWithAbsentKeyCheck(this, { command, args: args.keep() }, absent)
     return true
@@ -480,12 +518,30 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (this.#isSilent) return reply.reset(false)
     if (!this.#closed && !this.#socket.destroyed) {
       this.listener.statistics.outputBytes += reply.length
+      this.sendDeferredReplies()
+      if (this.#isOnFastPath && reply.length <= DEFERRED_BYTES_MAX) return this.#defer(reply)
       this.#socket.write(reply.written)
     }
     // The kernel nearly always accepts all bytes immediately. If it has not, the socket still needs this
     // buffer, so we must not reuse it.
     reply.reset(this.#socket.writableLength > 0)
     if (this.#socket.writableLength > 0) this.listener.unread.look(this)
+  }
+
+  #defer(reply: ReplyWriter): void {
+    this.#deferred = Buffer.allocUnsafe(reply.length)
+    reply.memory.copy(this.#deferred, 0, 0, reply.length)
+    reply.reset(false)
+    this.listener.bursts.add(this)
+  }
+
+  /** Sends the replies that wait for a burst. Whatever else is written to the socket must follow them. */
+  sendDeferredReplies(): void {
+    const deferred = this.#deferred
+    this.#deferred = null
+    if (deferred === null || this.#socket.destroyed) return
+    this.#socket.write(deferred)
+    if (this.#socket.writableLength > 0 && !this.#closed) this.listener.unread.look(this)
   }
 
   /**
@@ -527,6 +583,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     reply.protocol = this.protocol
     write(reply)
     if (reply.length === 0) return
+    this.sendDeferredReplies()
     this.#socket.write(reply.written)
     if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
     else if (this.#socket.writableLength > 0) this.listener.unread.look(this)
@@ -558,6 +615,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (this.#ending) return
     this.#ending = true
     this.listener.ports.nextIteration(() => {
+      this.sendDeferredReplies()
       this.#socket.end()
       if (this.#hasSentAll) return // the socket closes once the last reply has left
       // Discard what the client still sends, so that it cannot keep the connection open.
@@ -567,6 +625,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   kill(): void {
+    this.sendDeferredReplies()
     this.#socket.destroy()
     this.#onClose()
   }

@@ -1,6 +1,7 @@
 /**
- * The only path from a connection to the keys. Each command on keys, alone or in a transaction, becomes part
- * of a batch. `#send` passes every batch to the store, and `#show` writes every reply.
+ * The only path from a connection to the keys. A short read may be answered at once (`short-reads.ts`). Any
+ * other command on keys, alone or in a transaction, becomes part of a batch. `#send` passes every batch to
+ * the store, and `#show` writes every reply.
  *
  * Requests are executed in order, but share the chain's round trips. Consecutive reads form one batch, and so
  * see one snapshot. Consecutive writes are in flight together, and small reads may be between them.
@@ -31,6 +32,7 @@ import type { RedisChainRoute } from '../routing/topology.ts'
 import { withAdvice } from './refusal-advice.ts'
 import { type ConnectionInputOffsets, PipelinedWriteOrderGuard } from './refused-writes.ts'
 import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
+import { answerShortRead } from './short-reads.ts'
 import { failureToRedisError } from './store-errors.ts'
 
 interface GrowingWork extends AtomicRequestBatch {
@@ -74,6 +76,8 @@ export class CommandPipeline {
   #readKeysMax: number = REDIS_LISTENER_LIMITS.readKeysFirst
   /** The number of reads that were sent to the head since the last write. */
   #readsInRow = 0
+  /** The number of reads that `add` has answered at once. */
+  shortReadCount = 0
 
   /** `answered` is called from inside the store, so it must not call the store. */
   constructor(session: RedisSession, input: ConnectionInputOffsets, answered: () => void) {
@@ -88,9 +92,23 @@ export class CommandPipeline {
     return this.#growing === null && this.#batches.length === 0
   }
 
+  /** Whether a write waits for its outcome. */
+  get isWriting(): boolean {
+    return this.#batches.some(({ isAtHead, outcome }) => isAtHead && outcome === null)
+  }
+
   /** Whether the last request was a read that further reads may join. */
   get isGathering(): boolean {
     return this.#growing !== null
+  }
+
+  /**
+   * Whether the next read has no request to follow: none is under way, and no client is about to retry one.
+   */
+  get isClear(): boolean {
+    // Mutant: short-read-overtakes
+    if (!this.isEmpty) return false
+    return this.#refused.isEmpty
   }
 
   /** Whether `advance` has more to do. */
@@ -111,7 +129,7 @@ export class CommandPipeline {
    * @returns false if it has to wait for earlier requests.
    * @throws {ReplyError} another server has to answer it, or no server can.
    */
-  add(command: RedisCommand, args: RespRequestArguments): boolean {
+  add(command: RedisCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
     const keys = extractCommandKeys(command, args)
     if (keys.length === 0)
       return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
@@ -128,7 +146,18 @@ export class CommandPipeline {
         throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
       if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
       this.#readsInRow++
-    } else return this.#addRead(command, args, keys, chain)
+    } else {
+      // Mutant: short-read-untracked
+      const isTracked = isNextReadCachedByClient(this.#session)
+      if (
+        isTracked ||
+        !this.isClear ||
+        !answerShortRead(this.#session, { command, args, keys, chain }, reply)
+      )
+        return this.#addRead(command, args, keys, chain)
+      this.shortReadCount++
+      return true
+    }
     return this.#start(batchOf(this.#workOf({ command, args, keys }), chain, true))
   }
 

@@ -57,6 +57,11 @@ export class PipelinedWriteOrderGuard {
     this.#bySlot.set(isForSlot ? slotOfKey(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })
   }
 
+  /** Whether `check` lets every request pass. */
+  get isEmpty(): boolean {
+    return this.#bySlot.size === 0
+  }
+
   /** @throws {ReplyError} the current request would overtake a write that its client is going to retry. */
   check(keys: readonly Key[]): void {
     if (this.#bySlot.size === 0) return

@@ -3,7 +3,7 @@
  */
 
 import type { Principal } from '../../protocol/access.ts'
-import type { Key, Seq } from '../../protocol/ids.ts'
+import type { ChainId, Key, Seq } from '../../protocol/ids.ts'
 import type { ProgramSideEffects, WatchedKeyVersions } from '../../protocol/programs.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'
 import type { RedisAuthenticator } from '../access/logins.ts'
@@ -143,6 +143,8 @@ export interface RedisListenerServices {
   /** Called with an error that is a bug of ours. */
   readonly onBug: (error: unknown) => void
   wallMs(): number
+  /** Returns the chain of a key, or null unless `routeFor` would let this server answer a read of it. */
+  chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null
   /** Answers with an error, and counts it. */
   refuse(reply: ReplyWriter, text: string): void
   /**

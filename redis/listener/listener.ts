@@ -4,7 +4,7 @@
  */
 
 import { type Principal, sessionOwnerName } from '../../protocol/access.ts'
-import type { Key, ServerId } from '../../protocol/ids.ts'
+import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../transport/user-quotas.ts'
@@ -30,6 +30,7 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
 import { type RedisChainRoute, RedisClusterTopology } from '../routing/topology.ts'
 import type { ClientSocket, RedisListenerRuntime } from './ports.ts'
+import { ReplyBursts } from './reply-bursts.ts'
 import { PendingReplyMemory } from './reply-memory.ts'
 import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues } from './settings.ts'
 import { RedisInfoCounters } from './statistics.ts'
@@ -87,6 +88,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly proxies: boolean
   readonly commands = REDIS_COMMANDS_BY_NAME
   readonly reply = new ReplyWriter()
+  readonly bursts: ReplyBursts
   inputBytes = 0
   readonly onProtocolError: (remote: string, reason: string) => void
   readonly onBug: (error: unknown) => void
@@ -116,6 +118,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.#options = options
     this.host = options.programs
     this.ports = options.programs.ports
+    this.bursts = new ReplyBursts(this.ports)
     this.unread = new BufferMemoryLimit(options.unreadBytesMax ?? REDIS_LISTENER_LIMITS.unreadBytesMax)
     this.heldReplies = new PendingReplyMemory(
       options.heldRepliesBytesMax ?? REDIS_LISTENER_LIMITS.heldRepliesBytesMax,
@@ -299,12 +302,23 @@ export class RedisListenerCore implements RedisConnectionServices {
     const { topology } = this
     const route = topology.routeOf(keys, !this.proxies)
     if (route.isWriter || this.proxies) return route
-    // A server that is the head of any chain appears as a Redis master, and clients never send READONLY to a
-    // master. So such a server answers reads of its other chains even without READONLY.
-    const mayRead = route.isReader && !isWriteCommand(command) && (client.readOnly || topology.leadsAny)
-    if (mayRead) return route
+    if (!isWriteCommand(command) && this.#readsAsReplica(client, route)) return route
     this.statistics.redirections++
     throw new ReplyError(topology.redirection(keys[0] as Key))
+  }
+
+  chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null {
+    const route = this.topology.routeOfKey(key)
+    if (route === null) return null
+    return route.isWriter || this.proxies || this.#readsAsReplica(client, route) ? route.chain : null
+  }
+
+  /**
+   * A server that is the head of any chain appears as a Redis master, and clients never send READONLY to a
+   * master. So such a server answers reads of its other chains even without READONLY.
+   */
+  #readsAsReplica({ readOnly }: { readOnly: boolean }, { isReader }: RedisChainRoute): boolean {
+    return isReader && (readOnly || this.topology.leadsAny)
   }
 
   refuse(reply: ReplyWriter, text: string): void {

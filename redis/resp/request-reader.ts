@@ -3,6 +3,7 @@
  * linear in the number of bytes, no matter how they are split into packets. Only the current incomplete
  * request is kept.
  */
+import { latin1 } from '../../protocol/codec/fields.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { RespProtocolError } from './reply-error.ts'
 import { parseShortIntegerOrNull } from './short-integer.ts'
@@ -20,7 +21,10 @@ const UNAUTHENTICATED_BULK_BYTES_MAX = 16_384
 
 const LINE_BYTES_MAX = 64 * 1024
 const ARGUMENTS_MAX = 1024 * 1024
-const [CR, LF, STAR, DOLLAR] = [13, 10, 42, 36]
+const [CR, LF, STAR, DOLLAR, ZERO] = [13, 10, 42, 36, 48]
+/** The bytes of a `GET` up to the length of its key. */
+const GET_START = Buffer.from('*2\r\n$3\r\nGET\r\n$')
+const LOWER_GET_START = Buffer.from('*2\r\n$3\r\nget\r\n$')
 const NOTHING = Buffer.alloc(0)
 /**
  * The arrays that hold the positions of a request's arguments are reused for the next request, up to this
@@ -74,7 +78,7 @@ export class RespRequestArguments {
 
   /** Reads an argument as text with one character for each byte. */
   text(index: number): string {
-    return this.buffer.toString('latin1', this.starts[index] ?? 0, this.ends[index] ?? 0)
+    return textOf(this.buffer, this.starts[index] ?? 0, this.ends[index] ?? 0)
   }
 
   lower(index: number): string {
@@ -168,6 +172,8 @@ export class RespRequestReader {
   #bulk = -1
   /** True once the request in `args` has been returned to the caller. */
   #complete = true
+  /** The end of the request that `peekGet` has found. */
+  #getEnd = 0
 
   /** The number of bytes that have arrived so far. */
   receivedBytes = 0
@@ -246,6 +252,34 @@ export class RespRequestReader {
     }
     if (this.#complete && this.#at === this.#end) this.#forget()
     return false
+  }
+
+  /**
+   * Returns the key of the next request, if that is a whole `GET` in the form that client libraries send. It
+   * reads nothing: the caller goes on with `skipGet` or with `next`.
+   */
+  peekGet(): string | null {
+    const buffer = this.#buffer
+    let at = this.#at
+    if (!this.#complete || at + GET_START.length + 3 > this.#end) return null
+    for (let i = 0; i < GET_START.length; i++) {
+      const byte = buffer[at++] as number
+      if (byte !== GET_START[i] && byte !== LOWER_GET_START[i]) return null
+    }
+    let length = (buffer[at++] as number) - ZERO
+    if (length < 1 || length > 9) return null
+    // The key has at most 999 bytes, which is below every limit.
+    for (let digits = 1; digits < 3 && isDigit(buffer[at]); digits++)
+      length = 10 * length + (buffer[at++] as number) - ZERO
+    const keyEnd = at + 2 + length
+    if (keyEnd + 2 > this.#end || buffer[at] !== CR) return null
+    this.#getEnd = keyEnd + 2
+    return textOf(buffer, at + 2, keyEnd)
+  }
+
+  /** Reads past the request that `peekGet` has just found. */
+  skipGet(): void {
+    this.#start = this.#at = this.#getEnd
   }
 
   /** Releases the buffers, so that an idle connection uses no memory. */
@@ -342,6 +376,12 @@ export class RespRequestReader {
     return true
   }
 }
+
+const isDigit = (byte = 0): boolean => byte >= ZERO && byte <= ZERO + 9
+
+/** Reads text with one character for each byte. For a few bytes, a loop is faster than a native call. */
+const textOf = (buffer: Buffer, start: number, end: number): string =>
+  end - start <= 24 ? latin1(buffer, start, end) : buffer.toString('latin1', start, end)
 
 const printable = (byte: number) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : '?')
 

@@ -53,6 +53,10 @@ export class LocalReplicaRedisStore implements RedisStore {
     callMarkingErrorsFatal(() => this.#server.local.read(chain, command, done))
   }
 
+  get fastPath(): RedisStore['fastPath'] {
+    return this.#server.local
+  }
+
   /** @returns whether the write was appended to the log at once. */
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): boolean {
     return callMarkingErrorsFatal(() => this.#server.local.write(chain, command, done))

@@ -173,6 +173,10 @@ export class ProxyingRedisStore implements RedisStore {
     })
   }
 
+  get fastPath(): RedisStore['fastPath'] {
+    return this.#local.fastPath
+  }
+
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
     this.openLane().write(chain, command, done)
   }

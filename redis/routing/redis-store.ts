@@ -14,6 +14,7 @@ import type {
 } from '../../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import type { Address } from '../../protocol/transport.ts'
+import type { InProcessRequests } from '../../server/clients/local-calls.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 
@@ -69,6 +70,8 @@ export interface RedisStore {
    */
   updateTime(): void
   read(chain: ChainId, command: ReadCommand, done: ReadCallback): void
+  /** The fast path of this server's replicas. The caller must treat an exception from it as fatal. */
+  readonly fastPath: Pick<InProcessRequests, 'readAtOnce' | 'runAtOnce'>
   /** Sends a write that is not ordered relative to any other write. */
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): void
   openLane(): OrderedWriteQueue

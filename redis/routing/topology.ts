@@ -107,6 +107,14 @@ export class RedisClusterTopology {
     return this.#only ?? this.#slots[slot] ?? null
   }
 
+  /** Finds the chain that has a key, or returns null. With only one chain, it need not hash the key. */
+  routeOfKey(key: Key): RedisChainRoute | null {
+    this.#current()
+    if (this.#only !== null) return this.#only
+    const slot = slotOfKey(key)
+    return this.#incoming(slot) ?? this.#slots[slot] ?? null
+  }
+
   /**
    * Finds the chain that has all these keys.
    *

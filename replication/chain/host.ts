@@ -15,12 +15,14 @@ import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
 import type { ReplicaHost, ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import type { ProtocolEvent } from '../base-host.ts'
+import { ChainFastPath } from './fast-path.ts'
 import { ChainOutboxHost } from './outbox-host.ts'
 import { ReconfigurationLogger } from './reconfigurations.ts'
 
 /** Runs a replica of a chain in a data server (`--replication craq`, `chain`). The protocol is in chain/. */
 export class ChainHost extends ChainOutboxHost {
   readonly replica: Replica
+  readonly fastPath: ChainFastPath | undefined
   readonly #reconfigurations: ReconfigurationLogger
   /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
   #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
@@ -32,6 +34,11 @@ export class ChainHost extends ChainOutboxHost {
   constructor(options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean }) {
     super(options)
     this.replica = createReplica(options)
+    const {
+      view,
+      options: { hasFastPath = true },
+    } = options.server
+    this.fastPath = hasFastPath ? new ChainFastPath(this.replica, view) : undefined
     this.#reconfigurations = new ReconfigurationLogger(options.self, options.server.ports.logger)
   }
 
@@ -49,6 +56,10 @@ export class ChainHost extends ChainOutboxHost {
   }
 
   override flush(): void {
+    if (this.fastPath?.hasReaders) {
+      this.fastPath.hasReaders = false
+      this.noteReader()
+    }
     this.#heldUntilMs = null
     // Mutant: log-stays-held
     this.server.log.release(this.chain)

@@ -8,13 +8,13 @@ import type {
 } from '../../chain/events.ts'
 import { hasCorruptLog } from '../../chain/recovery/decode-failures.ts'
 import { buildCheckpointRecords, discardDamagedData, restoreReplica } from '../../chain/recovery/restore.ts'
-import type { Replica } from '../../chain/state.ts'
+import { isHead, type Replica } from '../../chain/state.ts'
 import type { CrossChainRecipient } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import { asEpoch, type ChainId, type Key, NO_SEQ } from '../../protocol/ids.ts'
+import { asEpoch, type ChainId, type Key, NO_SEQ, type RequestId } from '../../protocol/ids.ts'
 import type { SetAsideCause } from '../../server/environment.ts'
 import type { ReplicaHost, ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import { BaseHost, type MessageCodec, type ProtocolEvent } from '../base-host.ts'
@@ -48,10 +48,10 @@ export abstract class ChainOutboxHost
   }
 
   override step(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): void {
-    if (needsLease(event, this.replica)) this.#needsLease = true
+    if (needsLease(event, this.replica)) this.noteReader()
     if (event.type === 'message' && event.message.type === 'snapshot-page')
       for (const { key, value } of event.message.items) this.server.space.spend(key.length + value.length)
-    if (event.type === 'read' && event.holder !== undefined) this.#isCaching = true
+    if (event.type === 'read' && event.holder !== undefined && isHead(this.replica)) this.#isCaching = true
     super.step(event)
     if (event.type === 'tick' && this.replica.damage !== null) this.#discardIfReplaced()
   }
@@ -85,6 +85,11 @@ export abstract class ChainOutboxHost
         (error) => server.failStorage(error),
       )
       .catch(server.ports.onBug)
+  }
+
+  /** Makes the next flush tell the server that it needs its lease. */
+  protected noteReader(): void {
+    this.#needsLease = true
   }
 
   override flush(): void {
@@ -155,6 +160,10 @@ export abstract class ChainOutboxHost
 
   recall(holder: CacheDelegationHolder, key: Key): void {
     this.server.delegations.recall(holder, this.chain, key)
+  }
+
+  onWriteHeld(request: RequestId): void {
+    this.server.native.onHeld(request)
   }
 
   report(report: ReplicaReport): void {

@@ -86,6 +86,7 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
     case 'cleared-read':
       return onClearedRead(state, event, out)
     case 'returned':
+    case 'released-write':
     case 'changes':
       return // primary/backup supports neither client caches nor the changefeed
     case 'write':

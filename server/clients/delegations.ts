@@ -22,6 +22,7 @@ const PROMPT_MS = 20
  * keys for a while: the client's delay multiplied by this factor.
  */
 const PAUSE_FACTOR = 10
+const END_POLL_MS = 10
 
 /**
  * Identifies one delegation: a client's right to cache one key. The chain and the key are needed too, because
@@ -43,6 +44,7 @@ export class CacheDelegationRelay {
   readonly #slowHolders: SlowHolders
   /** The longest time for which a client may answer reads of a key from its cache. */
   readonly longestMs: number
+  #isEnding = false
 
   constructor(server: DataServerComponents) {
     this.#server = server
@@ -58,13 +60,20 @@ export class CacheDelegationRelay {
     return [...this.#server.replicas.values()].some(({ delegationCount = 0 }) => delegationCount > 0)
   }
 
+  /** Grants no more delegations, and resolves when all have expired. That takes at most `longestMs`. */
+  async end(): Promise<void> {
+    this.#isEnding = true
+    const { timers } = this.#server.ports
+    while (this.mayExist) await new Promise<void>((resolve) => timers.after(END_POLL_MS, resolve))
+  }
+
   /**
    * Whether the client may cache the result of this read (get a delegation). A write of the key must then
    * wait until the client stops caching it. So a user without the right to write the key may not cache it,
    * because that user could delay the writers.
    */
   mayGive(client: string, principal: Principal, command: ReadCommand): boolean {
-    if (!supportsFeature(this.#server.options.protocol, 'delegations')) return false
+    if (this.#isEnding || !supportsFeature(this.#server.options.protocol, 'delegations')) return false
     if (!keysOfCommand(command).every((key) => hasRoleOnPrefix(principal, 'write', key))) return false
     return principal.member || this.#slowHolders.admits(sessionOwnerName(principal), client)
   }
@@ -90,9 +99,9 @@ export class CacheDelegationRelay {
 }
 
 /**
- * Keeps one user from delaying all writes. A write waits until the delegations of its keys have been
- * returned, and all later writes of the chain wait behind it. So a user who returns a delegation late, or
- * never, gets no new ones for a while. The replica then answers that user's reads, as without a cache.
+ * Keeps one user from delaying the writes of others again and again. A write waits until the delegations of
+ * its keys have been returned. So a user who returns a delegation late, or never, gets no new ones for a
+ * while. The replica then answers that user's reads, as without a cache.
  */
 class SlowHolders {
   readonly #delegationMs: number

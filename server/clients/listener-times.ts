@@ -55,6 +55,11 @@ export const latencyCategoryOfRead = (
 ): RequestLatencyCategory =>
   READS.indexOf(command.type) * CONSISTENCIES.length + KIND_OF_CONSISTENCY[consistency.type]
 
+/** The categories of the two reads that have a fast path. */
+export const [STRONG_GET, STRONG_CALL] = (['get', 'call'] as const).map(
+  (type) => READS.indexOf(type) * CONSISTENCIES.length,
+) as [RequestLatencyCategory, RequestLatencyCategory]
+
 export const isReadLatencyCategory = (kind: RequestLatencyCategory): boolean =>
   kind >= 0 && kind < WRITES_FROM
 

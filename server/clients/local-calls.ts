@@ -3,6 +3,7 @@
  * native clients, but are answered by a callback.
  */
 
+import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import {
   type ChangefeedCommand,
@@ -11,14 +12,15 @@ import {
   type ReadCommand,
   type ReadResult,
   STRONG_READ_OPTIONS,
+  type VersionedValue,
   type WriteCommand,
   type WriteResult,
 } from '../../protocol/commands.ts'
-import { asRequestId, type ChainId, type RequestId } from '../../protocol/ids.ts'
+import { asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import type { DataServerComponents } from '../context.ts'
 import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
-import type { ReplicaHost } from '../hosting/replica-host.ts'
+import type { FastReadPath, ReplicaHost } from '../hosting/replica-host.ts'
 import type { WorkQueue } from '../scheduler.ts'
 import {
   isReadLatencyCategory,
@@ -26,6 +28,8 @@ import {
   latencyCategoryOfRead,
   latencyCategoryOfWrite,
   type RequestLatencyCategory,
+  STRONG_CALL,
+  STRONG_GET,
 } from './listener-times.ts'
 import { uncertainWriteFailure } from './pending-calls.ts'
 
@@ -99,6 +103,34 @@ export class InProcessRequests {
       latencyCategoryOfRead(command, STRONG_READ_OPTIONS.consistency),
     )
     hosted.step({ type: 'read', request, command, options: STRONG_READ_OPTIONS })
+  }
+
+  /**
+   * Tries the fast path for a strong read of one key. Call it only from work that the scheduler runs.
+   *
+   * @returns the value, null if the key is absent, or undefined if the caller must use `read`.
+   */
+  readAtOnce(chain: ChainId, key: Key): VersionedValue | null | undefined {
+    const found = this.#fastPathOf(chain)?.read(key)
+    if (found !== undefined) this.times.answered(STRONG_GET, this.times.stamp)
+    return found
+  }
+
+  /**
+   * Tries the fast path for a short read-only command. Call it only from work that the scheduler runs.
+   *
+   * @returns false if the caller must discard what `run` has produced, and use `read`.
+   */
+  runAtOnce(chain: ChainId, keys: readonly Key[], run: (view: ProgramStoreView) => boolean): boolean {
+    const isDone = this.#fastPathOf(chain)?.run(keys, run) === true
+    if (isDone) this.times.answered(STRONG_CALL, this.times.stamp)
+    return isDone
+  }
+
+  #fastPathOf(chain: ChainId): FastReadPath | undefined {
+    const { replicas, health, scheduler } = this.#server
+    const isWanted = health.cutOff === null && scheduler.current?.isAbandoned === false
+    return isWanted ? replicas.get(chain)?.fastPath : undefined
   }
 
   /**

@@ -16,7 +16,7 @@ import type {
   WriteResult,
 } from '../../protocol/commands.ts'
 import { ERRORS } from '../../protocol/errors.ts'
-import type { ChainId, RequestId } from '../../protocol/ids.ts'
+import type { ChainId, Key, RequestId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { DataServerComponents } from '../context.ts'
@@ -28,6 +28,7 @@ import {
   ListenerLatenciesAndFailures,
   latencyCategoryOfRead,
   latencyCategoryOfWrite,
+  STRONG_GET,
 } from './listener-times.ts'
 import { PendingReplicaRequests, type UserAwaitingReply, uncertainWriteFailure } from './pending-calls.ts'
 
@@ -122,6 +123,7 @@ export class NativeProtocolListener {
     const { call } = message
     const { cutOff } = this.#server.health
     if (cutOff !== null && needsOtherServers(message)) return this.#fail(client, call, askAnother(cutOff))
+    if (message.type === 'read' && this.#answersAtOnce(client, message)) return
     const user = principal.member ? null : waitingUser(principal, message)
     const isOverShare = user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX
     if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MUCH_WAITS)
@@ -181,6 +183,22 @@ export class NativeProtocolListener {
         return this.#server.outgoing.toClient(client, { type: 'status-reply', call, json })
       }
     }
+  }
+
+  /** Tries the fast path for a strong read of one key. @returns whether it was answered. */
+  #answersAtOnce(client: string, read: ClientToServerMessage & { type: 'read' }): boolean {
+    const { command, options, call } = read
+    if (command.type !== 'get' || command.keys.length !== 1) return false
+    if (options.consistency.type !== 'strong' || read.delegate === true) return false
+    const { replicas, outgoing } = this.#server
+    const fastPath = replicas.get(read.chain)?.fastPath
+    if (fastPath === undefined || outgoing.isFull(client)) return false
+    const found = fastPath.read(command.keys[0] as Key)
+    if (found === undefined) return false
+    this.times.answered(STRONG_GET, this.times.stamp)
+    const result = { type: 'values', values: [found], committed: true, at: fastPath.version } as const
+    outgoing.toClient(client, { type: 'read-reply', call, result })
+    return true
   }
 
   /** Returns the status as JSON. It is computed at most once per iteration, however many clients ask. */
@@ -257,6 +275,12 @@ export class NativeProtocolListener {
       if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
       this.#server.outgoing.toClient(client, { type: 'read-reply', call, result })
     } else this.#server.outgoing.toClient(client, { type: 'write-reply', call, result })
+  }
+
+  /** Tells a client that the head holds its write. It does nothing for a request of another listener. */
+  onHeld(request: RequestId): void {
+    const pending = this.#pending.get(request)
+    if (pending !== null) this.#server.outgoing.toClient(pending.client, { type: 'held', call: pending.call })
   }
 
   /** Fails every request that waits in a replica. The writes among them may still be applied. */

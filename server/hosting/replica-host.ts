@@ -7,11 +7,17 @@
  */
 import type { CacheDelegationHolder, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { ProgramRunner } from '../../chain/programs/programs.ts'
+import type { ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { ChangefeedCommand, ReadCommand, ReadOptions, WriteCommand } from '../../protocol/commands.ts'
+import type {
+  ChangefeedCommand,
+  ReadCommand,
+  ReadOptions,
+  VersionedValue,
+  WriteCommand,
+} from '../../protocol/commands.ts'
 import type {
   ChainId,
   Epoch,
@@ -149,6 +155,16 @@ export interface ReplicaHost {
    * unknown.
    */
   newestSize?(key: Key): number | null
+  /** Answers strong reads without an event. Absent if every read needs one. */
+  readonly fastPath?: FastReadPath | undefined
+}
+
+/** The fast path of a replica. `chain/fast-path/clean-reads.ts` describes these calls. */
+export interface FastReadPath {
+  /** The commit point, as the version that clients see. It is valid after a read that has succeeded. */
+  readonly version: Seq
+  read(key: Key): VersionedValue | null | undefined
+  run(keys: readonly Key[], run: (view: ProgramStoreView) => boolean): boolean
 }
 
 /** The events that a server sends to a replica. A protocol ignores the events that it does not need. */

@@ -118,7 +118,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
   'overtaken-head-serves': {
     rule: 'a head that becomes the tail while it has dirty entries takes no part',
-    mutant: { change: () => false, noticed: { seed: 24, faults: 'reshape' } },
+    mutant: { change: () => false, noticed: { seed: 50, faults: 'reshape' } },
   },
   'rotation-without-yielding': {
     rule: 'a chain only rotates after an epoch in which its head has yielded',
@@ -126,7 +126,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
   'leaving-tail-answers': {
     rule: 'a leaving tail names no commit point',
-    mutant: { change: 'remove', noticed: { seed: 10, faults: 'operator' } },
+    mutant: { change: 'remove', noticed: { seed: 39, faults: 'operator' } },
   },
   // Reads (docs/architecture/chain.md).
   'share-query-in-flight': {

@@ -11,7 +11,7 @@ export const BREAKABLE_KEY_EXPIRY_RULES = {
   },
   'expired-key-hidden': {
     rule: 'a replica hides no key by its own clock',
-    mutant: { change: hidingExpired, noticed: { seed: 2 } },
+    mutant: { change: hidingExpired, noticed: { seed: 29 } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 

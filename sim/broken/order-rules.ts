@@ -8,7 +8,7 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_WRITE_ORDER_RULES = {
   'write-overtakes': {
     rule: 'the head takes a write only behind the writes that it names',
-    mutant: { change: () => null, noticed: { seed: 3 } },
+    mutant: { change: () => null, noticed: { seed: 7 } },
   },
   'order-ends-at-chain': {
     rule: 'a write keeps its position in its lanes when it goes to another chain',

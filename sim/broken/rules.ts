@@ -3,6 +3,7 @@ import { BREAKABLE_CHAIN_RULES } from './chain-rules.ts'
 import { BREAKABLE_DAMAGE_RULES } from './damage-rules.ts'
 import { BREAKABLE_CLIENT_CACHE_RULES } from './delegation-rules.ts'
 import { BREAKABLE_KEY_EXPIRY_RULES } from './expiry-rules.ts'
+import { BREAKABLE_FAST_PATH_RULES } from './fast-path-rules.ts'
 import { BREAKABLE_HEALTH_RULES } from './health-rules.ts'
 import { BREAKABLE_HERMES_RULES } from './hermes-rules.ts'
 import { BREAKABLE_LEASE_RULES } from './lease-rules.ts'
@@ -39,6 +40,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_RAFT_RULES,
   ...BREAKABLE_ABD_RULES,
   ...BREAKABLE_ZNODE_RULES,
+  ...BREAKABLE_FAST_PATH_RULES,
 }
 
 export type BreakableRuleName = keyof typeof ALL_BREAKABLE_RULES

@@ -1,12 +1,26 @@
-import type { ClientOutbox, OperationResult, SubmittedOperation } from '../../client/core/events.ts'
+import { keyOfStrongGet } from '../../client/core/delegated-reads.ts'
+import type {
+  ClientStateMachineEvent,
+  OperationResult,
+  SubmittedOperation,
+} from '../../client/core/events.ts'
+import { type FastReadOutbox, FastReads } from '../../client/core/fast-reads.ts'
 import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../../client/core/limits.ts'
 import { type ClientState, createClientState } from '../../client/core/state.ts'
-import { readClockAndDetectSuspend, step } from '../../client/core/step.ts'
+import { readClockAndDetectSuspend } from '../../client/core/step.ts'
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { decodeMessageBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
 import type { StoreError } from '../../protocol/errors.ts'
-import { asMillis, asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
+import {
+  asMillis,
+  asRequestId,
+  type ChainId,
+  type Key,
+  type RequestId,
+  type Seq,
+} from '../../protocol/ids.ts'
 import { splitClientBatch } from '../../protocol/message-bytes.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
@@ -48,6 +62,8 @@ interface SimClientOptions {
    * stop caching a key.
    */
   readonly lostRecalls: number
+  /** Whether a plain strong read takes the fast path if it can. Default: false. */
+  readonly hasFastPath?: boolean
 }
 
 /** A cache so small that keys are evicted while the client is still allowed to cache them. */
@@ -63,11 +79,12 @@ export interface OperationCallbacks {
  * Runs the real state machine of our own (non-Redis) client in a simulated process. In a real process, the
  * class `ClientEngine` does this job.
  */
-export class SimClient implements ClientOutbox {
+export class SimClient implements FastReadOutbox<OperationCallbacks> {
   readonly process: SimProcess
   readonly #options: SimClientOptions
   readonly #losses: Rng
   #state: ClientState | null = null
+  #fastReads: FastReads<OperationCallbacks> | null = null
   #clock: SuspendDetector | null = null
   #transport: SimTransport | null = null
   #waiters = new Map<RequestId, OperationCallbacks>()
@@ -103,6 +120,7 @@ export class SimClient implements ClientOutbox {
         limits: { ...DEFAULT_CLIENT_LIMITS, ...this.#options.limits },
         cache: caches ? SMALL_CACHE : null,
       })
+      this.#fastReads = new FastReads(this.#state, this)
       this.#transport = new SimTransport({
         network,
         process,
@@ -120,6 +138,7 @@ export class SimClient implements ClientOutbox {
 
   #ended(): void {
     this.#state = null
+    this.#fastReads = null
     this.#transport = null
     this.#waiters = new Map()
     this.#batches = new Map()
@@ -143,10 +162,35 @@ export class SimClient implements ClientOutbox {
   submit(operation: DistributiveOmit<SubmittedOperation, 'id'>, waiter: OperationCallbacks): boolean {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
-    this.#waiters.set(id, waiter)
-    this.#step({ type: 'submit', nowMs: this.#now(), operation: { ...operation, id } })
-    if (this.#waiters.size > 0) this.#startTicking()
+    const submitted = { ...operation, id }
+    if (!this.#beginsFastRead(submitted, waiter)) {
+      this.#waiters.set(id, waiter)
+      this.#step({ type: 'submit', nowMs: this.#now(), operation: submitted })
+    }
+    if (this.#isWaiting) this.#startTicking()
     return true
+  }
+
+  get #isWaiting(): boolean {
+    return this.#waiters.size + (this.#fastReads?.count ?? 0) > 0
+  }
+
+  #beginsFastRead(operation: SubmittedOperation, waiter: OperationCallbacks): boolean {
+    const key = keyOfStrongGet(operation)
+    const isPlain = operation.type === 'read' && operation.destination.type === 'slot'
+    if (key === null || !isPlain || !this.#options.hasFastPath || this.#options.caches) return false
+    this.#fastReads?.setNow(this.#now())
+    return this.#fastReads?.begin(key, waiter, operation) === true
+  }
+
+  completeFastRead(waiter: OperationCallbacks, found: VersionedValue | null, at: Seq): void {
+    this.#answers.push(() => waiter.done({ type: 'values', values: [found], committed: true, at }))
+  }
+
+  registerFastRead(waiter: OperationCallbacks): RequestId {
+    const id = asRequestId(this.#nextId++)
+    this.#waiters.set(id, waiter)
+    return id
   }
 
   send(to: string, message: ClientToServerMessage): void {
@@ -173,11 +217,11 @@ export class SimClient implements ClientOutbox {
     if (waiter !== undefined) this.#answers.push(() => waiter.failed(error))
   }
 
-  #step(event: Parameters<typeof step>[1]): void {
+  #step(event: ClientStateMachineEvent): void {
     if (this.#state === null) return
     if (event.type === 'down') this.#repeats.onDown(event.peer)
     if (event.type === 'message') this.#repeats.onAnswer(event.from, event.message.call)
-    step(this.#state, event, this)
+    this.#fastReads?.step(event)
     for (let tell = this.#answers.shift(); tell !== undefined; tell = this.#answers.shift()) tell()
   }
 
@@ -198,6 +242,7 @@ export class SimClient implements ClientOutbox {
   }
 
   readonly #endIteration = (): void => {
+    this.#fastReads?.onSent(this.process.nowMs())
     const batches = this.#batches
     this.#batches = new Map()
     const cluster = this.#state?.routing.clusterId ?? undefined
@@ -217,7 +262,7 @@ export class SimClient implements ClientOutbox {
   /** The client also ticks while it is still fetching its first map. */
   #onTick(): void {
     this.#step({ type: 'tick', nowMs: this.#now() })
-    if (this.#waiters.size > 0 || this.#state?.routing.known === false) return
+    if (this.#isWaiting || this.#state?.routing.known === false) return
     this.#ticker?.cancel()
     this.#ticker = null
   }

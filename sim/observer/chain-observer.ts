@@ -5,6 +5,7 @@ import {
   SLOT_MOVE_STATE_KEY,
 } from '../../chain/slots/slot-records.ts'
 import {
+  isHead,
   isTail,
   localDurableSeq,
   ownMemberRecord,
@@ -123,7 +124,8 @@ export class ChainInvariantObserver {
 
   /** A server has written this record to its log. */
   wrote(server: string, name: string, record: WriteAheadLogRecord): void {
-    const got = this.#chain(name).seen.get(server)?.got
+    const { got, replica } = this.#chain(name).seen.get(server) ?? {}
+    if (record.type === 'entry' && replica !== undefined) checkRecalled(replica, record.entry)
     if (record.type === 'entry') this.#checkHandover(name, record.entry)
     if (record.type === 'entry') got?.set(record.entry.seq, record.entry)
     else if (record.type === 'reset') got?.clear()
@@ -488,6 +490,23 @@ function checkTail({ last }: CommittedLog, replica: Replica): void {
     replica.self,
     () =>
       `is the tail of ${describeChainConfig(replica.config)} at commit ${replica.log.commit.seq}; committed is up to ${last}`,
+  )
+}
+
+/**
+ * Checks the invariant RecallBeforeAppend. The head's own deletions of expired keys may meet a delegation
+ * after a jump of its clock, so a deletion counts only if it has a client's session.
+ */
+function checkRecalled(replica: Replica, { writes, origin }: Entry): void {
+  if (replica.delegations.count === 0 || !isHead(replica)) return
+  const cached = writes.find(
+    ({ key, value }) => (value !== null || origin !== null) && replica.delegations.has(key),
+  )
+  assertInvariant(
+    'RecallBeforeAppend',
+    cached === undefined,
+    replica.self,
+    () => `appends a write of ${JSON.stringify(cached?.key)}, which a client still caches`,
   )
 }
 

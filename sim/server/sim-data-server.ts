@@ -74,7 +74,10 @@ interface SimDataServerOptions {
    * that loses unsynced writes may lose committed entries.
    */
   readonly durability?: Durability
-  readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests' | 'logLagBytes'> & {
+  readonly settings?: Pick<
+    DataServerOptions,
+    'limits' | 'tickMs' | 'rests' | 'hasFastPath' | 'logLagBytes'
+  > & {
     readonly replication?: ReplicationProtocolName
   }
   /**

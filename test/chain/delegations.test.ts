@@ -3,9 +3,10 @@ import { CacheDelegationTable } from '../../chain/client-caches/delegation-table
 import { recallDelegationsForEntry } from '../../chain/client-caches/delegations.ts'
 import type { ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
-import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { encodeSlotRecord, SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 
 const at = asMillis
 const ann = (call: number) => ({ client: 'ann', call })
@@ -15,17 +16,17 @@ test('what takes the place of a vanished entry waits for the same clients', () =
   const delegations = new CacheDelegationTable()
   delegations.add(a, ann(1), at(0), at(1000))
   delegations.add(b, ann(2), at(0), at(1000))
-  delegations.waitFor(a, asSeq(8), at(0))
-  delegations.waitFor(b, asSeq(9), at(0))
+  delegations.waitFor(a, asSeq(8))
+  delegations.waitFor(b, asSeq(9))
   // Entries 8 and 9 are dropped from the log. A new entry takes seq 8, and writes `b` instead of `a`.
-  delegations.waitFor(b, asSeq(8), at(0))
+  delegations.waitFor(b, asSeq(8))
   delegations.giveBack(a, ann(1), at(0))
   expect(delegations.freeUpTo).toBe(7)
   delegations.giveBack(b, ann(2), at(0))
   expect(delegations.freeUpTo).toBe(Number.MAX_SAFE_INTEGER)
 })
 
-test('an entry that gives up slots waits for all delegations: another chain writes their keys then', () => {
+test('an entry that gives up slots waits for the delegations of those slots: another chain writes their keys then', () => {
   const replica = createReplica({
     chain: asChainId('c0'),
     self: asServerId('n1'),
@@ -33,9 +34,17 @@ test('an entry that gives up slots waits for all delegations: another chain writ
     store: new MemoryStore(),
   })
   replica.delegations.add(a, ann(1), at(0), at(1000))
+  replica.delegations.add(b, ann(2), at(0), at(1000))
   const asked: string[] = []
   const out = { recall: (_, key) => asked.push(key) } as Partial<ReplicaOutbox> as ReplicaOutbox
-  const write = { key: SLOT_HANDOVER_KEY, value: new Uint8Array(), expiresAtWallMs: at(0) }
+  const slots = [[slotOfKey(a), slotOfKey(a)]] as const
+  const value = encodeSlotRecord({
+    move: 1,
+    to: asChainId('c1'),
+    slots,
+    at: { epoch: asEpoch(1), seq: asSeq(1) },
+  })
+  const write = { key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: at(0) }
   recallDelegationsForEntry(
     replica,
     { epoch: asEpoch(1), seq: asSeq(1), origin: null, writes: [write], sessions: null },

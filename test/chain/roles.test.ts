@@ -135,6 +135,8 @@ function eventOf(
       const read = { request, command: { type: 'get', keys: [asKey('a')] }, options } as const
       return type === 'read' ? { type, ...read } : { type, ...read, epoch, isConfirmed: false }
     }
+    case 'released-write':
+      return { type, request }
     case 'returned':
       return { type, key: asKey('a'), holder: { client: 'c1', call: 1 } }
     case 'changes': {
@@ -277,6 +279,7 @@ const OUTSIDE: Record<EventType, Expected> = {
   durable: '-',
   'store-flushed': '-',
   returned: '-',
+  'released-write': '-',
   config: '-',
   lease: '-',
   'session-lost': '-',
@@ -320,6 +323,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: '-',
     'store-flushed': '-',
     returned: '-',
+    'released-write': '-',
     config: 'link-request:n3 report:member',
     lease: '-',
     'session-lost': '-',
@@ -360,6 +364,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: '-',
     'store-flushed': '-',
     returned: '-',
+    'released-write': '-',
     config: 'link-request:n3 report:member',
     lease: '-',
     'session-lost': '-',
@@ -400,6 +405,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: 'append:n2',
     'store-flushed': '-',
     returned: '-',
+    'released-write': '-',
     config: 'report:member',
     lease: '-',
     'session-lost': 'answer:CONNECTION_LOST',
@@ -440,6 +446,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: '-',
     'store-flushed': '-',
     returned: '-',
+    'released-write': '-',
     config: 'report:member',
     lease: '-',
     'session-lost': '-',
@@ -480,6 +487,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: '-',
     'store-flushed': '-',
     returned: '-',
+    'released-write': '-',
     config: 'report:member',
     lease: '-',
     'session-lost': '-',
@@ -520,6 +528,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: 'answer:written persist:commit',
     'store-flushed': '-',
     returned: '-',
+    'released-write': '-',
     config: 'report:member',
     lease: '-',
     'session-lost': 'answer:CONNECTION_LOST',

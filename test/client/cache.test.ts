@@ -1,10 +1,12 @@
 /** Tests the client's cache against a real server. */
 
+import { connect as dial } from 'node:net'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { CacheDelegationTable } from '../../chain/client-caches/delegation-table.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { replicaIn } from '../support/protocols.ts'
+import { encodeRequest } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer
@@ -71,6 +73,16 @@ test('a closed client keeps nobody waiting', async () => {
   await brief.get('brief')
   await brief.close()
   await expect.poll(() => giveBack.mock.calls.map(([key]) => key)).toContain('brief')
+})
+
+test('Redis writes of cached keys are applied although their client has hung up', async () => {
+  const keys = Array.from({ length: 20 }, (_, i) => `sent/${i}`)
+  for (const key of keys) await caching.get(key)
+  const socket = dial(solo.listener.port, '127.0.0.1')
+  socket.write(Buffer.concat(keys.map((key) => encodeRequest(['SET', key, '1']))))
+  socket.once('data', () => socket.resetAndDestroy())
+  await expect.poll(async () => (await other.getMany(keys)).includes(null)).toBe(false)
+  await expect.poll(() => solo.listener.sessionCount).toBe(0)
 })
 
 test('limits that are no limits are refused', async () => {

@@ -1,7 +1,12 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
+import assert from 'node:assert/strict'
+import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
+import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
+import { FAST_READ_STORIES } from '../client/core/fast-read-stories.ts'
 import { SLOW_DISK_STORIES } from '../coordinator/raft/slow-disk-stories.ts'
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
+import { SHORT_READ_STORIES } from '../redis/short-read-stories.ts'
 import { ABD_STORIES } from '../replication/abd/abd-stories.ts'
 import { HERMES_STORIES } from '../replication/hermes/hermes-stories.ts'
 import { PRIMARY_BACKUP_STORIES } from '../replication/primary-backup/stories.ts'
@@ -12,6 +17,16 @@ import { HEALTH_STORIES, PROBATION_STORIES } from '../sim/failures/health-storie
 import { NARROW_LINK_STORIES } from '../sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../sim/failures/network-stories.ts'
 import { restoreStories } from '../sim/failures/restore-stories.ts'
+import { replayScenario, scenarioFiles } from '../support/scenario-file.ts'
+import { ScenarioWorld } from '../support/scenario-world.ts'
+
+/** A scenario's title begins with the name of its file. */
+const SCENARIOS = Object.fromEntries(
+  scenarioFiles('test/chain/scenarios/extensions').map((file) => [
+    file.title,
+    async () => assert.ok(replayScenario(file, new ScenarioWorld()) === file.text, 'its output has changed'),
+  ]),
+)
 
 const title = process.argv[2] ?? ''
 const stories = [
@@ -29,6 +44,11 @@ const stories = [
   QUORUM_STORIES,
   ABD_STORIES,
   HERMES_STORIES,
+  FAST_PATH_STORIES,
+  FAST_READ_STORIES,
+  SHORT_READ_STORIES,
+  CACHE_STORIES,
+  SCENARIOS,
 ].flatMap((some) => Object.entries(some))
 const story = stories.find(([one]) => one.startsWith(title))?.[1]
 if (story === undefined) throw new Error(`no story begins with "${title}"`)

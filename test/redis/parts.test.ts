@@ -8,6 +8,7 @@ import { matchesGlob } from '../../redis/keys/glob.ts'
 import { RedisProgram } from '../../redis/programs/program.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
 import { addDecimals, parseInt64OrNull } from '../../redis/resp/numbers.ts'
+import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
 import {
   RespRequestArguments,
   RespRequestReader,
@@ -140,7 +141,7 @@ test('however many connections a user has, his writes leave room for those of ot
         { receivedBytes: 0, takenBytes: 0 },
         () => {},
       )
-      while (pipeline.add(lookUpCommand(args), args)) count++
+      while (pipeline.add(lookUpCommand(args), args, new ReplyWriter(16))) count++
     }
     return count
   }

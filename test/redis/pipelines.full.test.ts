@@ -101,12 +101,14 @@ describe('pipelines', () => {
     const wire = await RedisWire.open(solo.listener.port)
     await wire.ask('MSET', 'a', '1', 'b', '2')
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
+    const fastPath = vi.spyOn(solo.server.local, 'readAtOnce').mockReturnValue(undefined)
     const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'read')
     store.mockImplementationOnce((_chain, _command, done) => done(failure))
     wire.send(Buffer.concat([encodeRequest(['GET', 'a']), encodeRequest(['GET', 'b'])]))
     expect([await wire.reply(), await wire.reply()]).toEqual(['$1\r\n1\r\n', '$1\r\n2\r\n'])
     expect(store).toHaveBeenCalledTimes(3)
     store.mockRestore()
+    fastPath.mockRestore()
     wire.close()
   })
 

@@ -27,6 +27,7 @@ test('nobody is told of a cluster without chains: the listener opens when all sl
     view,
     updateTime: nothing,
     read: nothing,
+    fastPath: { readAtOnce: () => undefined, runAtOnce: () => false },
     write: nothing,
     changes: nothing,
     peers: NO_PEERS,

@@ -52,7 +52,7 @@ async function startServer() {
   expect(gets('ann', 'first', key)).toBe(true)
   const command = { type: 'increment', key, by: 1 } as const
   say('bob', 'writer', { type: 'write', call: ++calls, chain, identity: null, command })
-  expect(heard.at(-1)?.type).toBe('recall')
+  expect(heard.slice(-2).map(({ type }) => type)).toEqual(['recall', 'held'])
   const giveBack = (instead: object = {}, name = 'ann') =>
     say(name, 'first', { type: 'returned', call: 1, chain, key, ...instead })
   return { clock, gets, giveBack, server }
@@ -63,6 +63,13 @@ test('a prompt return has no consequences', async () => {
   clock.ms += 20
   giveBack()
   expect(gets('ann', 'first')).toBe(true)
+})
+
+test('a server that is about to stop grants no more delegations', async () => {
+  const { gets, giveBack, server } = await startServer()
+  giveBack()
+  await server.delegations.end()
+  expect(gets('ann', 'first')).toBe(false)
 })
 
 test('after a late return, the user gets no delegation for ten times as long', async () => {

@@ -1,10 +1,19 @@
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
-import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId, type Key } from '../../protocol/ids.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asServerId,
+  type ChainId,
+  type Key,
+  type ServerId,
+} from '../../protocol/ids.ts'
 import { slotOfKey, splitSlotsEvenly } from '../../protocol/slots.ts'
 import type { TransportLimits } from '../../protocol/transport.ts'
 import { DataServer } from '../../server/data-server.ts'
+import type { DataServerEnvironment } from '../../server/environment.ts'
 import { createMessageSender } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork, type MemoryNetwork } from './memory-network.ts'
 import { runProgram } from './program-host.ts'
@@ -32,8 +41,12 @@ export async function startMemoryServers(options: {
   readonly chains: number
   readonly limits?: Partial<ChainLimits>
   readonly transport?: Partial<TransportLimits>
+  /** Default: a network that delivers by itself. */
+  readonly network?: MemoryNetwork
+  /** Default: real clocks and timers, and no disk. */
+  readonly portsOf?: (id: ServerId, onBug: (error: unknown) => void) => DataServerEnvironment
 }): Promise<MemoryServers> {
-  const network = createMemoryNetwork({ limits: options.transport ?? {} })
+  const network = options.network ?? createMemoryNetwork({ limits: options.transport ?? {} })
   const broken: string[] = []
   const onBug = (error: unknown) => {
     throw error
@@ -53,7 +66,7 @@ export async function startMemoryServers(options: {
         onReport: () => {},
         onStorageFailed: onBug,
       },
-      portsWithoutDisk(onBug),
+      options.portsOf?.(id, onBug) ?? portsWithoutDisk(onBug),
     )
     const transport = network.open(id, {
       onPayload: server.incoming.onPayload,

@@ -96,8 +96,15 @@ export class VolatileStore extends MemoryStore {
   readonly overlayBytes = 0
 }
 
-/** In-memory versions of all ports (external dependencies) of a data server. */
-export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerEnvironment {
+/**
+ * In-memory versions of all ports (external dependencies) of a data server.
+ *
+ * @param sync - stands for a sync of the log. Default: it ends in the next iteration of the event loop.
+ */
+export function portsWithoutDisk(
+  onBug: (error: unknown) => void,
+  sync: (onDurable: () => void) => void = setImmediate,
+): DataServerEnvironment {
   const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   let position = 0
   return {
@@ -123,7 +130,7 @@ export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerEnv
         write: () => {
           if (written === position) return
           written = position
-          setImmediate(() => events.onDurable())
+          sync(() => events.onDurable())
         },
         writeHints: () => {},
         dropBefore: () => {},

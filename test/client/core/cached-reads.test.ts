@@ -160,9 +160,10 @@ describe('a client that caches', () => {
   test('reads a key again after five seconds: the user may have lost the right to read it', () => {
     const driver = caching()
     fetch(driver)
+    fetch(driver, 'other') // only this key is read again to prolong the delegations
     const useFor = (ms: number) => {
       for (const endMs = driver.nowMs + ms; driver.nowMs < endMs; driver.nowMs += 100) {
-        if (!isCached(driver)) return false
+        if (!isCached(driver, 'other') || !isCached(driver)) return false
         for (const refresh of driver.take()) driver.answerRead(refresh, { delegation })
       }
       return true
@@ -174,8 +175,9 @@ describe('a client that caches', () => {
   test('takes nothing back that has ended', () => {
     const driver = caching()
     fetch(driver)
+    fetch(driver, 'other')
     driver.nowMs += 896
-    isCached(driver)
+    isCached(driver, 'other')
     const refresh = driver.takeOne()
     driver.nowMs += 1
     driver.answerRead(refresh, { delegation })
@@ -185,8 +187,9 @@ describe('a client that caches', () => {
   test('prolongs nothing after a recall was lost, and keeps what follows', () => {
     const driver = caching()
     fetch(driver)
+    fetch(driver, 'other')
     driver.nowMs += 500
-    isCached(driver)
+    isCached(driver, 'other')
     driver.answerRead(driver.takeOne(), { delegation: { ms: 1_000, recalls: 1 } })
     driver.nowMs += 396
     expect([isCached(driver), driver.take()]).toEqual([true, []])
@@ -228,6 +231,49 @@ describe('a client that caches', () => {
     expect(isCached(driver)).toBe(true)
     driver.after(200)
     expect(isCached(driver)).toBe(false)
+  })
+
+  test('asks the head, which alone delegates', () => {
+    const driver = caching()
+    for (const key of ['a', 'b', 'c']) driver.get({ key })
+    expect(driver.take().map(({ to }) => to)).toEqual(['n1', 'n1', 'n1'])
+  })
+
+  test.each(['its policy prefers another replica', 'the head is distant'])(
+    'does not wait for the head if %s, and fills its cache meanwhile',
+    (reason) => {
+      const driver = caching({ draw: () => 0.5 })
+      const policy = reason === 'the head is distant' ? 'nearest' : 'tail'
+      for (const [server, ms] of Object.entries({ n1: 80, n2: 2, n3: 1 }))
+        driver.state.health.answered(server, ms)
+      const id = driver.get({ policy })
+      const [fill, read] = driver.take() as [Sent, Sent]
+      expect(fill).toMatchObject({ to: 'n1', message: { delegate: true } })
+      expect(read.message).not.toHaveProperty('delegate')
+      driver.answerRead(read)
+      expect(driver.ending(id)).toBe('values')
+      driver.answerRead(fill, { delegation, at: 7 })
+      expect(isCached(driver)).toBe(true)
+      driver.get({ consistency: { type: 'eventual' } })
+      expect(driver.takeOne().message).toMatchObject({ options: { atLeast: 7 } })
+    },
+  )
+
+  test('spreads its misses again while the cache earns nothing, and comes back when it does', () => {
+    const driver = caching()
+    const asksOf = (keys: readonly string[]) =>
+      keys.filter((key) => {
+        driver.get({ key })
+        const sent = driver.take().find(({ message }) => message.type === 'read')
+        const asks = sent !== undefined && 'delegate' in sent.message
+        if (sent !== undefined) driver.answerRead(sent, asks ? { delegation } : {})
+        return asks
+      }).length
+    const distinct = (from: number) => Array.from({ length: 1700 }, (_, i) => `key${from + i}`)
+    asksOf(distinct(0))
+    expect(asksOf(distinct(2000))).toBe(100)
+    asksOf(new Array(100).fill('hot'))
+    expect(asksOf(['a', 'b', 'c'])).toBe(3)
   })
 
   test('returns everything when it is closed', () => {

@@ -264,6 +264,7 @@ export const serverMessage: Arbitrary<ServerToClientMessage> = one<ServerToClien
   fc.record({ type: kind('map-reply'), call, map }),
   fc.record({ type: kind('status-reply'), call, json: text }),
   fc.record({ type: kind('recall'), call, chain, key }),
+  fc.record({ type: kind('held'), call }),
   fc.record({ type: kind('read-reply'), call, result: delegatedValue }),
 )
 

@@ -1,0 +1,44 @@
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { builtEntry } from '../support/cluster.ts'
+import type { Costs } from './costs.ts'
+
+/**
+ * Node.js flags that turn off code optimization and avoid garbage collection. With them, the allocated bytes
+ * of two runs differ by less than half a percent.
+ */
+const STEADY = [
+  '--expose-gc',
+  '--no-opt',
+  '--no-sparkplug',
+  '--min-semi-space-size=256',
+  '--max-semi-space-size=256',
+]
+
+/** What each load cost when it was last made cheaper. Raise a number only for a feature that is worth it. */
+const MEASURED: Record<string, Costs> = {
+  '64 writes': { bytes: 1_086_000, socketWrites: 8, logWrites: 6, clockReads: 245, wakeUps: 13 },
+  '64 reads': { bytes: 221_000, socketWrites: 3, logWrites: 0, clockReads: 25, wakeUps: 3 },
+  'one read': { bytes: 19_265, socketWrites: 2, logWrites: 0, clockReads: 13, wakeUps: 3 },
+  '16 GETs': { bytes: 11_775, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
+  'one GET': { bytes: 7_640, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
+}
+
+test('reads, GETs and writes cost no more allocations, system calls and wake-ups than they did', () => {
+  const program = join(builtEntry(), '../../test/bench/costs.js')
+  const out = execFileSync(process.execPath, [...STEADY, program], {
+    encoding: 'utf8',
+    env: { PATH: process.env['PATH'] },
+  })
+  const loads = JSON.parse(out) as Record<string, Costs>
+  // The bytes were measured with Node 20.20. Other versions get more slack, because they may lay out objects
+  // differently.
+  const slack = process.version.startsWith('v20.') ? 1.05 : 1.5
+  for (const [name, { bytes: measuredBytes, ...measuredCounts }] of Object.entries(MEASURED)) {
+    const { bytes, ...counts } = loads[name] as Costs
+    expect(counts, name).toEqual(measuredCounts)
+    expect(bytes, name).toBeGreaterThan(0)
+    expect(bytes, name).toBeLessThan(measuredBytes * slack)
+  }
+})

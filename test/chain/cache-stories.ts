@@ -1,0 +1,94 @@
+/**
+ * Short runs of a head beside clients that cache keys and never return them. stories.test.ts runs them, and
+ * the mutants of sim/broken/delegation-rules.ts must fail them.
+ */
+
+import assert from 'node:assert/strict'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
+import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
+import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
+import { asChainId, asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
+import { LoneHead } from '../support/lone-head.ts'
+
+/** Reads a key for a client that wants to cache it. @returns whether it may. */
+function delegates(head: LoneHead, key: string, client = 'dead'): boolean {
+  const command = { type: 'get', keys: [asKey(key)] } as const
+  const holder = { client, call: 1 }
+  head.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS, holder })
+  const reply = head.replies.pop()
+  return reply?.type === 'values' && reply.delegation !== undefined
+}
+
+/** Sends the write with this number in session 1. Its value is that number. */
+function put(head: LoneHead, number: number, order: { answeredBelow: number; after: number[] }): void {
+  const identity = { session: 1, requestNumber: number, ...order } as unknown as ExactlyOnceWriteId
+  const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+  const value = Uint8Array.of(number)
+  const command = { type: 'put', key: asKey('k'), value, expiry, condition: null } as const
+  head.run({ type: 'write', request: asRequestId(number), owner: NON_USER_SESSION_OWNER, identity, command })
+}
+
+function passTime(head: LoneHead, ms: number): void {
+  head.setClock(head.replica.nowMs + ms)
+  head.tick()
+}
+
+export const CACHE_STORIES = {
+  async 'a script that writes another cached key in each run is not starved'() {
+    let runs = 0
+    const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+    const head = new LoneHead({
+      programRunner: () => ({
+        writes: [{ type: 'put', key: asKey(`k${runs++}`), value: Uint8Array.of(1), expiry }],
+        reply: new Uint8Array(0),
+      }),
+    })
+    delegates(head, 'k0')
+    head.write({ type: 'call', keys: [asKey('declared')], payload: new Uint8Array(0) })
+    assert.deepEqual(head.entries, [], 'the write of an undeclared key does not wait')
+    for (let round = 0; round < 16; round++) {
+      passTime(head, 250)
+      delegates(head, `k${runs}`, `reader-${round}`)
+    }
+    assert.equal(head.entries.length, 1, `the script has run ${runs} times without an effect`)
+    assert.ok(delegates(head, 'any'), 'the caches stay off')
+  },
+
+  async 'a held write that its client has given up does not undo the next one'() {
+    const head = new LoneHead()
+    head.write({ type: 'open-session' })
+    head.commit()
+    delegates(head, 'k')
+    put(head, 1, { answeredBelow: 1, after: [] })
+    put(head, 2, { answeredBelow: 1, after: [1] })
+    put(head, 3, { answeredBelow: 3, after: [] })
+    passTime(head, 1000)
+    head.commit()
+    assert.deepEqual(head.replica.store.get(asKey('k'))?.value, Uint8Array.of(3))
+  },
+
+  async 'a move of slots is handed over only when no client caches their keys'() {
+    const [source, target] = [new LoneHead(), new LoneHead({ chain: 'c1' })]
+    const slot = slotOfKey(asKey('moves'))
+    const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[slot, slot]] } as const
+    assert.ok(delegates(source, 'moves'))
+    source.configure({ moving })
+    target.configure({ slots: [], moving })
+    for (let round = 0; round < 10; round++) {
+      source.hear(target)
+      target.hear(source)
+      source.tick()
+    }
+    assert.notEqual(source.replica.slots.caughtUp, null)
+    assert.equal(source.replica.lastReport?.caughtUp, undefined, 'the head asks for the order too early')
+    assert.ok(!delegates(source, 'moves', 'alive'))
+    passTime(source, 900)
+    assert.ok(delegates(source, 'stays'))
+    passTime(source, 100)
+    assert.equal(source.replica.lastReport?.caughtUp, 1)
+    source.configure({ moving: { ...moving, handover: true } })
+    source.commit()
+    assert.equal(source.replica.log.dirtyCount, 0, 'the handover waits for a key that stays')
+  },
+}

@@ -1,0 +1,153 @@
+/**
+ * Puts a replica into each state in which the fast path must not answer, and compares it with the usual path.
+ * stories.test.ts runs them, and the mutants of sim/broken/fast-path-rules.ts must fail them.
+ */
+import assert from 'node:assert/strict'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
+import { createReplica, type ReplicaOptions } from '../../chain/extensions.ts'
+import { readAtOnce, runAtOnce } from '../../chain/fast-path/clean-reads.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { step } from '../../chain/step.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asKey,
+  asMillis,
+  asRequestId,
+  asSeq,
+  asServerId,
+  type Key,
+} from '../../protocol/ids.ts'
+import { ALL_SLOTS, slotOfKey, subtractRanges } from '../../protocol/slots.ts'
+
+const [chain, incarnation, KEY] = [asChainId('c0'), asIncarnation(1), asKey('k')]
+const SLOT_OF_KEY = [[slotOfKey(KEY), slotOfKey(KEY)]] as const
+const EXPIRES_AT_MS = 5000
+
+const member = (name: string, marks = {}) => ({
+  server: asServerId(name),
+  incarnation,
+  serving: true,
+  leaving: false,
+  ...marks,
+})
+
+/** The head of a chain of two. Its store has `KEY`, and its lease lasts for 10 s. */
+class Head {
+  readonly replica
+  #replies: Parameters<ReplicaOutbox['reply']>[1][] = []
+  readonly #out: ReplicaOutbox = {
+    reply: (_request, result) => void this.#replies.push(result),
+    persist() {},
+    send() {},
+    report() {},
+    flushStore() {},
+    note() {},
+  }
+
+  constructor(fields: Partial<ChainConfig> = {}, options: Partial<ReplicaOptions> = {}) {
+    const store = new MemoryStore()
+    const expiresAtWallMs = asMillis(EXPIRES_AT_MS)
+    store.putSnapshotItem({ key: KEY, value: Uint8Array.of(1), version: asSeq(0), expiresAtWallMs })
+    this.replica = createReplica({ chain, self: asServerId('n1'), incarnation, store, ...options })
+    this.run({ type: 'lease', untilMs: asMillis(10_000) })
+    this.configure(fields)
+  }
+
+  run(event: ReplicaEvent): void {
+    step(this.replica, event, this.#out)
+  }
+
+  configure(fields: Partial<ChainConfig>): void {
+    const epoch = asEpoch((this.replica.config?.epoch ?? 0) + 1)
+    const members = [member('n1'), member('n2')]
+    this.run({
+      type: 'config',
+      config: { chain, epoch, members, joining: null, slots: ALL_SLOTS, ...fields },
+    })
+  }
+
+  /**
+   * Checks that both fast paths and the usual path all answer at once with the same value, or that none does.
+   */
+  expect(outcome: 'answers' | 'does not answer', key: Key = KEY): void {
+    this.#replies = []
+    const command = { type: 'get', keys: [key] } as const
+    this.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS })
+    const [reply] = this.#replies
+    const usual = reply?.type === 'values' ? reply.values[0] : undefined
+    assert.equal(usual === undefined ? 'does not answer' : 'answers', outcome, 'on the usual path')
+    assert.deepEqual(readAtOnce(this.replica, key), usual, 'the fast path differs from the usual one')
+    const hasRun = runAtOnce(this.replica, [key], (view) => view.newest(key) !== undefined)
+    assert.equal(hasRun, usual !== undefined, 'a short command differs from the usual path')
+  }
+}
+
+export const FAST_PATH_STORIES = {
+  async 'the fast path needs a lease'() {
+    const head = new Head()
+    head.expect('answers')
+    head.run({ type: 'clock', nowMs: asMillis(10_000), wallMs: asMillis(0) })
+    head.expect('does not answer')
+  },
+
+  async 'the fast path is closed until a new member serves'() {
+    new Head({ members: [member('n2'), member('n1', { serving: false })] }).expect('does not answer')
+  },
+
+  async 'the fast path is closed at a leaving member'() {
+    const head = new Head()
+    head.configure({ members: [member('n1', { leaving: true }), member('n2')] })
+    head.expect('does not answer')
+  },
+
+  async 'the fast path does not read a damaged store that another member can replace'() {
+    const head = new Head()
+    head.run({ type: 'damaged', reason: 'a test' })
+    head.expect('does not answer')
+  },
+
+  async 'the fast path shows no reserved key'() {
+    new Head().expect('does not answer', SLOT_HANDOVER_KEY)
+  },
+
+  async 'the fast path shows no key that has moved to another chain'() {
+    const moved = { number: 1, with: asChainId('c1') }
+    const head = new Head({ slots: subtractRanges(ALL_SLOTS, SLOT_OF_KEY), moved })
+    head.expect('does not answer')
+    head.expect('answers', asKey('stays'))
+  },
+
+  async 'the fast path shows no key that is being handed over'() {
+    const head = new Head()
+    head.configure({
+      moving: { number: 1, from: chain, to: asChainId('c1'), slots: SLOT_OF_KEY, handover: true },
+    })
+    head.run({ type: 'flush' })
+    head.expect('does not answer')
+    head.expect('answers', asKey('stays'))
+  },
+
+  async 'the fast path of plain chain replication is open only at the tail'() {
+    new Head({}, { tailReadsOnly: true }).expect('does not answer')
+    new Head({ members: [member('n2'), member('n1')] }, { tailReadsOnly: true }).expect('answers')
+  },
+
+  async 'the fast path shows no dirty key'() {
+    const head = new Head()
+    const command = { type: 'delete', key: KEY, condition: null } as const
+    head.run({ type: 'write', request: asRequestId(2), owner: '', identity: null, command })
+    head.expect('does not answer')
+    head.expect('answers', asKey('clean'))
+  },
+
+  async 'the fast path shows no key that is past its time'() {
+    const head = new Head()
+    head.run({ type: 'clock', nowMs: asMillis(0), wallMs: asMillis(EXPIRES_AT_MS) })
+    head.expect('does not answer')
+  },
+}

@@ -1,0 +1,107 @@
+/**
+ * Short runs of the client's fast path, and of a write that the head holds. stories.test.ts runs them, and
+ * some mutants of sim/broken/fast-path-rules.ts and delegation-rules.ts must fail them.
+ */
+import assert from 'node:assert/strict'
+import type { ClientStateMachineEvent } from '../../../client/core/events.ts'
+import { type FastReadOutbox, FastReads } from '../../../client/core/fast-reads.ts'
+import { asKey, asMillis, asRequestId, type RequestId } from '../../../protocol/ids.ts'
+import { fakeChain, fakeMap } from '../../support/fake-server.ts'
+import { Driver, type Sent } from './driver.ts'
+
+const MAP = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])
+/** The id under which the outcome of the read appears. */
+const READ = asRequestId(1000)
+
+/** Begins one read on the fast path, and lets all further events of the driver pass through that path. */
+function begin(timeoutMs = 10_000): { readonly driver: Driver; readonly sent: Sent } {
+  const driver = Driver.knowing(MAP)
+  const out: FastReadOutbox<RequestId> = Object.assign(driver, {
+    completeFastRead: (id: RequestId) => driver.complete(id, { type: 'status', json: '' }),
+    registerFastRead: (id: RequestId) => id,
+  })
+  const reads = new FastReads(driver.state, out)
+  driver.step = (event) => reads.step({ ...event, nowMs: asMillis(driver.nowMs) } as ClientStateMachineEvent)
+  assert.ok(reads.begin(asKey('k'), READ, { policy: 'spread', timeoutMs }))
+  reads.onSent(driver.nowMs)
+  return { driver, sent: driver.takeOne() }
+}
+
+/** Answers the one read that was sent since, and checks that it went to another server and ends the read. */
+function endsElsewhere(driver: Driver, first: Sent): void {
+  const [second, ...more] = driver.takeRequests()
+  assert.ok(second !== undefined && more.length === 0 && second.to !== first.to, 'no other replica is asked')
+  driver.answerRead(second)
+  assert.deepEqual([driver.ending(READ), driver.state.outstandingCount], ['values', 0])
+}
+
+export const FAST_READ_STORIES = {
+  async 'a later eventual read is not older than a read on the fast path'() {
+    const { driver, sent } = begin()
+    driver.answerRead(sent, { at: 7 })
+    assert.deepEqual([driver.state.calls.size, driver.state.outstandingCount], [0, 0])
+    driver.get({ consistency: { type: 'eventual' } })
+    const { message } = driver.takeOne()
+    assert.equal(message.type === 'read' && message.options.atLeast, 7)
+  },
+
+  async 'a read on the fast path is hedged if its server is silent'() {
+    const { driver, sent } = begin()
+    driver.after(20)
+    driver.after(20)
+    endsElsewhere(driver, sent)
+  },
+
+  async 'a read on the fast path goes elsewhere after a refusal, a broken link or a new map'() {
+    const refused = begin()
+    refused.driver.fails(refused.sent, 'NOT_SERVING')
+    endsElsewhere(refused.driver, refused.sent)
+
+    const broken = begin()
+    broken.driver.down(broken.sent.to)
+    endsElsewhere(broken.driver, broken.sent)
+
+    const { driver, sent } = begin()
+    const servers = ['n1', 'n2', 'n3'].filter((name) => name !== sent.to)
+    driver.reply('n1', {
+      type: 'map-reply',
+      call: 0,
+      map: fakeMap([fakeChain({ chain: 'c0', servers, epoch: 2 })]),
+    })
+    endsElsewhere(driver, sent)
+  },
+
+  async 'a read on the fast path ends at its deadline, and when the client closes'() {
+    const late = begin(5)
+    late.driver.after(5)
+    assert.match(late.driver.ending(READ), /^TIMEOUT/)
+    const { driver } = begin()
+    driver.step({ type: 'close' })
+    assert.match(driver.ending(READ), /^CLOSED/)
+  },
+
+  async 'a large write that the head holds leaves room for others'() {
+    const driver = Driver.inSession(MAP, 100)
+    driver.writeBytes = 1024 * 1024
+    driver.put('cached')
+    const { to, message } = driver.takeOne()
+    driver.put('other')
+    assert.equal(driver.takeRequests().length, 0)
+    driver.reply(to, { type: 'held', call: message.call })
+    assert.equal(driver.takeRequests().length, 1, 'the other write still waits')
+  },
+
+  async 'a write that the head holds does not use up the numbers of its session'() {
+    const driver = Driver.inSession(MAP, 100, { limits: { sessionWindowMax: 16 }, mayLoseMessages: false })
+    driver.put('cached')
+    driver.takeOne()
+    for (let i = 0; i < 10; i++) {
+      driver.put(`other${i}`)
+      driver.written(200 + i)
+    }
+    driver.after(20)
+    driver.after(20)
+    const { message } = driver.takeOne()
+    assert.equal(message.type === 'write' && message.command.type, 'settle')
+  },
+}
