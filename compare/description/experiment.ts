@@ -118,7 +118,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
     points,
     starts: description.starts ?? (isSimulated ? 2 : 3),
     rounds: description.rounds ?? (isSimulated ? 1 : usualRounds(points.length * (contenders.length + 1))),
-    warmUpMs: (description.warmUp ?? 4) * 1000,
+    warmUpMs: (description.warmUp ?? 10) * 1000,
     seed: description.seed ?? 1,
     costs: isSimulated ? withDefaultHardwareCosts(description.costs) : null,
   }

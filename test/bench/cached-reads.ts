@@ -4,6 +4,7 @@
  *
  *     npm run bench cache -- [rounds]
  */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,6 +13,7 @@ import { medianOrZero } from '../../compare/statistics.ts'
 import { buildOutputPath } from '../../compare/systems/built-files.ts'
 import { startLocalCluster } from '../../launcher/local-cluster.ts'
 import { formatFactor, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
+import { WARM_UP_MS } from './slices.ts'
 
 const HOT_KEYS = 1000
 const COLD_KEYS = 100_000
@@ -52,10 +54,10 @@ async function measure(client: Client, other: Other, outstanding: number): Promi
 
 async function compare(clients: readonly [Client, Client], other: Other, outstanding: number) {
   const rates: [number[], number[]] = [[], []]
-  for (let round = -1; round < rounds; round++) {
+  for (let round = -Math.ceil(WARM_UP_MS / ROUND_MS); round < rounds; round++) {
     for (const [i, client] of clients.entries()) {
       const rate = await measure(client, other, outstanding)
-      if (round >= 0) rates[i]?.push(rate) // the first round warms up
+      if (round >= 0) rates[i]?.push(rate) // the earlier rounds warm up
     }
   }
   return rates.map(medianOrZero) as [number, number]

@@ -6,6 +6,9 @@
 import { readdirSync } from 'node:fs'
 import { readFileOrEmpty } from '../../compare/process-cpu.ts'
 
+/** A chain needs about this much load until its code is compiled. A shorter warm-up measures the compiler. */
+export const WARM_UP_MS = 10_000
+
 /**
  * Measures one slice of each side in every round. Every second round goes backwards, so that no side always
  * follows the same one.

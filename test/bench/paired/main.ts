@@ -6,10 +6,12 @@
  * slices of one round meet the same noise, and their ratio is steady. All clusters are started several
  * times, because one start can be luckier than another.
  */
+
 import { parseArgs } from 'node:util'
 import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
 import { formatMedianAndRange, medianAndRange, medianOrZero } from '../../../compare/statistics.ts'
-import { inSlices, ratiosOf } from '../slices.ts'
+import { inSlices, ratiosOf, WARM_UP_MS } from '../slices.ts'
+import { BASE_COMMIT } from './base.ts'
 import { type Figures, parseCount, parseSide, RunningSide, type Side } from './side.ts'
 import { WORKLOADS, type Workload } from './workloads.ts'
 
@@ -27,7 +29,7 @@ interface Plan {
 const USAGE = `npm run bench paired -- [OPTIONS] SIDE...
 
 A side is FOLDER[,node=PATH][,replicas=3][,chains=1][,durability=sync][,VARIABLE=VALUE]...
-Each side is compared with the first one.
+Each side is compared with the first one. The folder \`base\` stands for a build of commit ${BASE_COMMIT}.
 
   --workloads A,B   of ${Object.keys(WORKLOADS).join(', ')}
   --starts N        how often all clusters are started
@@ -39,12 +41,8 @@ Each side is compared with the first one.
 const DEFAULTS = { workloads: 'writes,reads,mix,one-write,one-read', starts: '6', rounds: '16', ms: '300' }
 /** Servers under a CPU limit need longer slices, or the end of the last operations would weigh too much. */
 const SCALING_DEFAULTS = { workloads: 'limited-reads,limited-mix', starts: '1', rounds: '8', ms: '1000' }
-/** The time of a warm-up before a CPU limit begins, for each replica, and at least that of three. */
-const WARM_UP_MS = 1500
-/**
- * Other loads warm up in turns, too. One after the other, the first side was a fifth slower than its twin.
- */
-const WARM_UP = { rounds: 14, ms: 300 }
+/** Loads warm up in turns. One after the other, the first side was a fifth slower than its twin. */
+const WARM_UP_TURN_MS = 300
 
 function parsePlan(): Plan {
   const { values, positionals } = parseArgs({
@@ -87,11 +85,12 @@ async function measureStart(plan: Plan): Promise<Map<string, Slices>> {
     for (const [name, workload] of plan.workloads) {
       const isLimited = workload.cpuPercent !== undefined
       for (const { side, running } of sides) {
-        const ms = isLimited ? WARM_UP_MS * Math.max(3, side.replicas) : WARM_UP.ms
+        const ms = isLimited ? WARM_UP_MS * Math.max(1, side.replicas / 3) : WARM_UP_TURN_MS
         await running.run({ type: 'prepare', workload, ms })
       }
-      const warmUp = { type: 'measure', workload, ms: WARM_UP.ms } as const
-      if (!isLimited) await inSlices(sides, WARM_UP.rounds, ({ running }) => running.run(warmUp))
+      const warmUp = { type: 'measure', workload, ms: WARM_UP_TURN_MS } as const
+      const turns = Math.ceil(WARM_UP_MS / WARM_UP_TURN_MS)
+      if (!isLimited) await inSlices(sides, turns, ({ running }) => running.run(warmUp))
       const order = { type: 'measure', workload, ms: plan.sliceMs } as const
       measured.set(name, await inSlices(sides, plan.rounds, ({ running }) => running.run(order)))
     }

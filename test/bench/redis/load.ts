@@ -23,7 +23,6 @@ const PIPELINED = 16
 const SLOW_US = 5000
 const PROBES = 3
 const PROBE_REQUESTS = 8
-const WARM_UP_SLICES = 4
 
 /** Sends inline commands. @throws if the server answers one with an error. */
 export async function fill({ port }: Server, commands: readonly string[]): Promise<void> {
@@ -45,13 +44,13 @@ export class Load {
     this.#row = row
   }
 
-  async warmUp(): Promise<void> {
+  async warmUp(ms: number): Promise<void> {
     // The first requests meet code that is not compiled yet, so one slow slice does not decide.
     for (let i = 0; i < PROBES && this.isSlow; i++) {
       this.#count = PROBE_REQUESTS
       this.isSlow = (await this.slice()).cpuUs > SLOW_US
     }
-    for (let i = 0; i < WARM_UP_SLICES && !this.isSlow; i++) await this.slice()
+    for (const endMs = performance.now() + ms; !this.isSlow && performance.now() < endMs; ) await this.slice()
   }
 
   /** @throws if the server answers a request with an error. */

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { medianOrZero } from '../../../compare/statistics.ts'
-import { inSlices, ratiosOf } from '../slices.ts'
+import { inSlices, ratiosOf, WARM_UP_MS } from '../slices.ts'
 import { fill, Load, type Slice } from './load.ts'
 import { ROWS, type Row } from './rows.ts'
 import { type Server, startBuild, startRedis } from './servers.ts'
@@ -47,7 +47,8 @@ const cpuText = (slices: readonly Slice[]): string =>
 async function measure(row: Row, redis: Server, builds: readonly Server[], rounds: number): Promise<void> {
   const loads = builds.map((server) => new Load(server, row))
   const ofRedis = new Load(redis, row)
-  for (const load of [ofRedis, ...loads]) await load.warmUp()
+  await ofRedis.warmUp(WARM_UP_MS / 10) // Redis compiles nothing
+  for (const load of loads) await load.warmUp(WARM_UP_MS)
   const [base = [], ...others] = await inSlices([ofRedis, ...loads, ofRedis], rounds, (load) => load.slice())
   const cells = others.map((slices, i) => {
     const ratio = rounded(medianOrZero(ratiosOf(ratesOf(slices), ratesOf(base))))
