@@ -64,8 +64,8 @@ export const CACHE_STORIES = {
     put(head, 2, { answeredBelow: 1, after: [1] })
     put(head, 3, { answeredBelow: 3, after: [] })
     passTime(head, 1000)
-    head.commit()
-    assert.deepEqual(head.replica.store.get(asKey('k'))?.value, Uint8Array.of(3))
+    const values = head.entries.flatMap(({ writes }) => writes.map(({ value }) => value?.[0]))
+    assert.deepEqual(values, [3], 'a write that was given up has taken effect')
   },
 
   async 'a move of slots is handed over only when no client caches their keys'() {
