@@ -69,7 +69,7 @@ export const sessionOwnerName = ({ member, name, generation = '' }: Principal): 
 export function hasRoleOnPrefix({ grants }: Principal, role: Role, prefix: Key): boolean {
   // Every request passes here, so it allocates nothing.
   for (const grant of grants) {
-    const hasRole = grant.role === role || grant.role === 'admin' || role === 'read'
+    const hasRole = grant.role === role || ROLES.indexOf(grant.role) > ROLES.indexOf(role)
     if (hasRole && (grant.prefix === '' || prefix.startsWith(grant.prefix))) return true
   }
   return false
