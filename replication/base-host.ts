@@ -122,7 +122,8 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
       this.run(event)
     } catch (error) {
       this.stopAtDamagedRow(error)
-      if ('request' in event) this.reply(event.request, this.#failureAfterStop(event.type.endsWith('write')))
+      const isWrite = event.type === 'write' || event.type === 'released-write'
+      if ('request' in event) this.reply(event.request, this.#failureAfterStop(isWrite))
     }
     this.touch()
   }
