@@ -30,7 +30,9 @@ export class HeldWriteTable {
   readonly #byKey = new Map<Key, Set<HeldWrite>>()
   /** The newest attempt of each write that has a session. */
   readonly #byIdentity = new Map<string, HeldWrite>()
-  /** For each session with held writes: their count, and the number below which its client waits for none. */
+  /**
+   * The sessions with held writes. Each has their count, and the number below which its client awaits none.
+   */
   readonly #sessions = new Map<SessionId, { count: number; answeredBelow: number }>()
   /** The writes that have met cached keys in more than one evaluation. */
   readonly #unpredictable = new Set<HeldWrite>()

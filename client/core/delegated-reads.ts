@@ -30,7 +30,7 @@ export function keyOfStrongGet(operation: SubmittedOperation): Key | null {
 
 /** The head counts as distant if its reads take this much longer than those of another replica. */
 const DISTANT_MS = 5
-/** With more unanswered reads that only fetch a delegation, the oldest is forgotten. */
+/** The most unanswered reads that only fetch a delegation. Beyond it, the oldest is forgotten. */
 const CACHE_FILLS_MAX = 1024
 
 /** Whether a miss should now ask for a delegation. If not, the miss is counted. */

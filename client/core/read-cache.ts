@@ -53,7 +53,7 @@ const KEPT_MS_MAX = 5_000
 const ENTRY_BYTES = 256
 
 /**
- * What the cache earns and pays, in units of one read from a server. A hit saves one. A delegation costs
+ * The cache's gains and costs, in units of one read from a server. A hit saves one. A delegation costs
  * about one more, and a recall costs two messages and delays a write. A miss that asks for nothing earns a
  * little, so that a cache without credit still tries one key in sixteen. Those are mostly the keys that are
  * read often.

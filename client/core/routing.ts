@@ -37,7 +37,7 @@ export const countReadCandidates = (route: ChainRoute, policy: ReadPolicy): numb
 export const mustReadFromTail = (route: ChainRoute, policy: ReadPolicy): boolean =>
   policy === 'tail' && !route.isLeaderless
 
-/** What the router needs to know of its client to keep batches whole. */
+/** The load of a client, from which the router decides whether to keep its batches whole. */
 interface ClientLoad {
   readonly nowMs: number
   readonly outstandingCount: number

@@ -16,7 +16,9 @@ const STEADY = [
   '--max-semi-space-size=256',
 ]
 
-/** What each load cost when it was last made cheaper. Raise a number only for a feature that is worth it. */
+/**
+ * The costs of each load when it was last made cheaper. Raise a number only for a feature that is worth it.
+ */
 const MEASURED: Record<string, Costs> = {
   '64 writes': { bytes: 1_086_000, socketWrites: 8, logWrites: 6, clockReads: 245, wakeUps: 13 },
   '64 reads': { bytes: 221_000, socketWrites: 3, logWrites: 0, clockReads: 25, wakeUps: 3 },

@@ -29,7 +29,7 @@ const KEYS = Array.from({ length: 1024 }, (_, i) => `user/${i}`)
 const VALUE = new Uint8Array(100).fill(7)
 const WARM_UP_ROUNDS = 32
 
-/** What one round of a load costs all processes together. */
+/** The costs of one round of a load, at all processes together. */
 export interface Costs {
   /** The bytes that are allocated on the heap. */
   bytes: number
