@@ -5,14 +5,13 @@ import { usePageStore } from '../run/page.ts'
 const ROOT = '../../../../'
 /**
  * The source files of the protocols that captions refer to. They are bundled with the page, so that they are
- * available offline. The code of listeners and connections is left out, to keep the page small.
+ * available offline. The code of clients, listeners and connections is left out, to keep the page small.
  */
 const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
   [
     '../../../../chain/{link-downstream,link-upstream,read-path,write-path,configuration,step}.ts',
     '../../../../chain/recovery/snapshot-outgoing.ts',
     '../../../../coordinator/raft/{election,acceptance,replication,snapshot,read-index,step}.ts',
-    '../../../../client/core/{attempts,map-refresh}.ts',
   ],
   { query: '?raw', import: 'default', eager: true },
 )
