@@ -67,8 +67,10 @@ export class OperationSubmitter {
   get(key: Key, resolve: (value: StoredValue | null) => void, reject: Failed): void {
     const cached = this.#engine.cached(key)
     if (cached !== null) return resolve(toStoredValues(cached)[0] ?? null)
-    if (!this.#engine.beginFastRead(key, new PendingGet(key, resolve, reject), this.#defaults))
-      this.read([key], {}, (result) => resolve(toStoredValues(result)[0] ?? null), reject)
+    const pending = new PendingGet(key, resolve, reject)
+    if (this.#engine.beginFastRead(key, pending, this.#defaults)) return
+    const destination = { type: 'slot', slot: slotOfKey(key) } as const
+    this.#submitRead(destination, { type: 'get', keys: [key] }, {}, (result) => pending.done(result), reject)
   }
 
   /** Reads keys of one chain. Exactly one of `done` and `failed` is called. */
