@@ -240,10 +240,6 @@ export class DataServer implements DataServerComponents {
     return this.replicas.isDiskFull
   }
 
-  get isDelegating(): boolean {
-    return this.delegations.mayExist
-  }
-
   get delegationMs(): number {
     return this.delegations.longestMs
   }

@@ -140,7 +140,7 @@ export class ServerLease {
     if (this.#inheritedUntilMs === null) return this.#inherit()
     if (fence === null) return this.#readFence()
     const nowMs = this.#server.clock.nowMs()
-    const hasReaders = nowMs - this.#readAtMs < READERS_MS || this.#server.isDelegating === true
+    const hasReaders = nowMs - this.#readAtMs < READERS_MS || this.#server.delegations?.mayExist === true
     const isWanted = hasReaders || this.#options.steadyMs !== undefined
     // Mutant: renewal-while-fenced
     const isFenced = fence.isRaised
@@ -245,7 +245,7 @@ export class ServerLease {
 
   get #mayReturn(): boolean {
     // Mutant: return-keeps-delegations
-    if (this.#server.isDelegating === true) return false
+    if (this.#server.delegations?.mayExist === true) return false
     return this.#inheritedUntilMs !== null && this.#server.clock.nowMs() >= this.#inheritedUntilMs
   }
 

@@ -25,10 +25,8 @@ export interface DataServerForMembership {
   readonly isFull?: boolean
   /** Knows the room on the disk. Absent: there is always room. */
   readonly space?: { readonly registered: ServerRegistration['space'] }
-  /**
-   * Whether clients may still answer reads from their caches with this server's permission. Default: false.
-   */
-  readonly isDelegating?: boolean
+  /** The permissions of clients to answer reads from their caches. Absent: the server gives none. */
+  readonly delegations?: { readonly mayExist: boolean; end(): Promise<void> }
   /** Knows whether long work has just delayed the server. Absent: it never does. */
   readonly work?: { readonly hasDelayed: boolean }
   /** The longest time for which a client may answer reads from its cache. */

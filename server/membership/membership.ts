@@ -35,7 +35,6 @@ import type { DataServerForMembership, MembershipOptions } from './membership-po
 import { StatusReportPublisher } from './reports.ts'
 
 const decoder = new TextDecoder()
-const DELEGATIONS_END_PAUSE_MS = 10
 /** How often a server looks whether its registration has changed, or a report must be written again. */
 const REFRESH_MS = 500
 
@@ -548,7 +547,7 @@ export class ClusterMembershipAgent {
     const incarnation = this.#incarnation
     if (incarnation === null) return
     this.#endIncarnation(incarnation)
-    while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
+    await this.#server.delegations?.end()
     incarnation.lease?.returnAtStop()
     await incarnation.client.close()
   }

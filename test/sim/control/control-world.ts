@@ -91,7 +91,7 @@ export class PretendServer implements DataServerForMembership {
   isStuck = false
   readonly #waiting: (() => void)[] = []
   lostSessions = 0
-  isDelegating = false
+  readonly delegations = { mayExist: false, end: async () => {} }
   readonly delegationMs = 1_000
   /** The readers that the server pretends to have. */
   readers: 'none' | 'plain' | 'caching' = 'plain'

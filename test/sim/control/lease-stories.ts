@@ -215,13 +215,13 @@ export const LEASE_STORIES = {
     const story = await Story.begin()
     const { n1, isDropped } = story
     n1.readers = 'caching'
-    n1.isDelegating = true
+    n1.delegations.mayExist = true
     await story.world.seconds(0.5)
     n1.readers = 'plain'
     await story.drain()
     await story.pass(500, () => !isDropped())
     assert.equal(n1.hasLease, false)
-    n1.isDelegating = false
+    n1.delegations.mayExist = false
     assert.ok((await story.msUntil(isDropped)) < BASE_LEASE_MS / 2)
   },
 
