@@ -14,6 +14,11 @@ import { DATA_FILE } from './file-options.ts'
 
 const SMALL_FILE_BYTES = 256 * 1024 * 1024
 const CHUNK_BYTES = 1024 * 1024
+/**
+ * One system call reads this many chunks. Each call waits for the event loop, which a cold join keeps busy.
+ * With one chunk for each call, the join would be faster than the read-ahead, and gain nothing from it.
+ */
+const CHUNKS_AT_ONCE = 64
 /** The files of all stores fit if they need at most this share of the memory that the process may use. */
 const MEMORY_SHARE = 1 / 2
 /** A scan counts as cold if the process has waited for this many pages during so many of its items. */
@@ -69,12 +74,13 @@ export class FileReadAhead {
 
   async #read(): Promise<void> {
     if (!all.has(this)) return
-    const chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+    // Only the page cache needs the bytes, so all chunks share one buffer.
+    const chunks = new Array<Buffer>(CHUNKS_AT_ONCE).fill(Buffer.allocUnsafeSlow(CHUNK_BYTES))
     const file = await open(join(this.#path, DATA_FILE), 'r')
     try {
       while (all.has(this)) {
         const begunMs = performance.now()
-        if ((await file.read(chunk, 0, CHUNK_BYTES, null)).bytesRead === 0) return
+        if ((await file.readv(chunks)).bytesRead === 0) return
         // Leave half of the disk's time to the syncs of the log.
         await sleep(performance.now() - begunMs, undefined, { ref: false })
       }
