@@ -62,9 +62,10 @@ const STAY_MS = 20
 /**
  * A client with fewer requests in flight stays, too, while its reads take less than this time. Slower
  * replicas are distant or saturated. Whole batches then save little, and a few clients could leave other
- * replicas idle.
+ * replicas idle. The limit must not be much lower, because split batches make reads slower on a slow machine,
+ * and a client would then never begin to stay.
  */
-const STAY_LATENCY_MS_MAX = 4
+const STAY_LATENCY_MS_MAX = STAY_MS / 2
 
 /**
  * Decides where a request goes. It holds the newest configuration of every chain, and the servers' addresses.

@@ -51,6 +51,22 @@ describe('read policies', () => {
     expect([batch(), batch(), batch()].sort()).toEqual(['n1', 'n2', 'n3'])
   })
 
+  test.each([
+    [7, 1],
+    [15, 3],
+  ])('spread: four reads at a time that take %i ms go to %i replicas', (latencyMs, replicas) => {
+    const driver = Driver.knowing(map)
+    let sent = driver.takeRequests()
+    for (let i = 0; i < 200; i++) {
+      for (let read = 0; read < 4; read++) driver.get()
+      sent = driver.takeRequests()
+      driver.nowMs += latencyMs
+      for (const request of sent) driver.answerRead(request)
+    }
+    // The first read of a batch is alone in flight, so it may have chosen the replica for the others.
+    expect(new Set(sent.slice(1).map(({ to }) => to)).size).toBe(replicas)
+  })
+
   test('spread: neither members that do not serve yet nor those that are leaving', () => {
     expect(new Set(targets(Driver.knowing(fakeMap([alter('n3', { serving: false })])), 'spread', 6))).toEqual(
       new Set(['n1', 'n2']),
