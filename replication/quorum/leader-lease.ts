@@ -119,11 +119,13 @@ export class NoVotePromise {
 
   /**
    * Whether a message must be ignored for now, because it could lead to a vote. That includes the answer to
-   * our own pre-vote, after which we would vote for ourselves.
+   * our own pre-vote, and the leader's request to take over. After either, we would vote for ourselves.
    */
   // Mutant: votes-under-promise
   forbids({ type }: RaftMessage, nowMs: Millis): boolean {
     const isOfElection = type === 'vote-request' || type === 'pre-vote-request' || type === 'pre-vote-reply'
+    // Mutant: takes-over-under-promise
+    if (type === 'timeout-now') return this.holds(nowMs)
     return isOfElection && this.holds(nowMs)
   }
 }

@@ -52,7 +52,7 @@ export const RAFT_TIMING_PARAMETERS = {
   promiseRoundTrips: 4,
 } as const
 
-/** A snapshot is made only for a follower that has sent something within this time. */
+/** Only a follower that has sent something within this time gets a snapshot, or the leadership. */
 export const FOLLOWER_LIVENESS_WINDOW_MS = 1_000
 
 /** The longest promise not to vote. A member that starts keeps one of this length. */

@@ -15,13 +15,14 @@ import {
   asLogIndex,
   asProposalId,
   asRaftMemberId,
+  type LogIndex,
   type ProposalId,
   type RaftMemberId,
 } from '../../coordinator/raft/ids.ts'
 import type { AppendEntries, RaftMessage, SnapshotChunk } from '../../coordinator/raft/messages.ts'
 import { answerReadIndexUnderLease } from '../../coordinator/raft/read-index.ts'
 import { trimRaftLogToBytes } from '../../coordinator/raft/snapshot.ts'
-import type { RaftNodeState } from '../../coordinator/raft/state.ts'
+import type { LeaderState, RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Failure, WriteResult } from '../../protocol/commands.ts'
 import {
@@ -120,8 +121,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#snapshots = new QuorumSnapshotStore(
       this.store,
       () => this.raft?.log.base.lastIndex ?? 0,
-      (follower) =>
-        this.#nowMs - (this.#heardAt.get(follower) ?? Number.NEGATIVE_INFINITY) < FOLLOWER_LIVENESS_WINDOW_MS,
+      (follower) => this.#isAlive(follower),
     )
     this.#log = new QuorumLog({
       persist: (record) => this.persist(record),
@@ -342,6 +342,23 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (raft.commit < raft.role.noopIndex) return
     for (const command of this.#housekeeping.due(this.store, this.limits, this.#nowMs, this.wallMs))
       this.#propose(command, null)
+    if (this.isIdle && this.server.replicas.size > 1) this.#handOverToFirstMember(raft.role, raft.log.last)
+  }
+
+  /**
+   * Spreads the leaders of several groups over the servers, as the heads of chains are spread. The manager
+   * has put another server first in each group, and a leader hands over to that member (Raft thesis §3.10).
+   * Only an idle leader does so, because writes are refused meanwhile, and readers keep the others from
+   * voting.
+   */
+  #handOverToFirstMember(leader: LeaderState, last: LogIndex): void {
+    const first = asRaftMemberId(this.#group?.members[0]?.server ?? this.#self)
+    if (leader.transfer === null && this.#isAlive(first) && leader.progress.get(first)?.match === last)
+      this.#stepped((host) => host.step({ type: 'transfer-leadership', to: first }))
+  }
+
+  #isAlive(member: RaftMemberId): boolean {
+    return this.#nowMs - (this.#heardAt.get(member) ?? Number.NEGATIVE_INFINITY) < FOLLOWER_LIVENESS_WINDOW_MS
   }
 
   #onMessage(from: RaftMemberId, { message, promiseMs, isIdle }: QuorumMessage): void {

@@ -50,6 +50,10 @@ export const BREAKABLE_RAFT_RULES = {
     rule: 'a follower keeps its promise not to vote, even if the leader seems dead (Raft thesis §6.4.1)',
     mutant: { change: () => false, noticed: { story: 'wrong evidence of the leader’s death' } },
   },
+  'takes-over-under-promise': {
+    rule: 'a follower keeps its promise not to vote, even if its leader asks it to take over',
+    mutant: { change: 'remove', noticed: { story: 'a member that is asked to take over' } },
+  },
   'restart-ends-promise': {
     rule: 'a member that starts keeps the longest promise not to vote',
     mutant: { change: 'remove', noticed: { story: 'a voter that restarts' } },

@@ -1,6 +1,6 @@
 /** Short runs of a Raft group with leases. Each fails without one rule of the lease, and throws then. */
 import assert from 'node:assert/strict'
-import { decodeQuorumMessage } from '../../../replication/quorum/wire.ts'
+import { decodeQuorumMessage, encodeQuorumMessage } from '../../../replication/quorum/wire.ts'
 import { get, type Node, othersOf, put, QuorumWorld } from './quorum-world.ts'
 
 /** Starts a group whose leader has a key. */
@@ -52,6 +52,31 @@ export const QUORUM_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     world.restart(second.name)
     misinform(world, first, leader)
     await succession(world, leader)
+  },
+
+  'a member that is asked to take over waits for the end of its promise': async () => {
+    const { world, leader, first } = await groupWithKey()
+    const term = leader.host.raft?.term
+    assert(term !== undefined)
+    const payload = encodeQuorumMessage({
+      message: { type: 'timeout-now', term },
+      promiseMs: 0,
+      isIdle: false,
+    })
+    const ask = async () => {
+      const { process, server } = world.server(first.name)
+      process.run(() => {
+        server?.tellTime()
+        first.host.receive(leader.name, { type: 'encoded', payload })
+      })
+      await world.pass(50)
+    }
+    await get(world, leader, 'k')
+    await ask()
+    assert.equal(leaderAmong([leader, first]), leader)
+    await world.pass(3_000) // the leader has no readers, and asks for no more promises
+    await ask()
+    assert.equal(leaderAmong([leader, first]), first)
   },
 
   'a follower reads without a round and without a heartbeat, as long as the leader has its lease':
