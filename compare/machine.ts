@@ -3,11 +3,13 @@ import { execFileSync } from 'node:child_process'
 import { closeSync, fdatasyncSync, mkdirSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs'
 import { cpus, release, totalmem, type } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { MachineDescription } from './results.ts'
 import { medianOrZero } from './statistics.ts'
 
 const SYNCS = 101
 const BLOCK_BYTES = 4096
+const BUSY_SAMPLE_MS = 500
 
 /** Describes this machine for the report. It takes about a second if the disk is slow. */
 export function collectMachineDescription(directory: string): MachineDescription {
@@ -22,6 +24,31 @@ export function collectMachineDescription(directory: string): MachineDescription
     fileSystem: fileSystemOf(directory),
     fdatasyncUs: medianSyncUs(directory),
   }
+}
+
+/** The times of all cores together since the machine started. */
+export interface MachineCpuTimes {
+  readonly idleMs: number
+  readonly totalMs: number
+}
+
+export function readMachineCpuTimes(): MachineCpuTimes {
+  const times = cpus().map((cpu) => cpu.times)
+  return {
+    idleMs: times.reduce((sum, { idle }) => sum + idle, 0),
+    totalMs: times.flatMap(Object.values).reduce((sum: number, ms: number) => sum + ms, 0),
+  }
+}
+
+/** Returns the share of all cores that was busy between two readings, or null if the system does not tell. */
+export const busyShareBetween = (from: MachineCpuTimes, to: MachineCpuTimes): number | null =>
+  to.totalMs > from.totalMs ? 1 - (to.idleMs - from.idleMs) / (to.totalMs - from.totalMs) : null
+
+/** Waits for half a second, and returns how many cores other programs have used meanwhile. */
+export async function measureBusyCores(): Promise<number> {
+  const before = readMachineCpuTimes()
+  await sleep(BUSY_SAMPLE_MS)
+  return cpus().length * (busyShareBetween(before, readMachineCpuTimes()) ?? 0)
 }
 
 function medianSyncUs(directory: string): number {

@@ -14,11 +14,12 @@ export function serializeResults({ slices, ...rest }: ExperimentResults): string
   return `{\n${fields.join(',\n')},\n"slices": [\n${lines.join(',\n')}\n]\n}\n`
 }
 
-const { array, boolean, looseObject, nullable, number, string } = v
+const { array, boolean, looseObject, nullable, number, optional, string } = v
 const latencies = nullable(
   looseObject({ count: countSchema, p50Us: number(), p99Us: number(), maxUs: number() }),
 )
 const requests = { errors: countSchema, all: latencies, reads: latencies, writes: latencies }
+const machine = { cpu: string(), cores: countSchema, node: string(), fdatasyncUs: number() }
 
 /** Checks the fields that a report uses. */
 const resultsSchema = looseObject({
@@ -27,9 +28,8 @@ const resultsSchema = looseObject({
   command: string(),
   began: string(),
   commit: string(),
-  machine: nullable(
-    looseObject({ cpu: string(), cores: countSchema, node: string(), fdatasyncUs: number() }),
-  ),
+  machine: nullable(looseObject(machine)),
+  hosts: optional(array(looseObject({ address: string(), ...machine }))),
   servers: nullable(array(string())),
   systems: array(looseObject({ id: string(), version: string(), durability: string() })),
   problems: array(looseObject({ contender: string(), what: string() })),
@@ -42,6 +42,8 @@ const resultsSchema = looseObject({
       round: countSchema,
       perSecond: number(),
       ...requests,
+      isCapped: optional(boolean()),
+      dirtyShare: optional(number()),
       cpuUs: nullable(array(number())),
       clientCpuShare: nullable(number()),
       machineCpuShare: nullable(number()),

@@ -19,6 +19,8 @@ export interface ExperimentResults {
   readonly machine: MachineDescription | null
   /** The addresses of a cluster that was running already, or null if the run started its own. */
   readonly servers: readonly string[] | null
+  /** The machines of the replicas, if those did not run beside the load generator. */
+  readonly hosts?: readonly HostDescription[]
   readonly systems: readonly SystemDescription[]
   readonly slices: readonly TimeSliceResult[]
   /** The reasons why something was not measured. */
@@ -57,6 +59,13 @@ export interface TimeSliceResult {
   readonly all: LatencySummary | null
   readonly reads: LatencySummary | null
   readonly writes: LatencySummary | null
+  /** Set if the slice reached its longest time before it had enough reads and writes. */
+  readonly isCapped?: boolean
+  /**
+   * The share of the strong reads for which a replica had to ask the tail, the primary or the leader. Absent
+   * if the system does not count them, or the slice has faults.
+   */
+  readonly dirtyShare?: number
   /** The CPU time of each replica, `n1` first, divided by the successful requests. Null if it is unknown. */
   readonly cpuUs: readonly number[] | null
   /**
@@ -114,6 +123,10 @@ export interface SystemDescription {
   readonly flags: readonly string[]
   /** Describes the client that the load generator uses for this system. */
   readonly client: string
+}
+
+export interface HostDescription extends MachineDescription {
+  readonly address: string
 }
 
 export interface MachineDescription {

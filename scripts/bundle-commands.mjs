@@ -12,9 +12,10 @@ const ROOT = join(import.meta.dirname, '..')
 const PROGRAMS = {
   'bundle-entry': 'cli/bundle-entry.ts',
   'dev-page': 'cli/dev/page.ts',
+  'host-process': 'compare/hosts/host-process.ts',
   'load-process': 'compare/load/load-process.ts',
   'module-main': 'learn/grade/module-main.ts',
-  preload: 'compare/links/preload.ts',
+  preload: 'compare/preload.ts',
   'relay-process': 'compare/links/relay-process.ts',
   'sign-thread-main': 'launcher/signs/sign-thread-main.ts',
   'store-check-process': 'launcher/store-check-process.ts',

@@ -56,6 +56,7 @@ const CONDITIONS = {
     bandwidth: stringOption('Bandwidth of each replica, such as 100Mbit'),
     site: repeated('A group of hosts, such as east=n1,n2,client1'),
     link: repeated('A delayed or narrow link, such as n5=20ms, n1-n2=5ms,10Mbit or east-west=40ms'),
+    disk: repeated('A replica whose syncs take longer, such as n1=20ms'),
     slow: repeated('A replica that turns slow, such as last=10x@2s'),
     kill: repeated('A replica that is killed, such as n1@2s'),
   }),
@@ -72,7 +73,7 @@ const METHOD = grouped('Measurement:', {
   rounds: numberOption(
     'Slices of each system at each point in one start. Default: 1 to 5, fewer if there are many points',
   ),
-  seconds: numberOption('Length of one slice. Default: 0.4, and longer with delays or faults'),
+  seconds: numberOption('Least length of a slice. Default: 0.4, and longer with delays or faults'),
   'warm-up': numberOption('Seconds for which each system works before it is measured. Default: 10'),
   seed: numberOption('Seed of the workload and of the simulator. Default: 1'),
 })
@@ -103,17 +104,22 @@ export const compareCommand = defineCommand({
       list: flagOption('List the protocols and the experiments that come with Catenary'),
       redraw: flagOption('Make charts and tables again from .results.json files; measure nothing'),
     }),
+    ...grouped('Other machines:', {
+      host: repeated(
+        "A machine for one replica: its address, and how to run a program there, as '10.0.0.1=ssh m1'",
+      ),
+    }),
     ...EXISTING,
   },
   examples: {
     '$0 compare': 'chain or quorum?',
     '$0 compare --protocols craq,raft-lease,abd --reads 90 --keys zipfian --values 1000 --replicas 5 --link n5=20ms --rate 1000..50000':
       'your own experiment',
-    '$0 compare narrow-link --replicas 7 --simulate': 'a published figure, changed and simulated',
+    '$0 compare shards --replicas 7 --simulate': 'a published figure, changed and simulated',
     '$0 compare --url catenary://10.0.0.1 --ycsb B --rate 1k..50k': 'your own cluster',
   },
   epilogue:
-    'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/EXPERIMENTS.md explains all of them.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
+    'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/COMPARISON.md explains all of them.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
   handler: async (args) => {
     const { printExperimentsAndProtocols, regenerateReports, runComparisonExperiments } = await import(
       '../compare/run-compare.ts'
@@ -130,7 +136,7 @@ export const compareCommand = defineCommand({
     // CATENARY_URL and the profile are meant for other commands, and must not direct a load at a cluster.
     const named = optionsOnCommandLine().find((name) => name === 'url' || name === 'servers')
     const isExisting = named !== undefined
-    if (isExisting) refuseOptionsIfGiven(['simulate'], `cannot be combined with --${named}`)
+    if (isExisting) refuseOptionsIfGiven(['simulate', 'host'], `cannot be combined with --${named}`)
     else refuseOptionsIfGiven(Object.keys(EXISTING), 'needs --servers or --url')
 
     const { 'warm-up': warmUp, ...settings } = pick(args, { ...METHOD, ...CONDITIONS })
@@ -148,6 +154,7 @@ export const compareCommand = defineCommand({
       cluster: isExisting
         ? toConnectOptions(resolveClusterTarget({ ...args, timeout: storeConnectionOptions.timeout.default }))
         : null,
+      hosts: args.host ?? [],
       out,
       data: args.data ?? out,
       command: ['catenary', ...process.argv.slice(2)].map(quoted).join(' '),

@@ -2,6 +2,7 @@
  * The terminal side of `catenary compare`: it runs experiments, prints their tables and saves their files.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
 import { COMPARED_PROTOCOLS_AND_STORES } from '../../compare/description/contenders.ts'
 import {
@@ -11,16 +12,24 @@ import {
 } from '../../compare/description/description.ts'
 import { buildExperiment, type Experiment } from '../../compare/description/experiment.ts'
 import { ExperimentError } from '../../compare/description/experiment-error.ts'
-import { collectMachineDescription, readGitCommit } from '../../compare/machine.ts'
+import {
+  inspectHost,
+  parseRemoteHosts,
+  type RemoteHosts,
+  refuseExperimentOnHosts,
+} from '../../compare/hosts/hosts.ts'
+import { collectMachineDescription, measureBusyCores, readGitCommit } from '../../compare/machine.ts'
 import {
   adaptExperimentToExistingCluster,
   type ExistingClusterOptions,
 } from '../../compare/measure/existing-cluster.ts'
 import { measureExperiment } from '../../compare/measure/measure.ts'
+import { warningsOfBusyMachine, warningsOfSharedCores } from '../../compare/measure/warnings.ts'
 import { buildComparisonReport } from '../../compare/report/report.ts'
 import {
   type ComparedSystemProblem,
   type ExperimentResults,
+  type HostDescription,
   RESULTS_FORMAT_VERSION,
   type ResultsRecorder,
   type SystemDescription,
@@ -50,11 +59,15 @@ interface CompareOptions {
   /** The fields of a description that the command line sets. */
   readonly flags: Readonly<Record<string, unknown>>
   readonly cluster: ExistingClusterOptions | null
+  /** The machines of the replicas, as texts such as `10.0.0.1=ssh m1`. If there is none, they run here. */
+  readonly hosts: readonly string[]
   readonly out: string
   readonly data: string
   /** The command line, as the report shows it. */
   readonly command: string
 }
+
+type RunOptions = CompareOptions & { readonly remote: RemoteHosts | null }
 
 /**
  * Checks all experiments, and then runs one after the other.
@@ -64,17 +77,23 @@ interface CompareOptions {
  */
 export async function runComparisonExperiments(options: CompareOptions): Promise<number> {
   const flags = await explained('', () => parseExperimentDescription(options.flags))
+  const hosts = await explained('', () => parseRemoteHosts(options.hosts))
   const planned = new Map<string, Experiment>()
   for (const file of options.files.length > 0 ? options.files : ['']) {
     const name = file === '' ? 'experiment' : experimentOutputFilePrefix(file)
     if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
-    planned.set(name, await explained(file, () => experimentFrom(file, flags, options.cluster)))
+    const experiment = await explained(file, () => experimentFrom(file, flags, options.cluster))
+    if (hosts.length > 0) await explained(file, () => refuseExperimentOnHosts(experiment, hosts))
+    planned.set(name, experiment)
   }
+  const remote = hosts.length === 0 ? null : { list: hosts, folder: resolve(options.data) }
+  const described = await explained('', () => inspectMachines(planned, { ...options, remote }))
   mkdirSync(options.out, { recursive: true })
   const signal = createInterruptAbortSignal()
   let status = 0
   for (const [name, experiment] of planned) {
-    const results = await explained('', () => run(experiment, options, signal))
+    const measured = await explained('', () => run(experiment, { ...options, remote }, signal))
+    const results = remote === null ? measured : { ...measured, hosts: described }
     // The report is made from the saved text, so that --redraw makes the same one.
     const [path, text] = [join(options.out, `${name}.results.json`), serializeResults(results)]
     if (results.slices.length > 0) {
@@ -99,12 +118,38 @@ async function experimentFrom(
   )
 }
 
+/**
+ * Checks the hosts, and warns of machines that are busy or too small, before anything is measured.
+ *
+ * @throws {ExperimentError} a host cannot run this build of Catenary.
+ */
+async function inspectMachines(
+  planned: ReadonlyMap<string, Experiment>,
+  { remote, cluster }: RunOptions,
+): Promise<HostDescription[]> {
+  const measured = [...planned].filter(([, { costs }]) => costs === null)
+  if (measured.length === 0) return []
+  const cores = cpus().length
+  const warnings = warningsOfBusyMachine({ name: 'this machine', cores, busyCores: await measureBusyCores() })
+  if (remote === null && cluster === null)
+    for (const [name, experiment] of measured)
+      warnings.push(...warningsOfSharedCores(experiment, cores).map((warning) => `${name}: ${warning}`))
+  const described: HostDescription[] = []
+  for (const host of remote?.list ?? []) {
+    const { machine, busyCores } = await inspectHost(host, remote?.folder ?? '')
+    warnings.push(...warningsOfBusyMachine({ name: host.address, cores: machine.cores, busyCores }))
+    described.push({ address: host.address, ...machine })
+  }
+  for (const warning of warnings) printToStderr(`Warning: ${warning}`)
+  return described
+}
+
 async function run(
   experiment: Experiment,
-  options: CompareOptions,
+  options: RunOptions,
   signal: AbortSignal,
 ): Promise<ExperimentResults> {
-  const { cluster, command, data } = options
+  const { cluster, remote, command, data } = options
   const began = new Date()
   const systems = new Map<string, SystemDescription>()
   const slices: TimeSliceResult[] = []
@@ -127,7 +172,7 @@ async function run(
       // The path is absolute, because other stores run in working directories of their own.
       directory = mkdtempSync(resolve(data, 'data-'))
       machine = collectMachineDescription(directory)
-      await measureExperiment(experiment, { directory, recorder, signal, cluster })
+      await measureExperiment(experiment, { directory, recorder, signal, cluster, hosts: remote })
     } else await simulateExperiment(experiment, { recorder, signal })
   } catch (error) {
     if (!signal.aborted && slices.length === 0) throw error

@@ -26,6 +26,8 @@ export interface ComparedCatenaryProtocol extends Named {
   /** Where clients send reads. With `any`, the experiment's `route` chooses. */
   readonly readsAt: MembersServingStrongReads
   readonly consistency: 'strong' | 'eventual'
+  /** Whether one replica sends each written value to all others. */
+  readonly leaderSendsAllCopies: boolean
   /**
    * The store as it is deployed, with all defaults, and how clients reach it. Absent for a protocol, which
    * runs without the optimizations that the other protocols lack.
@@ -62,6 +64,7 @@ function protocol(
     replication,
     readsAt: replication.startsWith('raft') ? 'head' : REPLICATION_PROTOCOLS[replication].readers,
     consistency: 'strong',
+    leaderSendsAllCopies: /^(raft|primary-backup)/.test(replication),
     ...changes,
   }
 }

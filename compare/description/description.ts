@@ -1,6 +1,6 @@
 /**
  * The description of an experiment: a JSON file, the flags of `catenary compare`, or both. A flag has the
- * name of its field. docs/EXPERIMENTS.md explains every field.
+ * name of its field. docs/COMPARISON.md explains every field.
  */
 import * as v from 'valibot'
 import {
@@ -50,6 +50,7 @@ const SETTINGS = {
   bandwidth: numbers,
   site: texts,
   link: texts,
+  disk: texts,
 
   slow: texts,
   kill: texts,

@@ -5,7 +5,12 @@
  */
 import { REPLICATION_PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
 import type { OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
-import { RECORD_COUNT_DEFAULT, readWriteWorkload, ycsbWorkload } from '../workload/workloads.ts'
+import {
+  RECORD_COUNT_DEFAULT,
+  readWriteWorkload,
+  workloadReadFraction,
+  ycsbWorkload,
+} from '../workload/workloads.ts'
 import { ZIPFIAN_CONSTANT } from '../workload/zipfian.ts'
 import { COMPARED_PROTOCOLS_AND_STORES, type ComparedProtocolOrStore } from './contenders.ts'
 import { type SimulatedHardwareCosts, withDefaultHardwareCosts } from './costs.ts'
@@ -16,9 +21,14 @@ import {
   overrideExperimentSettings,
 } from './description.ts'
 import { ExperimentError } from './experiment-error.ts'
-import { parseReplicaKillsAndSlowdowns, type ReplicaKillOrSlowdown } from './faults.ts'
+import {
+  hasSlowDisk,
+  parseReplicaKillsAndSlowdowns,
+  parseSlowDisks,
+  type ReplicaKillOrSlowdown,
+} from './faults.ts'
 import type { MetricName } from './metrics.ts'
-import { type NetworkConditions, parseNetworkConditions } from './network.ts'
+import { type NetworkConditions, parseNetworkConditions, valuesPerSecondOfReplica } from './network.ts'
 import {
   parseSweepParameterValues,
   SWEEP_PARAMETER_NAMES,
@@ -75,9 +85,11 @@ export interface MeasurementConditions {
    */
   readonly route: NonNullable<ExperimentCaseSettings['route']>
   readonly network: NetworkConditions
+  /** How much longer each sync of a replica's log takes, `n1` first. */
+  readonly syncDelaysMs: readonly number[]
   /** If there are any, the measurement keeps a timeline. */
   readonly faults: readonly ReplicaKillOrSlowdown[]
-  /** The length of one slice. */
+  /** The length of a slice with faults. Any other slice goes on until it has enough requests. */
   readonly sliceMs: number
 }
 
@@ -206,9 +218,24 @@ function caseOf(
       : parseSweepParameterValues(varies, settings[varies] ?? []).map((x) =>
           pointOf({ ...settings, [varies]: x }, x),
         )
-  const usual: MetricName[] = settings.rate === undefined ? ['throughput'] : ['median', 'p99']
+  const show = settings.show ?? usualMetricsAt(points)
+  if (
+    show.includes('relative-throughput') &&
+    points.some((point) => valuesPerSecondOfReplica(point) === null)
+  )
+    throw new ExperimentError('show: relative-throughput needs a bandwidth that is the same for all replicas')
+  return { name, settings, varies, show, points }
+}
+
+/** Reads and writes are shown apart, because a median of both would hide the rarer kind. */
+function usualMetricsAt(points: readonly MeasurementConditions[]): MetricName[] {
   const hasFaults = points.some(({ faults }) => faults.length > 0)
-  return { name, settings, varies, show: settings.show ?? (hasFaults ? ['p99'] : usual), points }
+  if (!hasFaults && points.every(({ loop }) => loop.type === 'closed')) return ['throughput']
+  const shares = points.map(({ workload }) => workloadReadFraction(workload))
+  const metrics: MetricName[] = []
+  if (shares.some((share) => share > 0)) metrics.push('read-median', 'read-p99')
+  if (shares.some((share) => share < 1)) metrics.push('write-median', 'write-p99')
+  return hasFaults ? metrics.filter((metric) => metric.endsWith('p99')) : metrics
 }
 
 function pointOf(settings: ExperimentCaseSettings, x: number | null): MeasurementConditions {
@@ -231,6 +258,9 @@ function pointOf(settings: ExperimentCaseSettings, x: number | null): Measuremen
     kills: settings.kill ?? [],
     slows: settings.slow ?? [],
   })
+  const syncDelaysMs = parseSlowDisks(settings.disk ?? [], replicas)
+  if (hasSlowDisk({ syncDelaysMs }) && (settings.durability ?? 'durable') !== 'durable')
+    throw new ExperimentError('disk: only durable writes wait for the disk; leave durability out')
   const [perSecond, outstanding] = [number('rate'), number('outstanding') ?? 64]
   if (perSecond === null && outstanding < clients)
     throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
@@ -249,6 +279,7 @@ function pointOf(settings: ExperimentCaseSettings, x: number | null): Measuremen
     clients,
     route: settings.route ?? (hasFarHosts ? 'nearest' : 'spread'),
     network,
+    syncDelaysMs,
     faults,
     sliceMs: sliceMsOf(settings, network, faults),
   }

@@ -9,6 +9,7 @@ export type ReplicaKillOrSlowdown =
   | { readonly type: 'slow'; readonly replica: number; readonly atMs: number; readonly times: number }
 
 const SLOWNESS_MAX = 100
+const SYNC_DELAY_MS_MAX = 500
 
 /**
  * Reads texts such as `n3@2s` (kills), and `n2=10x` or `last=10x@500ms` (slow replicas).
@@ -44,13 +45,37 @@ export function parseReplicaKillsAndSlowdowns(settings: {
   return faults
 }
 
+/**
+ * Reads texts such as `n1=20ms`, which make every sync of a replica's log take that much longer.
+ *
+ * @returns the delay of each replica in milliseconds, `n1` first.
+ * @throws {ExperimentError} a text is malformed, or names a replica twice, or one that does not exist.
+ */
+export function parseSlowDisks(texts: readonly string[], replicas: number): number[] {
+  const delaysMs = new Array<number>(replicas).fill(0)
+  for (const text of texts) {
+    const [, name, time = '0s'] = /^(\w+)=(\d+(?:\.\d+)?m?s)$/.exec(text) ?? []
+    if (name === undefined || msOf(time) < 1 || msOf(time) > SYNC_DELAY_MS_MAX)
+      throw new ExperimentError(`disk: write "${text}" like n1=20ms, with 1 to ${SYNC_DELAY_MS_MAX} ms`)
+    const position = positionOf(name, replicas)
+    if (delaysMs[position] !== 0) throw new ExperimentError(`disk: n${position + 1} is named twice`)
+    delaysMs[position] = msOf(time)
+  }
+  return delaysMs
+}
+
+export const hasSlowDisk = ({ syncDelaysMs }: { readonly syncDelaysMs: readonly number[] }): boolean =>
+  syncDelaysMs.some((ms) => ms > 0)
+
 export const describeReplicaKillOrSlowdown = (fault: ReplicaKillOrSlowdown): string =>
   `n${fault.replica + 1} ${fault.type === 'kill' ? 'is killed' : `turns ${fault.times} times slower`}`
 
 function positionOf(name: string, replicas: number): number {
   const number = name === 'last' ? replicas : Number(/^n(\d+)$/.exec(name)?.[1])
   if (number >= 1 && number <= replicas) return number - 1
-  throw new ExperimentError(`a fault names "${name}", but the replicas are n1 to n${replicas}, and last`)
+  throw new ExperimentError(
+    `a fault or a disk names "${name}", but the replicas are n1 to n${replicas}, and last`,
+  )
 }
 
 const msOf = (time: string) => Number.parseFloat(time) * (time.endsWith('ms') ? 1 : 1000)

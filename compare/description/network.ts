@@ -45,6 +45,24 @@ export const clientNameAtIndex = (index: number): string => `client${index + 1}`
 export const hasNoDelaysOrLimits = ({ links, bandwidths }: NetworkConditions): boolean =>
   links.length === 0 && Object.keys(bandwidths).length === 0
 
+/**
+ * Returns how many values one replica can send in a second. It is null unless all replicas have the same
+ * limit on their bandwidth.
+ */
+export function valuesPerSecondOfReplica(point: {
+  readonly replicas: number
+  readonly network: NetworkConditions
+  readonly workload: { readonly valueBytes: number }
+}): number | null {
+  const all = Array.from(
+    { length: point.replicas },
+    (_, i) => point.network.bandwidths[replicaNameAtIndex(i)],
+  )
+  const [megabits] = all
+  if (megabits === undefined || all.some((other) => other !== megabits)) return null
+  return (megabits * 125_000) / point.workload.valueBytes
+}
+
 export const findLinkConditions = (
   { links }: NetworkConditions,
   ends: Pick<LinkConditions, 'from' | 'to'>,

@@ -1,16 +1,28 @@
+import { workloadReadFraction } from '../workload/workloads.ts'
+import type { ComparedProtocolOrStore } from './contenders.ts'
 import type { MeasurementConditions } from './experiment.ts'
-import { clientNameAtIndex, findLinkConditions, replicaNameAtIndex } from './network.ts'
+import {
+  clientNameAtIndex,
+  findLinkConditions,
+  replicaNameAtIndex,
+  valuesPerSecondOfReplica,
+} from './network.ts'
 
 /**
- * Returns the positions of the replicas that get a client's requests. A client whose site has replicas keeps
- * to those, as one that was given its site does.
+ * Returns the positions of the replicas that get those of a client's requests that any replica can take. A
+ * client whose site has replicas keeps to those, as one that was given its site does.
  */
 export function replicaIndexesServingClient(
-  { route, replicas, network }: MeasurementConditions,
+  contender: ComparedProtocolOrStore,
+  point: MeasurementConditions,
   client: number,
 ) {
-  if (route === 'own') return { positions: [client % replicas], seeksFastest: false }
-  const all = Array.from({ length: replicas }, (_, position) => position)
+  const { route, replicas, network } = point
+  const all = Array.from({ length: replicas }, (_, position) => position).slice(
+    sparesLeader(contender, point) ? 1 : 0,
+  )
+  if (route === 'own')
+    return { positions: all.includes(client % replicas) ? [client % replicas] : all, seeksFastest: false }
   const site = network.sites[clientNameAtIndex(client)]
   const inSite = all.filter(
     (position) => site !== undefined && network.sites[replicaNameAtIndex(position)] === site,
@@ -24,4 +36,18 @@ export function replicaIndexesServingClient(
   // A client that seeks the fastest replica sends one request in 64 to any replica. If some replica is far,
   // those requests would decide the p99.
   return { positions, seeksFastest: positions.length === replicas }
+}
+
+/**
+ * Whether the copies of the writes alone make the leader's link the busiest. An operator would then keep all
+ * reads away from the leader, and so do we.
+ */
+function sparesLeader(contender: ComparedProtocolOrStore, point: MeasurementConditions): boolean {
+  if (contender.kind !== 'catenary' || !contender.leaderSendsAllCopies || contender.readsAt !== 'any')
+    return false
+  const { replicas, chains, network, workload } = point
+  if (chains > 1 || network.links.length > 0 || valuesPerSecondOfReplica(point) === null) return false
+  // The leader sends n - 1 copies of each write, and each follower answers one of n - 1 reads.
+  const readPercent = Math.round(100 * workloadReadFraction(workload))
+  return replicas > 1 && (100 - readPercent) * (replicas - 1) ** 2 >= readPercent
 }

@@ -9,10 +9,9 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import type { ProcessHost } from '../../launcher/local-cluster.ts'
 import { type NetworkConditions, replicaNameAtIndex } from '../description/network.ts'
-import { buildOutputPath } from '../systems/built-files.ts'
+import { buildOutputPath, nodeOptionsWithPreload } from '../systems/built-files.ts'
 import type { RelayControlRequest } from './relay-process.ts'
 
 /** The folders of the sockets that are still open. They are removed even if this process crashes. */
@@ -53,11 +52,10 @@ export class NetworkEmulator {
   }
 
   /** Tells a local cluster how to start a process. One that `open` does not name dials directly. */
-  readonly siteOf = (name: string): ProcessHost => {
-    const preload = `--import=${pathToFileURL(buildOutputPath('bundle/preload.js'))}`
-    const options = `NODE_OPTIONS=${process.env['NODE_OPTIONS'] ?? ''} ${preload}`
-    return { host: '127.0.0.1', launcher: ['env', options, `RELAY_VIA=${this.viaOf(name)}`] }
-  }
+  readonly siteOf = (name: string): ProcessHost => ({
+    host: '127.0.0.1',
+    launcher: ['env', `NODE_OPTIONS=${nodeOptionsWithPreload()}`, `RELAY_VIA=${this.viaOf(name)}`],
+  })
 
   /**
    * Opens the links, at first without delays and limits. Call it before the processes start.

@@ -1,4 +1,5 @@
 import type { MeasurementConditions } from '../description/experiment.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
 import type { LoadSpec } from './load-spec.ts'
 
 const LEAD_IN_MS = 60
@@ -6,6 +7,16 @@ const LEAD_IN_MS = 60
 const QUOTA_LEAD_IN_MS = 100
 /** A client's session takes 8,192 writes. */
 const WINDOW_MAX = 8000
+
+/** A slice without faults needs this many reads and this many writes, if its workload has both. */
+const SLICE_REQUESTS_MIN = 100
+/**
+ * Each slot of a closed loop also completes about this many of each kind. Otherwise the requests that are in
+ * flight at the two ends of the slice would weigh too much.
+ */
+const REQUESTS_OF_SLOT_MIN = 3
+/** A slice ends after this time even if it has too few requests, unless its description asks for more. */
+const SLICE_MS_MAX = 10_000
 
 /** The first requests of a closed loop have all started after this time. */
 const START_MS_MAX = 2000
@@ -18,14 +29,33 @@ export function loadSpecForConditions(point: MeasurementConditions, seed: number
   const travelMs = delays.slice(0, 2 * replicas).reduce((sum, ms) => sum + ms, 0)
   const leadInMs = point.cpuPercent === null ? LEAD_IN_MS : QUOTA_LEAD_IN_MS
   const hasTimeline = point.faults.length > 0
-  const load = { workload, loop, leadInMs, measureMs: point.sliceMs, seed, hasTimeline }
+  const timed = { workload, loop, leadInMs, measureMs: point.sliceMs, seed, hasTimeline }
+  const load = hasTimeline ? timed : { ...timed, enough: enoughAt(point) }
   // A closed loop without a timeline extends its lead-in by itself, until its first requests have ended.
   if (loop.type === 'closed' && hasTimeline) return { ...load, leadInMs: leadInMs + travelMs }
-  if (loop.type === 'closed') return { ...load, startGapMs: startGapMsOf(point, loop.outstanding) }
+  if (loop.type === 'closed') {
+    // If writes are the bottleneck, more and more slots wait for one. Until that has settled, the loop sends
+    // more writes than it completes, and the reads between them would make the throughput too high.
+    const leadInWrites = workloadReadFraction(workload) < 1 ? loop.outstanding : 0
+    return { ...load, leadInWrites, startGapMs: startGapMsOf(point, loop.outstanding) }
+  }
   // The window must hold the requests that are only travelling, or it would limit the rate.
   const travelling = Math.ceil((loop.perSecond * travelMs) / 1000)
   const outstandingMax = Math.min(WINDOW_MAX, loop.outstandingMax + travelling)
   return { ...load, loop: { ...loop, outstandingMax }, leadInMs: leadInMs + travelMs }
+}
+
+function enoughAt({ workload, loop, sliceMs }: MeasurementConditions): NonNullable<LoadSpec['enough']> {
+  const count = Math.max(
+    SLICE_REQUESTS_MIN,
+    loop.type === 'closed' ? REQUESTS_OF_SLOT_MIN * loop.outstanding : 0,
+  )
+  const reads = workloadReadFraction(workload)
+  return {
+    reads: reads > 0 ? count : 0,
+    writes: reads < 1 ? count : 0,
+    msMax: Math.max(SLICE_MS_MAX, sliceMs),
+  }
 }
 
 /**

@@ -36,9 +36,16 @@ export interface LoadSpec {
   readonly loop: OpenOrClosedLoop
   /** How long the load runs at least before anything is counted. */
   readonly leadInMs: number
+  /** The number of writes that a closed loop completes before anything is counted. Default: none. */
+  readonly leadInWrites?: number
   /** The time between the first requests of a closed loop. Default: they all start together. */
   readonly startGapMs?: number
+  /** The length of the measurement. With `enough`, it is the least length. */
   readonly measureMs: number
+  /**
+   * Lets the measurement go on until it has completed this many reads and writes, but at most for `msMax`.
+   */
+  readonly enough?: { readonly reads: number; readonly writes: number; readonly msMax: number }
   readonly seed: number
   /** Whether the figures include a timeline. The measurement then begins exactly after `leadInMs`. */
   readonly hasTimeline: boolean

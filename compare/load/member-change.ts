@@ -18,3 +18,14 @@ export function describeReplicaOrderChange(
   )
   return `the members were ${names.join(', ')}, with the head or leader first`
 }
+
+/**
+ * Describes a server that leads more chains than an even spread gives it. Returns null if there is none.
+ *
+ * @param leaders - the head, leader or primary of each chain.
+ */
+export function describeUnevenLeaders(leaders: readonly string[], servers: number): string | null {
+  const countOf = (server: string) => leaders.filter((leader) => leader === server).length
+  const busiest = leaders.find((server) => countOf(server) > Math.ceil(leaders.length / servers))
+  return busiest === undefined ? null : `one server leads ${countOf(busiest)} of ${leaders.length} groups`
+}

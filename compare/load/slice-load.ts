@@ -80,9 +80,11 @@ export class TimeSliceLoadRunner {
   readonly #tally: RequestStatisticsCollector
   readonly #slots: Slot[] = []
   readonly #lanes: Lane[] = []
-  #phase: 'lead-in' | 'first-answers' | 'measuring' | 'draining' | 'drained' = 'lead-in'
+  /** In the phase `extended`, the least time has passed, and the measurement waits for enough requests. */
+  #phase: 'lead-in' | 'first-answers' | 'measuring' | 'extended' | 'draining' | 'drained' = 'lead-in'
   #inFlight = 0
   #firstInFlight = 0
+  #endedWrites = 0
   #answeredMs = 0
   /** The number of requests that have succeeded, also before and after the measurement. */
   succeeded = 0
@@ -100,7 +102,7 @@ export class TimeSliceLoadRunner {
     this.#clock = clock
     this.#options = options
     this.#stream = options.stream ?? new WorkloadOperationGenerator(load.workload, new Rng(load.seed))
-    this.#tally = new RequestStatisticsCollector({ ...load, isOpen: load.loop.type === 'open' })
+    this.#tally = new RequestStatisticsCollector(load)
   }
 
   start(): void {
@@ -118,7 +120,7 @@ export class TimeSliceLoadRunner {
     this.#clock.after(leadInMs, () => {
       if (this.#phase === 'drained') return
       this.#phase = 'first-answers'
-      if (this.#firstInFlight === 0) this.#beginNow()
+      if (this.#hasSettled) this.#beginNow()
       else this.#clock.after(FIRST_ANSWERS_MS_MAX, () => this.#beginNow())
     })
   }
@@ -240,7 +242,8 @@ export class TimeSliceLoadRunner {
       this.#issueDueIn(lane, nowMs)
     } else if (error === null) this.#goOn(slot, nowMs)
     else this.#clock.after(AFTER_ERROR_MS, () => this.#goOn(slot, this.#clock.now()))
-    if (this.#phase === 'draining') this.#endIfAnswered()
+    if (this.#phase === 'extended') this.#endIfEnough()
+    else if (this.#phase === 'draining') this.#endIfAnswered()
   }
 
   #count(slot: Slot, error: string | null, nowMs: number): void {
@@ -255,9 +258,14 @@ export class TimeSliceLoadRunner {
       this.firstError ??= error
       this.#tally.failed(slot, nowMs)
     }
-    if (!slot.isFirst) return
+    if (slot.isWrite) this.#endedWrites++
+    if (slot.isFirst) this.#firstInFlight--
     slot.isFirst = false
-    if (--this.#firstInFlight === 0) this.#beginNow(nowMs)
+    if (this.#phase === 'first-answers' && this.#hasSettled) this.#beginNow(nowMs)
+  }
+
+  get #hasSettled(): boolean {
+    return this.#firstInFlight === 0 && this.#endedWrites >= (this.#load.leadInWrites ?? 0)
   }
 
   #goOn(slot: Slot, nowMs: number): void {
@@ -275,10 +283,22 @@ export class TimeSliceLoadRunner {
     this.#phase = 'measuring'
     this.#options.onBegin?.()
     this.#clock.after(Math.max(0, this.#tally.endMs - this.#clock.now()), () => this.#end())
+    if (this.#load.enough === undefined) return
+    this.#clock.after(this.#load.measureMs, () => {
+      if (this.#phase !== 'measuring') return
+      this.#phase = 'extended'
+      this.#endIfEnough()
+    })
+  }
+
+  #endIfEnough(): void {
+    if (!this.#tally.hasEnough) return
+    this.#tally.endAt(this.#clock.now())
+    this.#end()
   }
 
   #end(): void {
-    if (this.#phase === 'drained') return
+    if (this.#phase === 'draining' || this.#phase === 'drained') return
     this.#phase = 'draining'
     this.#options.onEnd?.()
     this.#answeredMs = this.#clock.now()

@@ -1,10 +1,11 @@
 import type { TimelineIntervalStatistics, TimeSliceResult } from '../results.ts'
 import { LatencyHistogram } from './latencies.ts'
+import type { LoadSpec } from './load-spec.ts'
 
 /** The figures of a slice that the load generator finds out by itself. */
 export type TimeSliceLoadStatistics = Pick<
   TimeSliceResult,
-  'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'timeline'
+  'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'timeline' | 'isCapped'
 >
 
 /** A request that writes anything counts as a write. */
@@ -38,7 +39,8 @@ class Outcomes {
  * Counts the requests of one slice. A latency or an error belongs to the time at which its request started.
  */
 export class RequestStatisticsCollector {
-  readonly #measureMs: number
+  #measureMs: number
+  readonly #enough: LoadSpec['enough']
   readonly #isOpen: boolean
   readonly #intervalMs: number
   readonly #total = new Outcomes()
@@ -46,11 +48,11 @@ export class RequestStatisticsCollector {
   #beginMs = Number.POSITIVE_INFINITY
   #succeeded = 0
 
-  constructor(options: { measureMs: number; isOpen: boolean; hasTimeline: boolean }) {
-    const { measureMs, isOpen, hasTimeline } = options
+  constructor({ measureMs, enough, loop, hasTimeline }: LoadSpec) {
     const intervals = Math.min(INTERVALS_MAX, Math.max(1, Math.round(measureMs / INTERVAL_MS)))
-    this.#measureMs = measureMs
-    this.#isOpen = isOpen
+    this.#measureMs = enough?.msMax ?? measureMs
+    this.#enough = enough
+    this.#isOpen = loop.type === 'open'
     this.#intervalMs = measureMs / intervals
     this.#timeline = hasTimeline ? Array.from({ length: intervals }, () => new Outcomes()) : null
   }
@@ -58,6 +60,17 @@ export class RequestStatisticsCollector {
   /** Sets the time at which the lead-in ends. Until it is set, nothing is counted. */
   beginAt(atMs: number): void {
     this.#beginMs = atMs
+  }
+
+  /** Ends the measurement before its longest time. No request may have ended later than `atMs`. */
+  endAt(atMs: number): void {
+    this.#measureMs = Math.min(this.#measureMs, atMs - this.#beginMs)
+  }
+
+  /** Whether as many reads and writes were counted as the load asks for. */
+  get hasEnough(): boolean {
+    const { reads = 0, writes = 0 } = this.#enough ?? {}
+    return this.#total.reads.count >= reads && this.#total.writes.count >= writes
   }
 
   get endMs(): number {
@@ -85,6 +98,7 @@ export class RequestStatisticsCollector {
     return {
       perSecond: Math.round((this.#succeeded / this.#measureMs) * 1e5) / 100,
       ...this.#total.summary(),
+      ...(!this.hasEnough && { isCapped: true }),
       timeline: this.#timeline?.map((interval, i) => ({ atMs: atMs(i), ...interval.summary() })) ?? null,
     }
   }

@@ -33,6 +33,7 @@ export class BenchmarkDeployment {
   /** The servers that are `n1`, `n2`, ... now. */
   #members: readonly string[] = []
   #network = PLAIN
+  #syncDelaysMs: readonly number[] = []
   #quota: CpuQuotaGroups | null = null
   #cpuPercent: number | null = null
   readonly #slowed = new Map<number, () => void>()
@@ -56,12 +57,16 @@ export class BenchmarkDeployment {
     const { replicas } = this.system.record
     for (const endMs = performance.now() + WHOLE_MS; ; await sleep(LOOK_EVERY_MS)) {
       this.#signal.throwIfAborted()
-      this.#members = await this.system.members().catch(() => [])
+      let problem: string | null = null
+      this.#members = await this.system.members().catch(({ message }: Error) => {
+        problem = message
+        return []
+      })
       if (this.#members.length >= replicas) break
-      if (performance.now() > endMs)
-        throw new Error(`only ${this.#members.length} of its ${replicas} replicas serve, without any fault`)
+      problem ??= `only ${this.#members.length} of its ${replicas} replicas serve`
+      if (performance.now() > endMs) throw new Error(`${problem}, without any fault`)
     }
-    await this.system.links?.setNetwork(this.#network, this.#members)
+    await this.#applyToPositions()
   }
 
   /** Describes how the members differ from their positions. Returns null if they do not. */
@@ -69,7 +74,7 @@ export class BenchmarkDeployment {
     return describeReplicaOrderChange(this.#members, await this.system.members().catch(() => []))
   }
 
-  /** Applies the links and the CPU quota of a point. With null, it removes them. */
+  /** Applies the links, the slow disks and the CPU quota of a point. With null, it removes them. */
   async setConditions(point: MeasurementConditions | null): Promise<void> {
     const cpuPercent = point?.cpuPercent ?? null
     if (cpuPercent === null) this.#liftQuota()
@@ -79,6 +84,13 @@ export class BenchmarkDeployment {
     }
     this.#cpuPercent = cpuPercent
     this.#network = point?.network ?? PLAIN
+    this.#syncDelaysMs = point?.syncDelaysMs ?? []
+    await this.#applyToPositions()
+  }
+
+  async #applyToPositions(): Promise<void> {
+    for (const { name, pid } of this.system.servers)
+      this.system.setSyncDelay?.({ pid, delayMs: this.#syncDelaysMs[this.#members.indexOf(name)] ?? 0 })
     await this.system.links?.setNetwork(this.#network, this.#members)
   }
 
@@ -86,7 +98,7 @@ export class BenchmarkDeployment {
   clients(contender: ComparedProtocolOrStore, point: MeasurementConditions): LoadTargetSpec[] {
     const members = this.#members
     return Array.from({ length: point.clients }, (_, client) => {
-      const { positions, seeksFastest } = replicaIndexesServingClient(point, client)
+      const { positions, seeksFastest } = replicaIndexesServingClient(contender, point, client)
       return this.system.target({
         name: clientNameAtIndex(client),
         members,
@@ -99,6 +111,7 @@ export class BenchmarkDeployment {
 
   /** Returns the CPU time of each replica so far, `n1` first, or null if it is unknown. */
   cpuUs(): number[] | null {
+    if (this.system.isRemote) return null
     for (const { name, pid } of this.system.servers) {
       const us = readLiveThreadsTotalCpuUs(pid)
       if (us !== null) this.#cpuUs.set(name, us)

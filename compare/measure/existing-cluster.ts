@@ -29,7 +29,7 @@ import { ycsbKeyName } from '../workload/fnv-hash.ts'
 export type ExistingClusterOptions = SerializableConnectOptions
 
 /** The settings that need processes of our own. */
-const OF_OWN_PROCESSES = ['cpu', 'delay', 'bandwidth', 'site', 'link', 'slow', 'kill'] as const
+const OF_OWN_PROCESSES = ['cpu', 'delay', 'bandwidth', 'site', 'link', 'disk', 'slow', 'kill'] as const
 const DELETES_AT_ONCE = 1000
 /**
  * The writes of a load generator that was interrupted get this long to arrive before the keys are deleted.

@@ -1,8 +1,9 @@
-import { cpus } from 'node:os'
 import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { MeasurementConditions } from '../description/experiment.ts'
+import { dirtyShareBetween } from '../load/dirty-share.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
+import { busyShareBetween, type MachineCpuTimes, readMachineCpuTimes } from '../machine.ts'
 import { readLiveThreadsTotalCpuUs } from '../process-cpu.ts'
 import type { TimeSliceResult } from '../results.ts'
 import type { BenchmarkDeployment } from './deployment.ts'
@@ -54,6 +55,8 @@ async function runOnce(
   const timers: NodeJS.Timeout[] = []
   const samples: Sample[] = []
   let failure: unknown = null
+  const statuses = async () => (load.hasTimeline ? [] : ((await deployment.system.replicaStatuses?.()) ?? []))
+  const before = await statuses()
   const cpuBefore = deployment.cpuUs()
   const result = await generator
     .run(deployment.clients(contender, point), load, {
@@ -85,6 +88,7 @@ async function runOnce(
   const cpuUs = deployment.cpuUs()?.map((us, i) => rounded((us - (cpuBefore?.[i] ?? 0)) / succeeded))
   return {
     ...figures,
+    ...dirtyShareBetween(before, await statuses()),
     firstError,
     cpuUs: cpuUs === undefined || cpuBefore === null || succeeded === 0 ? null : cpuUs,
     clientCpuShare: rounded(cpuShare),
@@ -92,26 +96,23 @@ async function runOnce(
   }
 }
 
-interface Sample {
+interface Sample extends MachineCpuTimes {
   readonly atMs: number
-  readonly idleMs: number
-  readonly totalMs: number
   readonly relayUs: number | null
 }
 
 function sample(relay: number | undefined): Sample {
-  const times = cpus().map((cpu) => cpu.times)
   return {
     atMs: performance.now(),
-    idleMs: times.reduce((sum, { idle }) => sum + idle, 0),
-    totalMs: times.flatMap(Object.values).reduce((sum: number, ms: number) => sum + ms, 0),
+    ...readMachineCpuTimes(),
     relayUs: relay === undefined ? null : readLiveThreadsTotalCpuUs(relay),
   }
 }
 
 function sharesOf([from, to]: readonly Sample[]): Pick<TimeSliceResult, 'machineCpuShare' | 'relayCpuShare'> {
-  if (from === undefined || to === undefined || to.totalMs <= from.totalMs) return { machineCpuShare: null }
-  const machineCpuShare = rounded(1 - (to.idleMs - from.idleMs) / (to.totalMs - from.totalMs))
+  if (from === undefined || to === undefined) return { machineCpuShare: null }
+  const busyShare = busyShareBetween(from, to)
+  const machineCpuShare = busyShare === null ? null : rounded(busyShare)
   if (from.relayUs === null || to.relayUs === null) return { machineCpuShare }
   return {
     machineCpuShare,

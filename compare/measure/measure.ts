@@ -6,6 +6,7 @@ import { openCpuQuotaGroups } from '../cpu-quota.ts'
 import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
 import { ExperimentError } from '../description/experiment-error.ts'
+import type { RemoteHosts } from '../hosts/hosts.ts'
 import { startLoadGenerator } from '../load/load-generator.ts'
 import type { ResultsRecorder } from '../results.ts'
 import { createCatenarySystemUnderTest } from '../systems/catenary.ts'
@@ -26,6 +27,8 @@ export interface MeasureExperimentOptions {
    * `adaptExperimentToExistingCluster`.
    */
   readonly cluster: ExistingClusterOptions | null
+  /** The machines of the replicas, which `refuseExperimentOnHosts` has accepted. Default: this machine. */
+  readonly hosts?: RemoteHosts | null
 }
 
 /**
@@ -40,14 +43,14 @@ export async function measureExperiment(
   experiment: Experiment,
   options: MeasureExperimentOptions,
 ): Promise<void> {
-  const { cluster, ...rest } = options
+  const { cluster, hosts = null, ...rest } = options
   const run = { ...rest, experiment, startGenerator: startLoadGenerator }
   if (cluster !== null)
     return withExistingCluster(cluster, run, (system) =>
       measureExperimentOnSystems({ ...run, systemOf: () => system }),
     )
   if (experiment.points.some(({ cpuPercent }) => cpuPercent !== null)) checkCpuQuota()
-  await measureExperimentOnSystems({ ...run, systemOf })
+  await measureExperimentOnSystems({ ...run, systemOf: (contender) => systemOf(contender, hosts) })
 }
 
 /** Runs an experiment with the given systems and load generators. */
@@ -85,10 +88,10 @@ function refusalOf(system: SystemUnderTest, point: MeasurementConditions): strin
     : `it has no ${lacking}, which ${point.workload.name} needs`
 }
 
-function systemOf(contender: ComparedProtocolOrStore): SystemUnderTest {
+function systemOf(contender: ComparedProtocolOrStore, hosts: RemoteHosts | null): SystemUnderTest {
   const system =
     contender.kind === 'catenary'
-      ? createCatenarySystemUnderTest(contender)
+      ? createCatenarySystemUnderTest(contender, hosts)
       : THIRD_PARTY_SYSTEMS_UNDER_TEST[contender.name]
   if (system === undefined) throw new ExperimentError(`protocols: ${contender.name} cannot be started`)
   return system

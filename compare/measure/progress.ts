@@ -33,6 +33,7 @@ export const estimateWarmUpDuration = (ms: number): StepDurationEstimate => ({
 
 export function estimateTimeSliceDuration(point: MeasurementConditions): StepDurationEstimate {
   const { leadInMs, measureMs } = loadSpecForConditions(point, 0)
+  // A slice may go on until it has enough requests. The steps that have been taken correct this guess.
   return { kind: 'slice', guessedMs: 2 * leadInMs + measureMs + 60 }
 }
 

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
+import { hasSlowDisk } from '../description/faults.ts'
 import { clientNameAtIndex, hasNoDelaysOrLimits } from '../description/network.ts'
 import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
@@ -141,7 +142,14 @@ class StageRun {
     const { durability, replicas, chains } = point
     try {
       mkdirSync(directory)
-      const options = { directory, durability, replicas, chains, signal }
+      const options = {
+        directory,
+        durability,
+        replicas,
+        chains,
+        signal,
+        hasSlowDisk: points.some(hasSlowDisk),
+      }
       const system = await systemOf(contender).start({
         ...options,
         ...(isRelayed && { relayedClients: clients }),

@@ -16,12 +16,32 @@ import type { ExperimentResults, TimeSliceResult } from '../results.ts'
 import { type MedianAndRange, medianAndRange, medianOrZero } from '../statistics.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
-/** The control holds if its median throughput is within this share of the first contender's. */
-export const CONTROL_RUN_THROUGHPUT_TOLERANCE = 0.1
+/** The control holds at a point if its figure is, in the median, within this share of the first copy's. */
+export const CONTROL_TOLERANCE = 0.1
 /** A smaller difference never names a winner, even if the control shows none. */
 const NOISE_MIN = 1.03
 /** A system is overloaded if it answers less than this share of the offered requests. */
 const KEEPS_UP = 0.93
+
+/** The figures in which a winner may pay for its lead. */
+const PRICES = ['throughput', 'read-median', 'read-p99', 'write-median', 'write-p99'] as const
+
+/** The requests on which the figures of one contender at one point rest, in all starts together. */
+export interface SampleSize {
+  readonly reads: number
+  readonly writes: number
+  readonly starts: number
+  /** Whether some slice ended at its longest time, with too few requests. */
+  readonly isCapped: boolean
+}
+
+/** The figure in which a winner is furthest behind some rival. */
+export interface PriceOfWinner {
+  readonly metric: MetricName
+  readonly rival: ComparedProtocolOrStore
+  /** How many times better the rival is. */
+  readonly factor: number
+}
 
 /** Says who is best at one point. */
 export interface BestSystemsAtDataPoint {
@@ -63,12 +83,31 @@ export class ResultsAnalysis {
     contender: ComparedProtocolOrStore,
     metric: MetricName,
   ): MedianAndRange | null {
-    return medianAndRange(samplesOf(this.slicesOf(point, contender), METRIC_DEFINITIONS[metric].of))
+    const { of } = METRIC_DEFINITIONS[metric]
+    return medianAndRange(samplesOf(this.slicesOf(point, contender), (slice) => of(slice, point)))
+  }
+
+  sampleSize(point: MeasurementConditions, contender: ComparedProtocolOrStore | 'control'): SampleSize {
+    const slices = this.slicesOf(point, contender)
+    const total = (kind: 'reads' | 'writes') =>
+      slices.reduce((sum, slice) => sum + (slice[kind]?.count ?? 0), 0)
+    return {
+      reads: total('reads'),
+      writes: total('writes'),
+      starts: new Set(slices.map(({ start }) => start)).size,
+      isCapped: slices.some(({ isCapped }) => isCapped === true),
+    }
   }
 
   /** Returns the figure of the control, divided by that of the first contender. */
   control(point: MeasurementConditions, metric: MetricName): MedianAndRange | null {
     return medianAndRange(this.#controlRatios(point, metric))
+  }
+
+  /** Whether the control agrees with the first contender. Null if this figure has no control. */
+  controlHolds(point: MeasurementConditions, metric: MetricName): boolean | null {
+    const ratio = this.control(point, metric)
+    return ratio === null ? null : Math.abs(ratio.median - 1) <= CONTROL_TOLERANCE
   }
 
   /**
@@ -86,17 +125,17 @@ export class ResultsAnalysis {
   }
 
   /**
-   * A contender beats another if it is better in every start, and in the median by more than the noise.
+   * Finds the best contenders at a point.
    *
-   * @returns null if there is nobody to compare, or the noise is unknown.
+   * @returns null if there is nobody to compare, the noise is unknown, or the control fails at this point.
    */
   verdict(
     one: ExperimentCase,
     point: MeasurementConditions,
     metric: MetricName,
   ): BestSystemsAtDataPoint | null {
-    const noise = this.noise(one, point, metric)
-    const sign = METRIC_DEFINITIONS[metric].isHigherBetter ? -1 : 1
+    if (this.noise(one, point, metric) === null || !this.controlHolds(point, metric)) return null
+    const sign = signOf(metric)
     const isBehind = (contender: ComparedProtocolOrStore) =>
       isLatency(metric) && this.isOverloaded(point, contender)
     const [best, ...others] = this.contenders
@@ -106,18 +145,53 @@ export class ResultsAnalysis {
       })
       .sort((a, b) => Number(isBehind(a.contender)) - Number(isBehind(b.contender)) || a.rank - b.rank)
       .map(({ contender }) => contender)
-    if (noise === null || best === undefined || others.length === 0) return null
+    if (best === undefined || others.length === 0) return null
     const leads = others.map((other) => {
       if (isBehind(other)) return isBehind(best) ? null : Number.POSITIVE_INFINITY
-      const ratios = ratiosOf(this.slicesOf(point, other), this.slicesOf(point, best), metric)
-      const lead = medianAndRange(ratios.map((ratio) => ratio ** sign))
-      return lead !== null && lead.min > 1 && lead.median > noise ? lead.median : null
+      return this.#lead(one, point, { metric, better: best, worse: other })
     })
     const clear = leads.filter((lead) => lead !== null)
     return {
       leaders: [best, ...others.filter((_, i) => leads[i] === null)],
       lead: clear.length === 0 ? null : Math.min(...clear),
     }
+  }
+
+  /**
+   * Returns the other figure in which some rival beats a winner by the largest factor, or null if no rival
+   * beats it in any. The control need not hold there, because a price that is left out would flatter the
+   * winner. The factor must still exceed the control's deviation.
+   */
+  price(
+    one: ExperimentCase,
+    point: MeasurementConditions,
+    winner: ComparedProtocolOrStore,
+  ): PriceOfWinner | null {
+    const rivals = this.contenders.filter((rival) => rival !== winner && !this.isOverloaded(point, rival))
+    const prices = PRICES.flatMap((metric) =>
+      rivals.flatMap((rival) => {
+        const factor = this.#lead(one, point, { metric, better: rival, worse: winner })
+        return factor === null ? [] : [{ metric, rival, factor }]
+      }),
+    )
+    return prices.sort((a, b) => b.factor - a.factor)[0] ?? null
+  }
+
+  /**
+   * A contender beats another if it is better in every start, and in the median by more than the noise.
+   *
+   * @returns how many times better it is, or null if it does not beat the other.
+   */
+  #lead(
+    one: ExperimentCase,
+    point: MeasurementConditions,
+    pair: { metric: MetricName; better: ComparedProtocolOrStore; worse: ComparedProtocolOrStore },
+  ): number | null {
+    const { metric, better, worse } = pair
+    const ratios = this.#ratios(point, metric, [worse, better])
+    const lead = medianAndRange(ratios.map((ratio) => ratio ** signOf(metric)))
+    const noise = this.noise(one, point, metric) ?? Number.POSITIVE_INFINITY
+    return lead !== null && lead.min > 1 && lead.median > noise ? lead.median : null
   }
 
   /** Whether a contender falls behind a fixed rate. Its latencies then grow with the length of a slice. */
@@ -127,39 +201,31 @@ export class ResultsAnalysis {
     return loop.type === 'open' && faults.length === 0 && answered < KEEPS_UP * loop.perSecond
   }
 
-  /**
-   * Compares the throughput of the control with that of the first contender.
-   *
-   * @returns the median of the ratios at each point, and their range; null if the control was not measured.
-   */
-  get controlThroughput(): MedianAndRange | null {
-    return medianAndRange(
-      this.experiment.points.flatMap((point) => this.control(point, 'throughput')?.median ?? []),
-    )
-  }
-
   #controlRatios(point: MeasurementConditions, metric: MetricName): number[] {
     const [first] = this.experiment.contenders
-    if (first === undefined) return []
-    return ratiosOf(this.slicesOf(point, 'control'), this.slicesOf(point, first), metric)
+    if (first === undefined || METRIC_DEFINITIONS[metric].better === 'neither') return []
+    return this.#ratios(point, metric, ['control', first])
+  }
+
+  /** Divides each slice of one side by the other side's slice of the same round. */
+  #ratios(
+    point: MeasurementConditions,
+    metric: MetricName,
+    [dividend, divisor]: readonly [ComparedProtocolOrStore | 'control', ComparedProtocolOrStore],
+  ): number[] {
+    const of = (slice?: TimeSliceResult) =>
+      (slice && METRIC_DEFINITIONS[metric].of(slice, point)) ?? Number.NaN
+    const others = this.slicesOf(point, divisor)
+    return samplesOf(this.slicesOf(point, dividend), (slice) => {
+      const ratio =
+        of(slice) / of(others.find(({ start, round }) => start === slice.start && round === slice.round))
+      return Number.isNaN(ratio) ? null : ratio
+    })
   }
 }
 
-const isLatency = (metric: MetricName) => metric !== 'throughput' && metric !== 'cpu'
-
-/** Divides each slice by the slice of the same round in `others`. */
-function ratiosOf(
-  slices: readonly TimeSliceResult[],
-  others: readonly TimeSliceResult[],
-  metric: MetricName,
-): number[] {
-  const { of } = METRIC_DEFINITIONS[metric]
-  return samplesOf(slices, (slice) => {
-    const other = others.find(({ start, round }) => start === slice.start && round === slice.round)
-    const ratio = (of(slice) ?? Number.NaN) / ((other && of(other)) ?? Number.NaN)
-    return Number.isNaN(ratio) ? null : ratio
-  })
-}
+const isLatency = (metric: MetricName) => metric.endsWith('median') || metric.endsWith('p99')
+const signOf = (metric: MetricName) => (METRIC_DEFINITIONS[metric].better === 'higher' ? -1 : 1)
 
 /**
  * Returns the median of each start, because the slices of one start share its luck. If there is only one

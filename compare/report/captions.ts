@@ -4,15 +4,16 @@ import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import { describeSimulatedHardwareCosts } from '../description/costs.ts'
 import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
 import { describeReplicaKillOrSlowdown } from '../description/faults.ts'
-import { hasNoDelaysOrLimits } from '../description/network.ts'
+import { hasNoDelaysOrLimits, replicaNameAtIndex } from '../description/network.ts'
 import {
   parseSweepParameterValues,
   SWEEP_PARAMETERS,
   type SweepParameterName,
 } from '../description/parameters.ts'
-import { type MedianAndRange, medianAndRange } from '../statistics.ts'
+import type { MachineDescription } from '../results.ts'
+import { medianAndRange } from '../statistics.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
-import { CONTROL_RUN_THROUGHPUT_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
+import { CONTROL_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
 
 /** Returns the name of a contender. It warns of reads that are not linearizable, which are cheaper. */
 export const comparedSystemLabel = ({ title, isLinearizable }: ComparedProtocolOrStore): string =>
@@ -22,6 +23,25 @@ function routeText({ route, clients, replicas }: MeasurementConditions): string 
   if (route !== 'own') return route === 'nearest' ? 'clients ask the nearest replicas' : ''
   if (clients === 1 && replicas > 1) return 'the client asks n1'
   return clients === replicas ? 'one client for each replica' : 'each client asks one replica'
+}
+
+/**
+ * Returns the title and the labels of a case's horizontal axis. If a fixed rate of writes is spread evenly
+ * over more and more keys, the labels also give the rate of each key, because that decides how often it is
+ * dirty.
+ */
+export function axisOf({ varies, points: [point] }: ExperimentCase): {
+  title: string
+  text(x: number): string
+} {
+  const { title, text } = SWEEP_PARAMETERS[varies ?? 'replicas']
+  if (varies !== 'records' || point?.loop.type !== 'open' || point.workload.keys.type !== 'uniform')
+    return { title, text }
+  const writes = point.loop.perSecond * (1 - workloadReadFraction(point.workload))
+  return {
+    title: 'keys (writes of each key)',
+    text: (keys) => `${text(keys)} (${Number((writes / keys).toPrecision(2))}/s)`,
+  }
 }
 
 /** Lists the conditions that all points of a case share. */
@@ -51,6 +71,9 @@ export function describeSharedConditions({ settings, varies, points }: Experimen
     given('bandwidth'),
     ...(settings.site ?? []).map((text) => `site ${text}`),
     ...(settings.link ?? []).map((text) => `link ${text}`),
+    ...point.syncDelaysMs.map((ms, i) =>
+      ms === 0 ? '' : `each sync of ${replicaNameAtIndex(i)} takes ${ms} ms longer`,
+    ),
     given('cpu'),
     { durable: 'synced writes', relaxed: 'periodic syncs', memory: 'no syncs' }[point.durability],
     ...point.faults.map((fault) => `${describeReplicaKillOrSlowdown(fault)} at ${fault.atMs / 1000} s`),
@@ -59,14 +82,14 @@ export function describeSharedConditions({ settings, varies, points }: Experimen
 
 /** Says whether the numbers were measured or simulated, and on what. */
 export function describeResultsProvenance({ results, experiment }: ResultsAnalysis): string {
-  const { machine, servers, began, commit } = results
+  const { machine, servers, hosts, began, commit } = results
   const starts = new Set(results.slices.map(({ start }) => start)).size
   if (experiment.costs !== null)
     return `SIMULATED with the real protocol code and ${describeSimulatedHardwareCosts(experiment.costs)}. Median and range of ${starts} ${starts === 1 ? 'seed' : 'seeds'}.`
-  const where =
-    servers === null
-      ? `on real processes that share one machine with their clients (${machine?.cores} × ${machine?.cpu}, Node.js ${machine?.node}, a sync takes ${formatLatencyUs(machine?.fdatasyncUs ?? 0)})`
-      : `against the cluster at ${servers.join(', ')}`
+  let where = `on real processes that share one machine with their clients (${machineText(machine)})`
+  if (servers !== null) where = `against the cluster at ${servers.join(', ')}`
+  else if (hosts !== undefined)
+    where = `with each replica on a host of its own: ${hosts.map((host) => `${host.address} (${machineText(host)})`).join(', ')}`
   const links = experiment.points.every(({ network }) => hasNoDelaysOrLimits(network))
     ? ''
     : ' A relay shapes the links.'
@@ -74,31 +97,37 @@ export function describeResultsProvenance({ results, experiment }: ResultsAnalys
   return `MEASURED ${where}, ${began.slice(0, 10)}, commit ${commit}.${links} Median and range of ${samples}.`
 }
 
-/** Says how well the first contender agreed with its second copy. */
-export function describeControlRunAgreement(analysis: ResultsAnalysis): string {
-  const ratio = analysis.controlThroughput
-  if (ratio === null) return 'The control was not measured, so no winner is named.'
-  const holds = Math.abs(ratio.median - 1) <= CONTROL_RUN_THROUGHPUT_TOLERANCE
-  const tolerance = `${100 * CONTROL_RUN_THROUGHPUT_TOLERANCE} %`
-  const verdict = holds
-    ? `The control holds (within ${tolerance})`
-    : `THE CONTROL DOES NOT HOLD (not within ${tolerance})`
-  return `${verdict}: a second ${analysis.experiment.contenders[0]?.title} had ${formatRatio(ratio.median)} of the first one’s throughput${rangeText(ratio)}${latencyControlOf(analysis)}.`
-}
+const machineText = (machine: MachineDescription | null) =>
+  `${machine?.cores} × ${machine?.cpu}, Node.js ${machine?.node}, a sync takes ${formatLatencyUs(machine?.fdatasyncUs ?? 0)}`
 
-/** Compares the control's latencies, because at a fixed rate all systems that keep up have one throughput. */
-function latencyControlOf(analysis: ResultsAnalysis): string {
-  const ratios = analysis.experiment.cases.flatMap(({ show, points }) =>
-    show
-      .filter((metric) => metric !== 'throughput')
-      .flatMap((metric) => points.flatMap((point) => analysis.control(point, metric)?.median ?? [])),
+/** Says on how many requests the figures rest. */
+export function describeSampleSizes(analysis: ResultsAnalysis): string {
+  const sizes = analysis.experiment.points.flatMap((point) =>
+    analysis.contenders.map((contender) => analysis.sampleSize(point, contender)),
   )
-  const spread = medianAndRange(ratios)
-  if (spread === null) return ''
-  return `, and ${formatRatio(spread.median)} of its times${rangeText(spread)}`
+  const kinds = (['reads', 'writes'] as const).flatMap((kind) => {
+    const counts = medianAndRange(sizes.map((size) => size[kind]).filter((count) => count > 0))
+    if (counts === null) return []
+    const ends = [...new Set([counts.min, counts.max])].map(formatCount)
+    return [`${ends.join(' to ')} ${kind}`]
+  })
+  const capped = sizes.filter(({ isCapped }) => isCapped).length
+  const warning = capped === 0 ? '' : ` ${capped} of ${sizes.length} have slices that ended with too few.`
+  return `Each figure rests on ${kinds.join(' and ') || 'no request'}.${warning}`
 }
 
-const rangeText = ({ min, max }: MedianAndRange) =>
-  min === max ? '' : ` (single points: ${formatRatio(min)} to ${formatRatio(max)})`
+/** Says for how many of the shown figures the first contender agreed with its second copy. */
+export function describeControlRunAgreement(analysis: ResultsAnalysis): string {
+  const judged = analysis.experiment.cases.flatMap(({ show, points }) =>
+    points.flatMap((point) => show.flatMap((metric) => analysis.controlHolds(point, metric) ?? [])),
+  )
+  if (judged.length === 0) return 'The control was not measured, so no winner is named.'
+  const control = `a second ${analysis.experiment.contenders[0]?.title}`
+  const failed = judged.filter((holds) => !holds).length
+  return failed === 0
+    ? `The control holds at every point: ${control} was within ${100 * CONTROL_TOLERANCE} % of the first.`
+    : `THE CONTROL FAILS for ${failed} of ${judged.length} figures, which name no winner: ${control} was not within ${100 * CONTROL_TOLERANCE} % of the first.`
+}
 
 export const formatRatio = (ratio: number): string => ratio.toFixed(2)
+export const formatCount = (count: number): string => count.toLocaleString('en')

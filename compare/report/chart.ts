@@ -7,6 +7,7 @@ import {
   comparedSystemLabel,
   describeControlRunAgreement,
   describeResultsProvenance,
+  describeSampleSizes,
   describeSharedConditions,
 } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
@@ -78,9 +79,12 @@ function chartOf(analysis: ResultsAnalysis, contenders: readonly ComparedProtoco
       ),
     })
   }
-  const caption = [describeResultsProvenance(analysis), describeControlRunAgreement(analysis), ...keys].join(
-    ' ',
-  )
+  const caption = [
+    describeResultsProvenance(analysis),
+    describeSampleSizes(analysis),
+    describeControlRunAgreement(analysis),
+    ...keys,
+  ].join(' ')
   sheet.write(caption)
   if (description.note !== undefined) sheet.write(description.note)
   return svgDocument(
@@ -131,13 +135,13 @@ class Sheet implements Block {
 /** Returns the title of a panel, and the conditions that only its case has. */
 function headingOf({ one, metric }: ChartPanel, shared: readonly string[], width: number): Block {
   const sheet = new Sheet()
-  const { title, isHigherBetter } = METRIC_DEFINITIONS[metric]
+  const { title, better } = METRIC_DEFINITIONS[metric]
   const own = describeSharedConditions(one).filter(
     (condition) => !shared.includes(condition) && condition.toLowerCase() !== one.name.toLowerCase(),
   )
   sheet.height = 8
   sheet.write(one.name, BOLD, width - 30)
-  sheet.write(`${title}, ${isHigherBetter ? 'higher' : 'lower'} is better`, { fill: TEXT_COLOUR }, width)
+  sheet.write(better === 'neither' ? title : `${title}, ${better} is better`, { fill: TEXT_COLOUR }, width)
   sheet.write(own.join(', '), {}, width - 10)
   return sheet
 }

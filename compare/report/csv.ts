@@ -1,34 +1,42 @@
 import { METRIC_NAMES } from '../description/metrics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 import { predictMetricByFormula } from './formulas.ts'
+import { METRIC_DEFINITIONS } from './metrics.ts'
 
-const HEAD = 'origin,case,parameter,x,protocol,figure,unit,median,min,max,formula,noise,is_best,is_overloaded'
+const HEAD =
+  'origin,case,parameter,x,protocol,figure,unit,median,min,max,reads,writes,starts,is_capped,formula,control,noise,is_best,is_overloaded'
 
 /**
  * Returns one line for each point, contender and figure, also for the figures that the experiment does not
- * show. `noise` is the factor below which a difference names no winner. `is_best` is true for all contenders
- * that the best one does not beat.
+ * show. `control` is the control's figure divided by the first contender's. `noise` is the factor below which
+ * a difference names no winner. `is_best` is true for all contenders that the best one does not beat, and is
+ * empty where no winner is named.
  */
 export function formatResultsCsv(analysis: ResultsAnalysis): string {
   const origin = analysis.experiment.costs === null ? 'measured' : 'simulated'
   const rows = analysis.experiment.cases.flatMap((one) =>
     one.points.flatMap((point) =>
       METRIC_NAMES.flatMap((metric) => {
+        const control = analysis.control(point, metric)?.median ?? null
         const noise = analysis.noise(one, point, metric)
         const verdict = analysis.verdict(one, point, metric)
         return analysis.contenders.flatMap((contender) => {
           const figure = analysis.figure(point, contender, metric)
           if (figure === null) return []
+          const { reads, writes, starts, isCapped } = analysis.sampleSize(point, contender)
           const cells = [
-            ...[origin, one.name, one.varies, point.x, contender.name],
-            ...[metric, metric === 'throughput' ? 'per second' : 'microseconds'],
             ...[
-              figure.median,
-              figure.min,
-              figure.max,
-              predictMetricByFormula({ analysis, one, point, contender }, metric),
+              origin,
+              one.name,
+              one.varies,
+              point.x,
+              contender.name,
+              metric,
+              METRIC_DEFINITIONS[metric].unit,
             ],
-            ...[noise, verdict?.leaders.includes(contender) ?? null, analysis.isOverloaded(point, contender)],
+            ...[figure.median, figure.min, figure.max, reads, writes, starts, isCapped],
+            ...[predictMetricByFormula(contender, point, metric), control, noise],
+            ...[verdict?.leaders.includes(contender) ?? null, analysis.isOverloaded(point, contender)],
           ]
           return [cells.map(cellOf).join(',')]
         })

@@ -6,11 +6,10 @@ import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
 import { describeReplicaKillOrSlowdown } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
-import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import { type MedianAndRange, medianAndRange } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
-import { comparedSystemLabel } from './captions.ts'
-import { predictionNeedsMeasuredConstants, predictMetricByFormula } from './formulas.ts'
+import { axisOf, comparedSystemLabel } from './captions.ts'
+import { predictMetricByFormula } from './formulas.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 import { type AxisScale, parameterAxisScale, valueAxisScale } from './scale.ts'
 import {
@@ -51,7 +50,8 @@ const CONTROL = { fill: DIM_TEXT_COLOUR, 'fill-opacity': 0.22 }
 const KEYS = {
   control: 'Grey: the spread of the control, inside which no winner is named.',
   formula: '×: what the formula predicts.',
-  fitted: '×: the formula, with its constants taken from this run.',
+  noWinner: 'A red ! marks a point at which the control fails.',
+  logarithmic: 'A vertical axis without 0 is logarithmic.',
   failed: 'Hollow mark: some requests failed.',
   published: '×: the number in the paper.',
   overloaded: 'Hollow mark: the system did not keep up with the rate.',
@@ -98,14 +98,9 @@ function expectationsOf(
     return published.flatMap(([x = 0, y = 0]) => (one.points.some((point) => point.x === x) ? [[x, y]] : []))
   }
   return one.points.flatMap((point): SvgPoint[] => {
-    const predicted = predictMetricByFormula({ analysis, one, point, contender }, metric)
+    const predicted = predictMetricByFormula(contender, point, metric)
     return predicted === null ? [] : [[point.x ?? 0, predicted]]
   })
-}
-
-function expectationKeyOf({ analysis, one }: ChartPanel): string {
-  if (analysis.experiment.description.published !== undefined) return KEYS.published
-  return predictionNeedsMeasuredConstants(one) ? KEYS.fitted : KEYS.formula
 }
 
 function sweep(
@@ -113,7 +108,7 @@ function sweep(
   { width, alike }: { width: number; alike: readonly ChartPanel[] },
 ): RenderedChartPanel {
   const { analysis, one, metric, lines } = panel
-  const parameter = SWEEP_PARAMETERS[one.varies ?? 'replicas']
+  const parameter = axisOf(one)
   const values = alike.flatMap((other) =>
     lines.flatMap(({ contender }) => [
       ...samplesOf(other, contender).flatMap(({ figure }) => [figure.min, figure.max]),
@@ -125,18 +120,17 @@ function sweep(
     one.points.map((point) => point.x ?? 0),
     [PLOT.left + 28, width - PLOT.marginRight - 28],
   )
-  const keys = new Set<string>()
+  const keys = new Set<string>(y.isLogarithmic ? [KEYS.logarithmic] : [])
+  const at = (value: number, height: number): SvgPoint => [x.at(value), y.at(height)]
   const drawn = lines.flatMap(({ contender, look }, i) => {
-    // Each line is moved a little to the side, so that equal figures do not hide each other.
-    const at = (value: number, height: number): SvgPoint => [
-      x.at(value) + 5 * (i - (lines.length - 1) / 2),
-      y.at(height),
-    ]
+    // Later marks are smaller, so that equal figures do not hide each other.
+    const scale = 1 + 0.16 * (lines.length / 2 - i)
     const samples = samplesOf(panel, contender)
     const expected = expectationsOf(panel, contender).map((position) =>
       svgCross(at(...position), look.colour),
     )
-    if (expected.length > 0) keys.add(expectationKeyOf(panel))
+    if (expected.length > 0)
+      keys.add(analysis.experiment.description.published ? KEYS.published : KEYS.formula)
     const marks = samples.flatMap(({ point, x: value, figure }) => {
       const noise =
         contender === analysis.experiment.contenders[0] ? analysis.noise(one, point, metric) : null
@@ -148,15 +142,22 @@ function sweep(
       return [
         noise === null ? '' : svgRect([middle - 7, top], [middle + 7, y.at(figure.median / noise)], CONTROL),
         svgLine([at(value, figure.min), at(value, figure.max)], look.colour),
-        svgMarker(at(value, figure.median), look, isOverloaded),
+        svgMarker(at(value, figure.median), look, { isHollow: isOverloaded, scale }),
       ]
     })
     const path = samples.map(({ x: value, figure }) => at(value, figure.median))
     return [path.length > 1 ? svgLine(path, look.colour, { 'stroke-width': 2 }) : '', ...marks, ...expected]
   })
+  const warnings = one.points
+    .filter((point) => analysis.controlHolds(point, metric) === false)
+    .map((point) => controlWarning([x.at(point.x ?? 0) + 10, PLOT.bottom - 4]))
+  if (warnings.length > 0) keys.add(KEYS.noWinner)
   const frame = axes({ x, y, width, metric, title: parameter.title, xText: parameter.text })
-  return { parts: [...frame, ...drawn], height: HEIGHT, keys: [...keys] }
+  return { parts: [...frame, ...drawn, ...warnings], height: HEIGHT, keys: [...keys] }
 }
+
+const controlWarning = (position: SvgPoint) =>
+  svgText(position, '!', { fill: WARNING_COLOUR, 'font-weight': 'bold', 'font-size': 16 })
 
 // Lines over time
 
@@ -197,7 +198,7 @@ function timeline(
       svgLine(edge('median'), look.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
       ...edge('median').flatMap((position, k) => {
         const hasErrors = samples[k]?.hasErrors === true
-        return hasErrors || k % lines.length === i ? [svgMarker(position, look, hasErrors)] : []
+        return hasErrors || k % lines.length === i ? [svgMarker(position, look, { isHollow: hasErrors })] : []
       }),
     ]
   })
@@ -220,7 +221,8 @@ function timeline(
   const title = 'time at which a request was due'
   const frame = axes({ x, y, width, metric, title, xText: (seconds) => `${seconds} s` })
   const hasErrors = lines.some(({ contender }) => timelineOf(panel, contender).some((one) => one.hasErrors))
-  return { parts: [...frame, ...faults, ...drawn], height: HEIGHT, keys: hasErrors ? [KEYS.failed] : [] }
+  const keys = [...(y.isLogarithmic ? [KEYS.logarithmic] : []), ...(hasErrors ? [KEYS.failed] : [])]
+  return { parts: [...frame, ...faults, ...drawn], height: HEIGHT, keys }
 }
 
 function axes(options: {
@@ -273,7 +275,7 @@ function bars(
 ): RenderedChartPanel {
   const rows = lines.flatMap(({ contender, look }) => {
     const figure = analysis.figure(point, contender, metric)
-    const predicted = predictMetricByFormula({ analysis, one, point, contender }, metric)
+    const predicted = predictMetricByFormula(contender, point, metric)
     return figure === null ? [] : [{ contender, look, figure, predicted }]
   })
   const left =
@@ -316,5 +318,9 @@ function bars(
   })
   const hasFormula = rows.some(({ predicted }) => predicted !== null)
   const keys = [...(noise === null ? [] : [KEYS.control]), ...(hasFormula ? [KEYS.formula] : [])]
+  if (analysis.controlHolds(point, metric) === false) {
+    parts.push(controlWarning([width - 14, 17]))
+    keys.push(KEYS.noWinner)
+  }
   return { parts, height: rows.length * BAR + 14, keys }
 }

@@ -1,7 +1,7 @@
 /** Makes everything that `catenary compare` shows and saves, from the results of one experiment. */
 import type { ExperimentResults } from '../results.ts'
 import { ResultsAnalysis } from './analysis.ts'
-import { describeControlRunAgreement, describeResultsProvenance } from './captions.ts'
+import { describeControlRunAgreement, describeResultsProvenance, describeSampleSizes } from './captions.ts'
 import { renderSvgCharts } from './chart.ts'
 import { formatResultsCsv } from './csv.ts'
 import { formatMarkdownTable } from './markdown-table.ts'
@@ -26,6 +26,7 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
   const tables = [...(hasPeers ? [buildSystemGuaranteesTable(analysis)] : []), ...buildResultTables(analysis)]
   const remarks = [
     describeResultsProvenance(analysis),
+    describeSampleSizes(analysis),
     describeControlRunAgreement(analysis),
     ...(note === undefined ? [] : [note]),
     ...results.problems.map(({ contender, what }) => `Not measured: ${contender}: ${what}`),

@@ -3,6 +3,7 @@
 export interface AxisScale {
   at(value: number): number
   readonly ticks: readonly number[]
+  readonly isLogarithmic?: boolean
 }
 
 /** The pixels of the lowest and the highest value. */
@@ -39,6 +40,7 @@ function logarithmic([low, high]: readonly [number, number], span: Span): AxisSc
   return {
     at: (value) => between(span, Math.log(Math.max(value, low) / low) / Math.log(high / low)),
     ticks: ticks ?? ticksOf([1]),
+    isLogarithmic: true,
   }
 }
 

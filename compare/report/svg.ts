@@ -84,9 +84,9 @@ export const SERIES_STYLES: readonly SeriesStyle[] = [
 export function svgMarker(
   [x, y]: SvgPoint,
   { colour, corners, turn }: SeriesStyle,
-  isHollow = false,
+  { isHollow = false, scale = 1 } = {},
 ): string {
-  const radius = 3.2 + 5 / corners
+  const radius = scale * (3.2 + 5 / corners)
   const positions = Array.from({ length: corners }, (_, i): SvgPoint => {
     const angle = 2 * Math.PI * (turn + i / corners)
     return [x + radius * Math.sin(angle), y - radius * Math.cos(angle)]

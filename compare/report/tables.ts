@@ -3,11 +3,16 @@ import { formatFactor, formatLatencyUs, formatRatePerSecond } from '../../runtim
 import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
-import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import type { TimeSliceResult } from '../results.ts'
 import { formatMedianAndRange, medianOrZero } from '../statistics.ts'
-import type { ResultsAnalysis } from './analysis.ts'
-import { comparedSystemLabel, describeSharedConditions, formatRatio } from './captions.ts'
+import type { ResultsAnalysis, SampleSize } from './analysis.ts'
+import {
+  axisOf,
+  comparedSystemLabel,
+  describeSharedConditions,
+  formatCount,
+  formatRatio,
+} from './captions.ts'
 import { predictMetricByFormula, writesWaitForFaultyReplica } from './formulas.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
@@ -34,13 +39,15 @@ const isMeasured = (analysis: ResultsAnalysis) => (point: MeasurementConditions)
 function caseTable(analysis: ResultsAnalysis, one: ExperimentCase): ReportTable {
   const { name, varies, show } = one
   const head = [
-    varies === null ? '' : SWEEP_PARAMETERS[varies].title,
+    varies === null ? '' : axisOf(one).title,
     'protocol',
     ...show.flatMap((metric) => [`${METRIC_DEFINITIONS[metric].title} (range)`, 'formula']),
+    'reads',
+    'writes',
     'remarks',
   ]
   const rows = one.points.filter(isMeasured(analysis)).flatMap((point) => {
-    const x = varies === null || point.x === null ? '' : SWEEP_PARAMETERS[varies].text(point.x)
+    const x = point.x === null ? '' : axisOf(one).text(point.x)
     return pointRows(analysis, one, point).map((row, i) => [i === 0 ? x : '', ...row])
   })
   const isFilled = (_: string, column: number) => rows.some((row) => (row[column] ?? '') !== '')
@@ -51,32 +58,59 @@ function caseTable(analysis: ResultsAnalysis, one: ExperimentCase): ReportTable 
   }
 }
 
-/** Returns a row for each contender, one for the control, and one for the winner. */
+/** Returns a row for each contender, one for the control, one for the winner, and one for each price. */
 function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementConditions): string[][] {
   const figures = analysis.contenders.map((contender) => [
     comparedSystemLabel(contender),
     ...one.show.flatMap((metric) => {
       const { text } = METRIC_DEFINITIONS[metric]
       const figure = analysis.figure(point, contender, metric)
-      const predicted = predictMetricByFormula({ analysis, one, point, contender }, metric)
+      const predicted = predictMetricByFormula(contender, point, metric)
       return [
         figure === null ? 'not measured' : formatMedianAndRange(figure, text),
         predicted === null ? '' : text(predicted),
       ]
     }),
+    ...countsOf(analysis.sampleSize(point, contender)),
     remarksOn(analysis, point, contender).join('; '),
   ])
-  const row = (title: string, cellOf: (metric: MetricName) => string) => [
+  const row = (title: string, cellOf: (metric: MetricName) => string, rest = ['', '', '']) => [
     title,
-    ...one.show.flatMap((metric) => [cellOf(metric), '']),
-    '',
+    ...one.show.flatMap((metric) => [hasWinner(metric) ? cellOf(metric) : '', '']),
+    ...rest,
   ]
-  const control = row('control ÷ first', (metric) => {
+  const controlText = (metric: MetricName) => {
     const ratio = analysis.control(point, metric)
-    return ratio === null ? 'not measured' : formatMedianAndRange(ratio, formatRatio)
-  })
+    if (ratio === null) return 'not measured'
+    return `${formatMedianAndRange(ratio, formatRatio)}${analysis.controlHolds(point, metric) ? '' : ' FAILS'}`
+  }
+  const control = row('control ÷ first', controlText, [
+    ...countsOf(analysis.sampleSize(point, 'control')),
+    '',
+  ])
+  if (analysis.contenders.length === 1) return [...figures, control]
   const winner = row('→ winner', (metric) => verdictText(analysis, one, point, metric))
-  return [...figures, control, ...(analysis.contenders.length > 1 ? [winner] : [])]
+  const prices = pricesOf(analysis, one, point).map((price) => row('→ price', () => '', ['', '', price]))
+  return [...figures, control, winner, ...prices]
+}
+
+const hasWinner = (metric: MetricName) => METRIC_DEFINITIONS[metric].better !== 'neither'
+
+const countsOf = ({ reads, writes }: SampleSize) =>
+  [reads, writes].map((count) => (count === 0 ? '' : formatCount(count)))
+
+/** Says what each contender pays that wins in some shown figure. */
+function pricesOf(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementConditions): string[] {
+  const winners = one.show.flatMap((metric) => {
+    const verdict = analysis.verdict(one, point, metric)
+    return verdict === null || verdict.lead === null ? [] : verdict.leaders
+  })
+  return [...new Set(winners)].map((winner) => {
+    const price = analysis.price(one, point, winner)
+    if (price === null) return `${winner.title}: no rival is better in throughput or latency`
+    const { rival, factor, metric } = price
+    return `${winner.title}: ${comparedSystemLabel(rival)} is ${formatFactor(factor)} better in ${METRIC_DEFINITIONS[metric].title}`
+  })
 }
 
 function verdictText(
@@ -85,6 +119,7 @@ function verdictText(
   point: MeasurementConditions,
   metric: MetricName,
 ): string {
+  if (analysis.controlHolds(point, metric) === false) return 'none: the control fails'
   const verdict = analysis.verdict(one, point, metric)
   if (verdict === null) return 'too few samples'
   const { leaders, lead } = verdict
@@ -106,11 +141,12 @@ function remarksOn(
     medianOrZero(slices.map((slice) => of(slice) ?? 0))
   const errors = slices.reduce((sum, slice) => sum + slice.errors, 0)
   const changed = slices.filter(({ events }) => events.length > 0).length
-  const starts = new Set(slices.map(({ start }) => start)).size
+  const { starts, isCapped } = analysis.sampleSize(point, contender)
   const [fault] = point.faults
   const waits = fault === undefined ? null : writesWaitForFaultyReplica(contender, fault)
   return [
     starts < analysis.experiment.starts ? `only ${starts} of ${analysis.experiment.starts} starts` : '',
+    isCapped ? 'capped: a slice ended with too few requests' : '',
     analysis.isOverloaded(point, contender)
       ? `overloaded at ${formatRatePerSecond(typical((s) => s.perSecond))}`
       : '',
@@ -129,14 +165,17 @@ function remarksOn(
 function winnersTable(analysis: ResultsAnalysis, cases: readonly ExperimentCase[]): ReportTable {
   const rows = cases.flatMap((one) =>
     one.points.flatMap((point) =>
-      one.show.map((metric) => [
-        one.name,
-        METRIC_DEFINITIONS[metric].title,
-        verdictText(analysis, one, point, metric),
-      ]),
+      one.show
+        .filter(hasWinner)
+        .map((metric, i) => [
+          one.name,
+          METRIC_DEFINITIONS[metric].title,
+          verdictText(analysis, one, point, metric),
+          i === 0 ? pricesOf(analysis, one, point).join('; ') : '',
+        ]),
     ),
   )
-  return { title: 'Who wins where', head: ['case', 'figure', 'winner'], rows }
+  return { title: 'Who wins where', head: ['case', 'figure', 'winner', 'price'], rows }
 }
 
 /** Lists what each contender guarantees, and how it was run. */

@@ -4,6 +4,7 @@ import { Rng } from '../../sim/kernel/rng.ts'
 import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
 import { DEFAULT_SIMULATED_HARDWARE_COSTS, describeSimulatedHardwareCosts } from '../description/costs.ts'
 import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
+import { replicaIndexesServingClient } from '../description/route.ts'
 import type { ResultsRecorder, SystemDescription } from '../results.ts'
 import { SimulatedBenchmarkRun } from './simulated-run.ts'
 
@@ -57,7 +58,7 @@ class Simulation {
     this.#slices = starts * (contenders.length + 1) * rounds
     for (const contender of contenders) this.#options.recorder.system(this.#recordOf(contender))
     for (let start = 0; start < starts; start++)
-      for (const group of groupsOf(this.#points))
+      for (const group of groupsOf(this.#points, contenders))
         for (const [i, contender] of [...contenders, ...contenders.slice(0, 1)].entries())
           await this.#measure({ contender, isControl: i === contenders.length, start }, group)
   }
@@ -155,11 +156,23 @@ function withFewerRecords(point: MeasurementConditions): MeasurementConditions {
 }
 
 /** Groups the points that differ only in their load, so that they can use the same cluster. */
-function groupsOf(points: readonly MeasurementConditions[]): MeasurementConditions[][] {
+function groupsOf(
+  points: readonly MeasurementConditions[],
+  contenders: readonly ComparedCatenaryProtocol[],
+): MeasurementConditions[][] {
   const groups = new Map<string, MeasurementConditions[]>()
   for (const point of points) {
     const { recordCount, valueBytes } = point.workload
-    const key = JSON.stringify({ ...point, x: 0, loop: 0, sliceMs: 0, workload: [recordCount, valueBytes] })
+    // The clients are started with the cluster, and their routes may depend on the load.
+    const routes = contenders.map((contender) => replicaIndexesServingClient(contender, point, 0))
+    const key = JSON.stringify({
+      ...point,
+      routes,
+      x: 0,
+      loop: 0,
+      sliceMs: 0,
+      workload: [recordCount, valueBytes],
+    })
     groups.set(key, [...(groups.get(key) ?? []), point])
   }
   return [...groups.values()]

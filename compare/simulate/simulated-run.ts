@@ -1,8 +1,10 @@
 /** Sends the load of an experiment to a testbed, and takes its slices. */
 import { asRequestId } from '../../protocol/ids.ts'
+import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import type { MeasurementConditions } from '../description/experiment.ts'
 import { type CatenaryLoadClient, createCatenaryOperationSender } from '../load/catenary-operations.ts'
+import { dirtyShareBetween } from '../load/dirty-share.ts'
 import { loadSpecForConditions } from '../load/load-of-point.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
 import { describeReplicaOrderChange } from '../load/member-change.ts'
@@ -11,7 +13,7 @@ import type { LoadTarget, SingleRequestLoadOperation } from '../load/target.ts'
 import type { TimeSliceResult } from '../results.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
-import { closedLoopMeasurementMs, minimumMeasurementMs, openLoopMeasurementMs } from './slice-length.ts'
+import { leastSimulatedSliceMs } from './slice-length.ts'
 import { SimulatedTestbed, type TestbedClient, type TestbedOptions } from './testbed.ts'
 
 export type SimulatedTimeSliceResult = Omit<
@@ -74,15 +76,9 @@ export class SimulatedBenchmarkRun {
       ...loadSpecForConditions(point, this.#rng.below(2 ** 31)),
       leadInMs: LEAD_IN_MS + latencyMs,
     }
-    if (isWhole || load.hasTimeline) return this.#take(load)
-    if (load.loop.type === 'open')
-      return this.#take({ ...load, measureMs: openLoopMeasurementMs(point, load.loop) })
-    // The rate of a closed loop is not known in advance, so a short slice finds it out.
-    const measureMs = minimumMeasurementMs(point)
-    const first = await this.#take({ ...load, measureMs })
-    const neededMs = closedLoopMeasurementMs(point, { ...load.loop, perSecond: first.perSecond })
-    if (neededMs < 1.5 * measureMs || !this.isReusable) return first
-    return this.#take({ ...load, measureMs: neededMs })
+    return this.#take(
+      isWhole || load.hasTimeline ? load : { ...load, measureMs: leastSimulatedSliceMs(point) },
+    )
   }
 
   async #loadRecords(): Promise<void> {
@@ -137,6 +133,7 @@ export class SimulatedBenchmarkRun {
   async #take(load: LoadSpec): Promise<SimulatedTimeSliceResult> {
     const testbed = this.#testbed
     for (const replica of testbed.replicas) replica.cpuUs = 0
+    const before = this.#statuses()
     let beganMs = testbed.nowMs + load.leadInMs
     const slice = new TimeSliceLoadRunner(load, this.#targets(), this.#clock, {
       stream: this.#streamOf(load),
@@ -168,7 +165,15 @@ export class SimulatedBenchmarkRun {
     // The lead-in and the last answers count too, because a batch is charged long before it is answered.
     const { succeeded } = slice
     const cpuUs = succeeded === 0 ? null : testbed.replicas.map((one) => hundredths(one.cpuUs / succeeded))
-    return { ...figures, cpuUs, clientCpuShare: null, machineCpuShare: null, events }
+    const dirty = load.hasTimeline ? {} : dirtyShareBetween(before, this.#statuses())
+    return { ...figures, ...dirty, cpuUs, clientCpuShare: null, machineCpuShare: null, events }
+  }
+
+  #statuses(): ReplicaStatus[] {
+    const hosts = this.#testbed.replicas.flatMap(({ server }) => [
+      ...(server.server?.replicas.values() ?? []),
+    ])
+    return hosts.map(({ status }) => status)
   }
 
   /** Slices of the same workload share their stream, so that no insert is repeated. */

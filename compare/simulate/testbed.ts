@@ -18,6 +18,7 @@ import type { MeasurementConditions } from '../description/experiment.ts'
 import { clientNameAtIndex, replicaNameAtIndex } from '../description/network.ts'
 import { replicaIndexesServingClient } from '../description/route.ts'
 import { LOAD_CLIENT_IN_FLIGHT_LIMITS } from '../load/catenary-operations.ts'
+import { describeUnevenLeaders } from '../load/member-change.ts'
 import { SimulatedHardwareCostModel, type SimulatedHost, type SimulatedMachineListener } from './machines.ts'
 
 export interface TestbedOptions {
@@ -117,6 +118,10 @@ export class SimulatedTestbed {
     cluster.boot()
     if (!(await cluster.until(() => cluster.isWhole)))
       throw new Error(cluster.failure?.what ?? 'the cluster did not form within a simulated minute')
+    const leaders = () => cluster.chains.map((chain) => cluster.members(chain)[0]?.name ?? '')
+    const areSpread = () => describeUnevenLeaders(leaders(), cluster.servers.length) === null
+    if (!areSpread() && !(await cluster.until(() => cluster.isWhole && areSpread())))
+      throw new Error(cluster.failure?.what ?? 'the leaders were not spread within a simulated minute')
     this.replicas = cluster.members().map((server, i) => {
       return {
         name: replicaNameAtIndex(i),
@@ -130,7 +135,7 @@ export class SimulatedTestbed {
     this.clients = Array.from({ length: this.#options.point.clients }, (_, i) => this.#startClient(i))
   }
 
-  /** Switches on the costs, and the delays and bandwidths of the links. */
+  /** Switches on the costs, the slow disks, and the delays and bandwidths of the links. */
   applyConditions(watcher: SimulatedMachineListener | null = null): void {
     const { network, scheduler } = this.cluster
     const clients = this.clients.flatMap(({ name, processes }) =>
@@ -142,6 +147,8 @@ export class SimulatedTestbed {
     this.#machines = machines
     network.transit = machines
     const names = hosts.map(({ process }) => process.name)
+    for (const [i, { server }] of this.replicas.entries())
+      server.disk.extraUs = 1000 * (this.#options.point.syncDelaysMs[i] ?? 0)
     for (const from of names) for (const to of names) network.delay(from, to, machines.delayUs(from, to))
   }
 
@@ -173,7 +180,7 @@ export class SimulatedTestbed {
   /** A client that keeps to some replicas has one process for each of them, as on real machines. */
   #startClient(index: number): TestbedClient {
     const { contender, point } = this.#options
-    const { positions, seeksFastest } = replicaIndexesServingClient(point, index)
+    const { positions, seeksFastest } = replicaIndexesServingClient(contender, point, index)
     const name = clientNameAtIndex(index)
     const near = this.replicas.filter((_, position) => positions.includes(position))
     const isBound = contender.readsAt === 'any' && !seeksFastest && near.length < this.replicas.length

@@ -1,15 +1,20 @@
 /** Catenary as a system to compare. All its protocols use the same logs, disks and client. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
 import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
+import { hasSlowDisk } from '../description/faults.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
+import { type RemoteHosts, siteOnHosts } from '../hosts/hosts.ts'
 import { NetworkEmulator } from '../links/network-emulator.ts'
+import { describeUnevenLeaders } from '../load/member-change.ts'
 import type { LoadTargetSpec } from '../load/target.ts'
-import { buildOutputPath, missingBuildOutputMessage } from './built-files.ts'
+import { SYNC_DELAY_FOLDER_VARIABLE, setSyncDelay } from '../slow-disk.ts'
+import { buildOutputPath, missingBuildOutputMessage, nodeOptionsWithPreload } from './built-files.ts'
 import { missingOrOutdatedNatsMessage, startNatsBroker } from './nats-broker.ts'
 import type {
   LoadClientRouting,
@@ -40,11 +45,17 @@ export const CATENARY_CLIENT_DESCRIPTION =
 
 type Flavour = Pick<ComparedCatenaryProtocol, 'replication' | 'deployed'>
 
-export function createCatenarySystemUnderTest(flavour: Flavour): SystemUnderTest {
+/** @param hosts - the machines of the replicas. Default: this machine. */
+export function createCatenarySystemUnderTest(
+  flavour: Flavour,
+  hosts: RemoteHosts | null = null,
+): SystemUnderTest {
   const { deployed } = flavour
   return {
     lacks: deployed === 'redis' ? ['scan'] : [],
-    refusal({ network, chains, faults }) {
+    refusal({ network, chains, syncDelaysMs, faults }) {
+      if (deployed !== undefined && hasSlowDisk({ syncDelaysMs }))
+        return 'it would replace the member with the slow disk; craq keeps it'
       if (deployed === 'nats' && !hasNoDelaysOrLimits(network))
         return 'its messages pass a broker, and the experiment does not say where that is'
       if (deployed === 'redis' && (chains > 1 || faults.length > 0))
@@ -53,19 +64,33 @@ export function createCatenarySystemUnderTest(flavour: Flavour): SystemUnderTest
     },
     missing: async () =>
       missingBuildOutputMessage(ENTRY) ?? (deployed === 'nats' ? missingOrOutdatedNatsMessage() : null),
-    start: (options) => start(flavour, options),
+    start: (options) => start(flavour, options, hosts),
   }
 }
 
 async function start(
   { replication, deployed }: Flavour,
   options: SystemUnderTestOptions,
+  hosts: RemoteHosts | null,
 ): Promise<RunningSystemUnderTest> {
   const { directory, replicas, chains = 1, relayedClients } = options
   const durability = CATENARY_DURABILITY_BY_LEVEL[options.durability]
   const isBare = deployed === undefined
   const broker = deployed === 'nats' ? await startNatsBroker(directory) : null
   const links = relayedClients === undefined ? null : new NetworkEmulator()
+  const env = {
+    // Node.js would read these certificates at every start, and nothing here uses TLS.
+    NODE_EXTRA_CA_CERTS: '',
+    ...(isBare && {
+      CATENARY_GROUP_COMMIT_MS: '0',
+      CATENARY_FAST_PATH: 'false',
+      CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}`,
+    }),
+    ...(options.hasSlowDisk && {
+      NODE_OPTIONS: nodeOptionsWithPreload(),
+      [SYNC_DELAY_FOLDER_VARIABLE]: directory,
+    }),
+  }
   let started: LocalCluster | null = null
   const stop = async () => {
     await started?.kill()
@@ -82,19 +107,12 @@ async function start(
       protocol: replication,
       durability: durability.store,
       transport: broker?.url ?? 'tcp',
-      // Node.js would read these certificates at every start, and nothing here uses TLS.
-      env: {
-        NODE_EXTRA_CA_CERTS: '',
-        ...(isBare && {
-          CATENARY_GROUP_COMMIT_MS: '0',
-          CATENARY_FAST_PATH: 'false',
-          CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}`,
-        }),
-      },
+      env,
       logLevel: 'warn',
       ownZones: true,
       ...(deployed === 'redis' && { redis: 'cluster' }),
       ...(links !== null && { site: links.siteOf }),
+      ...(hosts !== null && { site: siteOnHosts(hosts, env) }),
     })
     started = cluster
     const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
@@ -119,13 +137,14 @@ async function start(
     const client =
       deployed === 'redis' ? 'RESP2, pipelined on one connection to each server' : CATENARY_CLIENT_DESCRIPTION
     const version = packageVersion()
+    const statuses = () => Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
     return {
       record: { kind: 'catenary', version, replicas, durability: durability.says, flags, client },
       servers: cluster.servers.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
-      members: async () =>
-        servingMembersInOrder(
-          await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name))),
-        ),
+      isRemote: hosts !== null,
+      members: async () => membersWithSpreadLeaders(await statuses()),
+      replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
+      ...(options.hasSlowDisk && { setSyncDelay: (server) => setSyncDelay(directory, server) }),
       target(place) {
         const via = links === null ? {} : { via: links.viaOf(place.name) }
         if (deployed === 'redis') return { ...redisTarget(cluster, place), ...via }
@@ -156,6 +175,17 @@ async function untilWhole(cluster: LocalCluster, signal: AbortSignal | undefined
 async function setDemoteSlow(cluster: LocalCluster, isOn: boolean): Promise<void> {
   const operator = new LocalClusterAdmin(cluster)
   await operator.setDemoteSlow(isOn).finally(() => operator.close())
+}
+
+/** @throws if all servers serve, but one of them leads more than its share of the Raft groups. */
+function membersWithSpreadLeaders(statuses: readonly (DataServerStatus | null)[]): string[] {
+  const members = servingMembersInOrder(statuses)
+  const leaders = statuses.flatMap(
+    (status) => status?.replicas.flatMap(({ role }) => (role === 'leader' ? [status.server] : [])) ?? [],
+  )
+  const uneven = members.length < statuses.length ? null : describeUnevenLeaders(leaders, members.length)
+  if (uneven !== null) throw new Error(uneven)
+  return members
 }
 
 /**
@@ -205,7 +235,8 @@ export function catenaryLoadTargetSpec(
 
 function redisTarget(cluster: LocalCluster, { members, near }: LoadClientRouting) {
   const [head = '', ...others] = members
-  const addressOf = (server: string) => `127.0.0.1:${cluster.redisPort(server)}`
+  const addressOf = (server: string) =>
+    formatAddress({ host: cluster.host(server), port: cluster.redisPort(server) })
   const replicas = others.filter((server) => near.includes(server)).map(addressOf)
   return { kind: 'redis', endpoint: addressOf(head), replicas, wait: 0 } as const
 }

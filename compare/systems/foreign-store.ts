@@ -2,6 +2,7 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { findFreePorts } from '../../launcher/free-ports.ts'
+import { hasSlowDisk } from '../description/faults.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 import type { ThirdPartyLoadTargetSpec } from '../load/target.ts'
 import type { SystemDescription } from '../results.ts'
@@ -51,6 +52,7 @@ export function createThirdPartySystemUnderTest(peer: ThirdPartyStoreDefinition)
   const refusal: SystemUnderTest['refusal'] = (point) => {
     if (!hasNoDelaysOrLimits(point.network))
       return 'only the links of Catenary’s own servers can be delayed or narrowed'
+    if (hasSlowDisk(point)) return 'only the disks of Catenary’s own servers can be made slow'
     return point.chains > 1 ? 'it has no chains' : peer.refusal(point)
   }
   const start = async (options: SystemUnderTestOptions): Promise<RunningSystemUnderTest> => {

@@ -1,4 +1,5 @@
 /** What a store must offer to take part in an experiment on real processes. */
+import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
 import type { MeasurementConditions } from '../description/experiment.ts'
 import type { NetworkConditions } from '../description/network.ts'
@@ -10,7 +11,10 @@ export interface SystemUnderTest {
   readonly lacks?: readonly LoadOperationType[]
   /** Says why the system cannot be measured at a point. Returns null if it can. */
   refusal(
-    point: Pick<MeasurementConditions, 'replicas' | 'chains' | 'durability' | 'network' | 'faults'>,
+    point: Pick<
+      MeasurementConditions,
+      'replicas' | 'chains' | 'durability' | 'network' | 'syncDelaysMs' | 'faults'
+    >,
   ): string | null
   /** Returns null if the system is installed and recent enough, and otherwise advice on how to install it. */
   missing(): Promise<string | null>
@@ -29,6 +33,8 @@ export interface SystemUnderTestOptions {
   readonly chains?: number
   /** The names of the clients, if links will be delayed or narrowed. The system then has `links`. */
   readonly relayedClients?: readonly string[]
+  /** Whether some disk will be made slow. The system then has `setSyncDelay`. */
+  readonly hasSlowDisk?: boolean
   /** Ends the wait for the start early. */
   readonly signal?: AbortSignal
 }
@@ -37,12 +43,18 @@ export interface RunningSystemUnderTest {
   readonly record: Omit<SystemDescription, 'id' | 'title'>
   /** The processes of the replicas. The runner limits, measures, slows down and kills them by their ids. */
   readonly servers: readonly { readonly name: string; readonly pid: number }[]
+  /** Set if the replicas run on other machines. The processes in `servers` can then only be killed. */
+  readonly isRemote?: boolean
   /**
    * Returns the names of the servers that are members now, by position: the head, leader or primary first.
    *
-   * @throws if the system has no leader at the moment.
+   * @throws if the system has no leader at the moment, or if the leaders of its groups are not spread.
    */
   members(): Promise<readonly string[]>
+  /** Returns the status of each replica that answers, if the system is Catenary. */
+  replicaStatuses?(): Promise<readonly ReplicaStatus[]>
+  /** Makes each sync of a server's log take this much longer. */
+  setSyncDelay?(server: { readonly pid: number; readonly delayMs: number }): void
   /** Describes how one client reaches the system. */
   target(client: LoadClientRouting): LoadTargetSpec
   /** The relay that carries the system's connections, if it has one. */

@@ -16,6 +16,11 @@ const VALUES = 8
 const KEPT_MAX = 1_000_000
 const TYPES = ['read', 'update', 'insert', 'scan', 'read-modify-write'] as const satisfies LoadOperationType[]
 const ROUNDING = 1e-9
+/**
+ * Each block of this many operations has the shares of the workload, in a random order. With independent
+ * draws, a slice with 100 writes would be off by a tenth, and so would a throughput that the writes limit.
+ */
+const BLOCK = 100
 
 type KeptType = 'read' | 'update' | 'read-modify-write'
 
@@ -38,6 +43,8 @@ export class WorkloadOperationGenerator {
   /** The cumulative shares of the operation types, from 0 to 1. */
   readonly #bounds: readonly number[]
   readonly #kept: Readonly<Record<KeptType, (LoadOperation | null)[]>>
+  /** The parts of the range from 0 to 1 from which the present block has not drawn yet. */
+  #strata: number[] = []
   #nextInsert: number
   #recordCount: number
 
@@ -73,7 +80,7 @@ export class WorkloadOperationGenerator {
   }
 
   next(): LoadOperation {
-    return this.#ofType(this.#types.length === 1 ? this.#types[0] : this.#drawType())
+    return this.#ofType(this.#types.length === 1 ? this.#types[0] : this.#typeAt(this.#drawInBlock()))
   }
 
   /** Returns the next operation that writes, or the next one that only reads. The workload must have one. */
@@ -81,7 +88,7 @@ export class WorkloadOperationGenerator {
     const types = isWrite ? this.#writeTypes : this.#readTypes
     let type = types[0]
     if (types.length > 1)
-      do type = this.#drawType()
+      do type = this.#typeAt(this.#rng.fraction())
       while (type !== undefined && !types.includes(type))
     return this.#ofType(type)
   }
@@ -114,8 +121,19 @@ export class WorkloadOperationGenerator {
     this.#recordCount++
   }
 
-  #drawType(): LoadOperationType | undefined {
-    const fraction = this.#rng.fraction()
+  /** Draws a fraction by stratified sampling. */
+  #drawInBlock(): number {
+    if (this.#strata.length === 0) this.#strata = Array.from({ length: BLOCK }, (_, i) => i)
+    const strata = this.#strata
+    const at = this.#rng.fraction() * strata.length
+    const index = Math.floor(at)
+    const stratum = strata[index] ?? 0
+    strata[index] = strata.at(-1) ?? 0
+    strata.pop()
+    return (stratum + at - index) / BLOCK
+  }
+
+  #typeAt(fraction: number): LoadOperationType | undefined {
     const found = this.#bounds.findIndex((bound) => fraction < bound)
     return this.#types[found < 0 ? this.#types.length - 1 : found]
   }

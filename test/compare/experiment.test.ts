@@ -98,6 +98,10 @@ describe('an experiment', () => {
     [{ kill: ['n4@1s'] }, 'the replicas are n1 to n3'],
     [{ kill: ['n1@5s'], seconds: 2 }, 'ends before its fault'],
     [{ slow: ['n1=1x'] }, 'a factor above 1'],
+    [{ disk: ['n1=20'] }, 'like n1=20ms'],
+    [{ disk: ['n3=1ms', 'last=2ms'] }, 'n3 is named twice'],
+    [{ disk: ['n1=1ms'], durability: 'memory' }, 'only durable writes'],
+    [{ show: ['relative-throughput'] }, 'needs a bandwidth'],
   ])('refuses %j', (data, message) => {
     expect(() => experiment(data)).toThrow(ExperimentError)
     expect(() => experiment(data)).toThrow(message)

@@ -63,6 +63,20 @@ test('a far replica delays the writes of a chain, and a killed one leaves it', {
   }
 })
 
+test('a slow disk delays the writes of a chain, and five Raft groups get five leaders', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const slices = await run({ ...SHORT, protocols: ['craq'], reads: 50, rate: 200, disk: ['n2=200ms'] }, null)
+  for (const { writes, dirtyShare } of slices) {
+    expect(writes?.p50Us).toBeGreaterThan(200_000)
+    expect(dirtyShare).toBeGreaterThan(0)
+  }
+  // A system whose leaders are not spread is a problem, which `run` refuses.
+  expect(
+    await run({ ...SHORT, protocols: ['raft-lease'], replicas: 5, chains: 5, rate: 200 }, null),
+  ).toHaveLength(2)
+})
+
 test('a cluster that runs already is measured as it is, and keeps only its own keys', {
   timeout: TIMEOUT_MS,
 }, async () => {

@@ -24,6 +24,7 @@ export const PLAIN_POINT = {
   chains: 1,
   durability: 'durable',
   network: { links: [], bandwidths: {}, sites: {} },
+  syncDelaysMs: [],
   faults: [],
 } as const
 

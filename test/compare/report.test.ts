@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest'
 import { parseExperimentDescription } from '../../compare/description/description.ts'
 import { buildExperiment } from '../../compare/description/experiment.ts'
 import type { MetricName } from '../../compare/description/metrics.ts'
-import { ResultsAnalysis } from '../../compare/report/analysis.ts'
 import { predictMetricByFormula } from '../../compare/report/formulas.ts'
 import { buildComparisonReport } from '../../compare/report/report.ts'
 import {
@@ -55,8 +54,20 @@ function resultsOf(data: object, rates: Readonly<Record<string, readonly number[
   }
 }
 
-const winnerOf = (rates: Parameters<typeof resultsOf>[1]) =>
-  buildComparisonReport(resultsOf({}, rates), 'x').tables[0]?.rows.at(-1)?.[1]
+/** Returns the cells of the rows with this title. */
+const rowsOf = (results: ExperimentResults, title: string) =>
+  (buildComparisonReport(results, 'x').tables[0]?.rows ?? [])
+    .filter((row) => row.includes(title))
+    .map((row) => row.slice(row.indexOf(title) + 1).filter((cell) => cell !== ''))
+const winnerOf = (rates: Parameters<typeof resultsOf>[1]) => rowsOf(resultsOf({}, rates), '→ winner')[0]?.[0]
+
+const changed = (
+  results: ExperimentResults,
+  change: (slice: TimeSliceResult) => Partial<TimeSliceResult>,
+) => ({
+  ...results,
+  slices: results.slices.map((slice) => ({ ...slice, ...change(slice) })),
+})
 
 describe('the winner', () => {
   test('is named if it leads by more than the control differs, even on a machine whose speed triples', () => {
@@ -80,9 +91,29 @@ describe('the winner', () => {
 
   test('has no factor against an overloaded system, whose latency shows only how long the slice was', () => {
     const results = resultsOf({ rate: 100 }, { craq: [50, 50], control: [50, 50], raft: [100, 100] })
-    expect(buildComparisonReport(results, 'x').tables[0]?.rows.at(-1)?.[1]).toBe(
-      'Raft, ReadIndex; the rest is overloaded',
+    expect(rowsOf(results, '→ winner')[0]?.[0]).toBe('Raft, ReadIndex; the rest is overloaded')
+  })
+
+  test('is not named at a point where the control fails, however large its lead', () => {
+    const results = changed(
+      resultsOf({ replicas: '3,5,7' }, { craq: [100, 100], control: [100, 100], raft: [10, 10] }),
+      ({ isControl, point }) => (isControl && point === 1 ? { perSecond: 139 } : {}),
     )
+    expect(rowsOf(results, '→ winner').flat()).toEqual([
+      'CRAQ, by 10.0×',
+      'none: the control fails',
+      'CRAQ, by 10.0×',
+    ])
+    expect(buildComparisonReport(results, 'x').files['x.svg']).toMatch(/>!<.*FAILS for 1 of 3/s)
+  })
+
+  test('is named with what it pays', () => {
+    const results = changed(
+      resultsOf({}, { craq: [100, 100], control: [100, 100], raft: [50, 50] }),
+      ({ contender }) =>
+        contender === 'craq' ? { writes: { count: 10, p50Us: 2000, p99Us: 24_000, maxUs: 24_000 } } : {},
+    )
+    expect(rowsOf(results, '→ price')).toEqual([['CRAQ: Raft, ReadIndex is 12.0× better in p99 of writes']])
   })
 
   test('can be a group, and warns of stale reads', () => {
@@ -94,9 +125,29 @@ describe('the winner', () => {
 describe('a report', () => {
   test('says in every file whether the control holds', () => {
     const { files } = buildComparisonReport(resultsOf({}, { craq: [100, 100], control: [115, 115] }), 'x')
-    for (const file of ['x.svg', 'x.md']) expect(files[file]).toContain('THE CONTROL DOES NOT HOLD')
+    for (const file of ['x.svg', 'x.md']) expect(files[file]).toContain('THE CONTROL FAILS')
     const held = buildComparisonReport(resultsOf({}, { craq: [100, 100], control: [108, 95] }), 'x')
     expect(held.files['x.md']).toContain('The control holds')
+  })
+
+  test('gives each figure its sample, and marks one that has too few requests', () => {
+    const results = changed(resultsOf({}, { craq: [1, 1, 1], raft: [1, 1, 1] }), ({ contender }) =>
+      contender === 'raft' ? { writes: { count: 2, p50Us: 1, p99Us: 1, maxUs: 1 }, isCapped: true } : {},
+    )
+    expect(rowsOf(results, 'Raft, ReadIndex')).toEqual([['1/s', '30', '6', expect.stringMatching(/^capped/)]])
+    expect(buildComparisonReport(results, 'x').files['x.svg']).toContain(
+      '30 reads and 6 to 30 writes. 1 of 2 have',
+    )
+  })
+
+  test('draws equal figures at the same place', () => {
+    const { files } = buildComparisonReport(resultsOf({ replicas: '3,5' }, { craq: [497], raft: [497] }), 'x')
+    const lines = [
+      ...(files['x.svg']?.matchAll(/d="([^"]*)" fill="none" stroke="#\w+" stroke-width="2"/g) ?? []),
+    ]
+    const [craq, raft] = lines.slice(-2).map(([, path]) => path)
+    expect(craq).toMatch(/^M.*L/)
+    expect(craq).toBe(raft)
   })
 
   test('has at most six lines in a chart, drawn without a style sheet, and says that it was simulated', () => {
@@ -119,7 +170,9 @@ describe('a report', () => {
       'x',
     )
     expect(tables[0]?.rows.map((row) => row.at(-1))).toEqual(['', '', 'overloaded at 100/s', ''])
-    expect(files['x.csv']).toContain('measured,,rate,200,craq,p99,microseconds,2000,2000,2000,,,,true\n')
+    expect(files['x.csv']).toContain(
+      'measured,,rate,200,craq,read-p99,microseconds,2000,2000,2000,20,20,2,false,,,,,true\n',
+    )
   })
 
   test('is the same from the saved file, and refuses another file', () => {
@@ -134,16 +187,8 @@ describe('a report', () => {
 describe('the formulas, for CRAQ, Raft with a lease, primary/backup, Hermes and ABD', () => {
   function predictions(data: object, metric: MetricName) {
     const names = ['craq', 'raft-lease', 'primary-backup-local', 'hermes', 'abd']
-    const analysis = new ResultsAnalysis(
-      resultsOf(data, Object.fromEntries(names.map((name) => [name, [1]]))),
-    )
-    return analysis.experiment.cases.flatMap((one) =>
-      one.points.flatMap((point) =>
-        analysis.contenders.map((contender) =>
-          predictMetricByFormula({ analysis, one, point, contender }, metric),
-        ),
-      ),
-    )
+    const { points, contenders } = buildExperiment(parseExperimentDescription({ protocols: names, ...data }))
+    return points.flatMap((point) => contenders.map((one) => predictMetricByFormula(one, point, metric)))
   }
 
   test('count 2n, 4, 4, 4 and 6 delays for a write', () => {
@@ -153,6 +198,16 @@ describe('the formulas, for CRAQ, Raft with a lease, primary/backup, Hermes and 
   test('let only the quorums ignore a distant replica', () => {
     const found = predictions({ delay: 1, link: ['last=10ms'] }, 'write-median')
     expect(found).toEqual([26_000, 4000, 24_000, 24_000, 6000])
+  })
+
+  test('let five leaders on five servers tie with five chains, but not two leaders', () => {
+    const found = predictions(
+      { replicas: 5, chains: '2,5', reads: 0, values: 1000, bandwidth: 8 },
+      'relative-throughput',
+    )
+    expect(found.map((share) => share?.toFixed(2)).join(' ')).toBe(
+      '1.00 0.50 0.50 1.00 1.00 1.00 1.00 1.00 1.00 1.00',
+    )
   })
 
   test('let a leader send each value to all others', () => {

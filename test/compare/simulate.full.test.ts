@@ -12,7 +12,7 @@ test('a write takes as many link delays as its protocol has messages in a row', 
     protocols,
     replicas: 4,
     delay: 10,
-    rate: 30,
+    rate: 300,
     seconds: 0.2,
   })
   for (const [protocol, count] of Object.entries(delays))
@@ -55,6 +55,43 @@ test('a killed head is replaced without an error, and the same seed gives the sa
   expect(slices[1]?.isControl).toBe(true)
   expect(slices[1]?.writes).not.toEqual(slices[0]?.writes)
   expect((await simulatedSlices(description)).slices).toEqual(slices)
+})
+
+test('a slow disk delays a chain, but not Raft, even at its leader', async () => {
+  const { of } = await simulatedSlices({
+    ...WRITES,
+    protocols: ['craq', 'raft-lease'],
+    rate: 500,
+    disk: ['n1=20ms'],
+  })
+  expect(of('craq').writes?.p50Us).toBeGreaterThan(20_000)
+  expect(of('raft-lease').writes?.p50Us).toBeLessThan(2000)
+})
+
+test('reads of a key that is written all the time are dirty, except at the tail', async () => {
+  const load = { protocols: ['craq'], reads: 50, rate: 1000, delay: 5, route: 'own' }
+  const { of } = await simulatedSlices({ ...load, records: [1, 1000] })
+  expect(of('craq', 0).dirtyShare).toBeCloseTo(2 / 3, 1)
+  expect(of('craq', 1).dirtyShare).toBeLessThan(0.03)
+})
+
+test('reads keep away from a leader whose link the writes fill, and only from such a one', async () => {
+  const load = {
+    replicas: 3,
+    values: '10kB',
+    bandwidth: '80Mbit',
+    route: 'own',
+    outstanding: 12,
+    records: 100,
+  }
+  const cases = [
+    { name: 'few writes', reads: 85 },
+    { name: 'many writes', reads: 50 },
+  ]
+  const { of } = await simulatedSlices({ ...load, protocols: ['raft-followers'], cases })
+  // A read at a follower asks the leader, and a read at the leader asks nobody.
+  expect(of('raft-followers', 0).dirtyShare).toBeLessThan(0.9)
+  expect(of('raft-followers', 1).dirtyShare).toBeGreaterThan(0.95)
 })
 
 test('an aborted simulation throws the reason', async () => {

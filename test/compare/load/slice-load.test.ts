@@ -63,6 +63,34 @@ test('the first requests of a closed loop can start one after the other, and the
   expect(sentMs.slice(0, 7)).toEqual([0, 5, 10, 15, 20, 25, 30])
 })
 
+describe.each([{ type: 'closed', outstanding: 1 } as const, open(100)])('a slice of a $type loop', (loop) => {
+  const load = { workload: readWriteWorkload(90, { valueBytes: 10, recordCount: 10 }), loop }
+  const enough = { reads: 20, writes: 20, msMax: 5000 }
+
+  test('goes on until it has enough of the rarer kind, and keeps its rate', () => {
+    const { writes, perSecond, isCapped, endedMs } = run({ ...load, enough }, answering(10))
+    expect([20, 21]).toContain(writes?.count)
+    expect(perSecond / 100).toBeCloseTo(1, 1)
+    expect(isCapped).toBeUndefined()
+    expect(endedMs).toBeLessThan(3000)
+  })
+
+  test('has its least length even if it has enough sooner', () => {
+    const { all } = run({ ...load, measureMs: 4000, enough }, answering(10))
+    expect((all?.count ?? 0) / 400).toBeCloseTo(1, 1)
+  })
+
+  test('ends at its cap, and says so', () => {
+    const { writes, perSecond, isCapped } = run(
+      { ...load, enough: { ...enough, msMax: 1000 } },
+      answering(10),
+    )
+    expect(writes?.count).toBeLessThan(20)
+    expect(perSecond / 100).toBeCloseTo(1, 1)
+    expect(isCapped).toBe(true)
+  })
+})
+
 test('percentiles are right to 0.2 %', () => {
   const latencies = new LatencyHistogram()
   expect(latencies.summary()).toBeNull()

@@ -98,3 +98,12 @@ describe('the operations of a workload', () => {
     expect(() => draw(spec({ shares: { read: 0.5 } }))).toThrow('add up to 0.5')
   })
 })
+
+test('every hundred operations have the shares of the workload, at other positions each time', () => {
+  const stream = new WorkloadOperationGenerator(ycsbWorkload('B', { recordCount: 10 }), new Rng(1))
+  const blocks = Array.from({ length: 20 }, () =>
+    Array.from({ length: 100 }, (_, i) => (stream.next().type === 'update' ? [i] : [])).flat(),
+  )
+  expect(new Set(blocks.map(({ length }) => length))).toEqual(new Set([5]))
+  expect(new Set(blocks.map(String)).size).toBe(20)
+})

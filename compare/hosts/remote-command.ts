@@ -1,0 +1,42 @@
+/** Starts host-process.ts on another machine, through a command prefix such as `ssh m1`. */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import type { MachineDescription } from '../results.ts'
+import { buildOutputPath } from '../systems/built-files.ts'
+
+/** What host-process.ts is asked to do. Its first argument is this, as JSON. */
+export type HostRequest =
+  /** On the host: print a `HostReport`. */
+  | { readonly type: 'describe'; readonly folder: string }
+  /** Here: let the host run the command of Node.js that follows in the arguments, until this process ends. */
+  | ({ readonly type: 'forward'; readonly prefix: string } & Surroundings)
+  /** On the host: run Node.js with these arguments, while signs of life arrive on standard input. */
+  | ({ readonly type: 'run'; readonly args: readonly string[] } & Surroundings)
+
+interface Surroundings {
+  /** The folder in which the process gets a data directory of its own. */
+  readonly folder: string
+  readonly env: Readonly<Record<string, string>>
+}
+
+export interface HostReport {
+  readonly machine: MachineDescription
+  /** A digest of the host's build of Catenary. */
+  readonly build: string
+  readonly busyCores: number
+}
+
+export const hostProgramPath = (): string => buildOutputPath('bundle/host-process.js')
+
+/**
+ * The prefix runs a shell, which reads the command from its standard input. As arguments, the command would
+ * need other quotes for `ssh`, which passes it to a shell, than for `ip netns exec`, which does not.
+ */
+export function spawnOnHost(prefix: string, request: HostRequest): ChildProcessWithoutNullStreams {
+  const child = spawn('sh', ['-c', `exec ${prefix} sh`])
+  const node = `"$(command -v ${quoted(process.execPath)} || echo node)"`
+  child.stdin.on('error', () => {}) // the exit of the child tells what went wrong
+  child.stdin.write(`exec ${node} ${quoted(hostProgramPath())} ${quoted(JSON.stringify(request))}\n`)
+  return child
+}
+
+const quoted = (word: string) => `'${word.replaceAll("'", "'\\''")}'`

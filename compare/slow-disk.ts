@@ -1,0 +1,26 @@
+/**
+ * Makes the disk of a real server slow, without root. The server loads `delayLogSyncs` before its own code.
+ * Each sync of its log then looks into a file for the time by which it must be late. Other writes to the disk
+ * are not delayed, but no request waits for those.
+ */
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { readFileOrEmpty } from './process-cpu.ts'
+
+/** The variable that names the folder of these files. Each file has the name of its server's process id. */
+export const SYNC_DELAY_FOLDER_VARIABLE = 'SYNC_DELAY_FOLDER'
+
+const fileOf = (folder: string, pid: number) => join(folder, `sync-delay-${pid}`)
+
+export function setSyncDelay(folder: string, { pid, delayMs }: { pid: number; delayMs: number }): void {
+  fs.writeFileSync(fileOf(folder, pid), String(delayMs))
+}
+
+export function delayLogSyncs(folder: string): void {
+  const { fdatasync } = fs
+  const delayed = (fd: number, done: fs.NoParamCallback) => {
+    const delayMs = Number(readFileOrEmpty(fileOf(folder, process.pid)))
+    fdatasync(fd, delayMs > 0 ? (error) => setTimeout(done, delayMs, error) : done)
+  }
+  Object.assign(fs, { fdatasync: delayed })
+}
