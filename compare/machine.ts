@@ -44,11 +44,19 @@ export function readMachineCpuTimes(): MachineCpuTimes {
 export const busyShareBetween = (from: MachineCpuTimes, to: MachineCpuTimes): number | null =>
   to.totalMs > from.totalMs ? 1 - (to.idleMs - from.idleMs) / (to.totalMs - from.totalMs) : null
 
-/** Waits for half a second, and returns how many cores other programs have used meanwhile. */
+/**
+ * Returns how many cores other programs use, or other guests of the same hypervisor. It takes a second. The
+ * other guests show only while we want to run, so this process spins for half of that time.
+ */
 export async function measureBusyCores(): Promise<number> {
   const before = readMachineCpuTimes()
   await sleep(BUSY_SAMPLE_MS)
-  return cpus().length * (busyShareBetween(before, readMachineCpuTimes()) ?? 0)
+  const busyShare = busyShareBetween(before, readMachineCpuTimes()) ?? 0
+  const [usage, beganMs] = [process.cpuUsage(), performance.now()]
+  while (performance.now() - beganMs < BUSY_SAMPLE_MS);
+  const { user, system } = process.cpuUsage(usage)
+  const lostShare = 1 - (user + system) / 1000 / (performance.now() - beganMs)
+  return cpus().length * Math.max(busyShare, lostShare)
 }
 
 function medianSyncUs(directory: string): number {

@@ -9,7 +9,7 @@ export function warningsOfBusyMachine(machine: { name: string; cores: number; bu
   const { name, cores, busyCores } = machine
   if (busyCores <= BUSY_SHARE_MAX * cores) return []
   return [
-    `other programs use ${busyCores.toFixed(1)} of the ${cores} cores of ${name}. Stop them, or the control will fail and few winners will be named.`,
+    `other programs or virtual machines use ${busyCores.toFixed(1)} of the ${cores} cores of ${name}. The control will probably fail, and few winners will be named.`,
   ]
 }
 
