@@ -61,14 +61,14 @@ export const isBarChart = ({ one, metric }: Pick<ChartPanel, 'one' | 'metric'>):
   one.varies === null &&
   (one.points[0]?.faults.length === 0 || METRIC_DEFINITIONS[metric].during === undefined)
 
-/** @param alike - the panels that share this one's vertical axis, so that they can be compared by eye. */
+/** @param alike - the panels that share this one's axis of values, so that they can be compared by eye. */
 export function renderChartPanel(
   panel: ChartPanel,
   options: { width: number; alike: readonly ChartPanel[] },
 ): RenderedChartPanel {
   const [point] = panel.one.points
   if (point === undefined) return { parts: [], height: 0, keys: [] }
-  if (isBarChart(panel)) return bars(panel, point, options.width)
+  if (isBarChart(panel)) return bars(panel, point, options)
   return panel.one.varies === null ? timeline(panel, point, options) : sweep(panel, options)
 }
 
@@ -115,7 +115,11 @@ function sweep(
       ...expectationsOf(other, contender).map(([, value]) => value),
     ]),
   )
-  const y = valueAxisScale(values, [PLOT.bottom, PLOT.top])
+  const y = valueAxisScale(
+    values,
+    [PLOT.bottom, PLOT.top],
+    METRIC_DEFINITIONS[metric].unit === 'ratio' ? Infinity : undefined,
+  )
   const x = parameterAxisScale(
     one.points.map((point) => point.x ?? 0),
     [PLOT.left + 28, width - PLOT.marginRight - 28],
@@ -268,22 +272,31 @@ const tickText = (metric: MetricName, tick: number) =>
 
 // Bars
 
+function barRowsOf({ analysis, one, metric, lines }: ChartPanel) {
+  return one.points.flatMap((point) =>
+    lines.flatMap(({ contender, look }) => {
+      const figure = analysis.figure(point, contender, metric)
+      const predicted = predictMetricByFormula(contender, point, metric)
+      return figure === null ? [] : [{ contender, look, figure, predicted }]
+    }),
+  )
+}
+
 function bars(
-  { analysis, one, metric, lines }: ChartPanel,
+  panel: ChartPanel,
   point: MeasurementConditions,
-  width: number,
+  { width, alike }: { width: number; alike: readonly ChartPanel[] },
 ): RenderedChartPanel {
-  const rows = lines.flatMap(({ contender, look }) => {
-    const figure = analysis.figure(point, contender, metric)
-    const predicted = predictMetricByFormula(contender, point, metric)
-    return figure === null ? [] : [{ contender, look, figure, predicted }]
-  })
+  const { analysis, one, metric } = panel
+  const rows = barRowsOf(panel)
   const left =
     10 +
     SVG_CHARACTER_WIDTH_PX *
       Math.max(0, ...rows.map(({ contender }) => comparedSystemLabel(contender).length))
-  const right = width - 76
-  const highest = Math.max(1, ...rows.flatMap(({ figure, predicted }) => [figure.max, predicted ?? 0]))
+  const right = width - 90
+  const highest =
+    Math.max(...alike.flatMap(barRowsOf).flatMap(({ figure, predicted }) => [figure.max, predicted ?? 0])) ||
+    1
   const at = (value: number) => left + Math.min(1, value / highest) * (right - left)
   const noise = analysis.noise(one, point, metric)
   const parts = rows.flatMap(({ contender, look, figure, predicted }, i) => {
@@ -311,7 +324,7 @@ function bars(
         { 'stroke-width': 1.4 },
       ),
       predicted === null ? '' : svgCross([at(predicted), middle], TEXT_COLOUR),
-      svgText([right + 10, middle + 4], METRIC_DEFINITIONS[metric].text(figure.median), {
+      svgText([right + 22, middle + 4], METRIC_DEFINITIONS[metric].text(figure.median), {
         fill: TEXT_COLOUR,
       }),
     ]
