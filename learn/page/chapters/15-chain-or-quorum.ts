@@ -71,7 +71,7 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
     answer: 1,
     shownBy: 'slow',
     because:
-      'A chain waits for every member. A quorum waits only for the fastest majority, unless the slow one is the leader.',
+      'A chain waits for every member. A quorum waits only for the fastest majority, unless the leader’s CPU or link is the slow one.',
   },
   scenarios: [
     ...PROTOCOL_RACE_SCENARIOS,

@@ -97,7 +97,7 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
     ),
     stop(
       RACE_BASE_DURATION_MS,
-      'If a follower is slow, Raft wins: its writes still take about 55 ms, and all others take nearly twice as long as before. A slow leader slows Raft, too.',
+      'If a follower is slow, Raft wins: its writes still take about 55 ms, and all others take nearly twice as long as before. A leader with a slow CPU slows Raft, too.',
       'raft-lease',
     ),
   ]),
