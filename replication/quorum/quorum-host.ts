@@ -43,6 +43,7 @@ import { BaseHost, type ProtocolEvent } from '../base-host.ts'
 import { CommandApplier } from './command-applier.ts'
 import { decodeQuorumCommand, encodeQuorumCommand, type QuorumCommand } from './commands.ts'
 import { configWithLeader, termToEpoch } from './group-config.ts'
+import { HandOverBackoff } from './hand-over-backoff.ts'
 import { LeaderGarbageCollector } from './housekeeping.ts'
 import { LeaderLease, NoVotePromise } from './leader-lease.ts'
 import {
@@ -89,6 +90,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #housekeeping = new LeaderGarbageCollector()
   readonly #snapshots: QuorumSnapshotStore
   readonly #loyalty = new NoVotePromise()
+  readonly #handOver = new HandOverBackoff()
   /** When each other member last sent a message. */
   readonly #heardAt = new Map<RaftMemberId, Millis>()
   #pacemaker: RaftTicker | null = null
@@ -342,19 +344,20 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (raft.commit < raft.role.noopIndex) return
     for (const command of this.#housekeeping.due(this.store, this.limits, this.#nowMs, this.wallMs))
       this.#propose(command, null)
-    if (this.isIdle && this.server.replicas.size > 1) this.#handOverToFirstMember(raft.role, raft.log.last)
+    if (this.server.replicas.size > 1) this.#handOverToFirstMember(raft.role, raft.log.last)
   }
 
   /**
    * Spreads the leaders of several groups over the servers, as the heads of chains are spread. The manager
-   * has put another server first in each group, and a leader hands over to that member (Raft thesis §3.10).
-   * Only an idle leader does so, because writes are refused meanwhile, and readers keep the others from
-   * voting.
+   * lists a different server first in each group, and a leader hands over to that member (Raft thesis §3.10).
+   * Only an idle leader does so, because writes are refused meanwhile, and reads renew the no-vote promises.
    */
   #handOverToFirstMember(leader: LeaderState, last: LogIndex): void {
     const first = asRaftMemberId(this.#group?.members[0]?.server ?? this.#self)
-    if (leader.transfer === null && this.#isAlive(first) && leader.progress.get(first)?.match === last)
-      this.#stepped((host) => host.step({ type: 'transfer-leadership', to: first }))
+    if (!this.#isAlive(first)) return this.#handOver.postpone(this.#nowMs)
+    if (!this.isIdle || leader.progress.get(first)?.match !== last || !this.#handOver.begins(this.#nowMs))
+      return
+    this.#stepped((host) => host.step({ type: 'transfer-leadership', to: first }))
   }
 
   #isAlive(member: RaftMemberId): boolean {
@@ -592,6 +595,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   #onRole(role: string, term: number, leader: RaftMemberId | null): void {
     this.note(`${role} of term ${term}${leader === null ? '' : `, led by ${leader}`}`)
+    this.#handOver.postpone(this.#nowMs)
     if (role !== 'leader') {
       this.#lease.resign()
       this.#abandonWrites('leads no more')

@@ -1,0 +1,27 @@
+import { NO_VOTE_PROMISE_MS_MAX } from './limits.ts'
+
+/** A member that has restarted keeps a promise not to vote, and cannot take over before it has ended. */
+const WAIT_MS_MIN = 2 * NO_VOTE_PROMISE_MS_MAX
+const WAIT_MS_MAX = 300_000
+
+/**
+ * Decides when a leader may try to hand over. The wait doubles with each try. Otherwise a member that reaches
+ * the leader, but no majority, would depose that leader again and again.
+ */
+export class HandOverBackoff {
+  #atMs = 0
+  #waitMs = WAIT_MS_MIN
+
+  /** Notes that the leader has changed, or that the member that should take over is silent. */
+  postpone(nowMs: number): void {
+    this.#atMs = Math.max(this.#atMs, nowMs + WAIT_MS_MIN)
+  }
+
+  /** Whether a try may begin now. If so, it is counted. */
+  begins(nowMs: number): boolean {
+    if (nowMs < this.#atMs) return false
+    this.#waitMs = Math.min(2 * this.#waitMs, WAIT_MS_MAX)
+    this.#atMs = nowMs + this.#waitMs
+    return true
+  }
+}
