@@ -1,6 +1,6 @@
 /**
  * Makes the disk of a real server slow, without root. The server loads `delayLogSyncs` before its own code.
- * Each sync of its log then looks into a file for the time by which it must be late. Other writes to the disk
+ * Each sync of its log then reads its delay from a file. Other writes to the disk
  * are not delayed, but no request waits for those.
  */
 import fs from 'node:fs'

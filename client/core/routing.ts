@@ -63,7 +63,7 @@ const STAY_MS = 20
  * A client with fewer requests in flight stays, too, while its reads take less than this time. Slower
  * replicas are distant or saturated. Whole batches then save little, and a few clients could leave other
  * replicas idle. The limit must not be much lower, because split batches make reads slower on a slow machine,
- * and a client would then never begin to stay.
+ * and a client would then never keep to one replica.
  */
 const STAY_LATENCY_MS_MAX = STAY_MS / 2
 

@@ -9,8 +9,8 @@ import {
 } from './network.ts'
 
 /**
- * Returns the positions of the replicas that get those of a client's requests that any replica can take. A
- * client whose site has replicas keeps to those, as one that was given its site does.
+ * Returns the positions of the replicas that a client asks, if any replica can take the request. A client
+ * whose site has replicas asks only those.
  */
 export function replicaIndexesServingClient(
   contender: ComparedProtocolOrStore,

@@ -1,7 +1,7 @@
 /**
- * Ties a server on another machine to the comparison that has started it. This program runs at both ends:
+ * Runs a server on another machine for as long as the comparison runs. This program runs at both ends:
  * 1. A local cluster starts it here in place of a server (`forward`). It runs the command prefix of the host,
- *    and writes a sign of life to it every second.
+ *    and writes a heartbeat to it every second.
  * 2. On the host, it starts the server (`run`). When its standard input ends or falls silent, it kills the
  *    server and removes its data. So nothing is left there, however the comparison or the connection ends.
  */
@@ -13,7 +13,7 @@ import { collectMachineDescription, measureBusyCores } from '../machine.ts'
 import { digestOfBuild } from '../systems/built-files.ts'
 import { type HostReport, type HostRequest, spawnOnHost } from './remote-command.ts'
 
-const SIGN_OF_LIFE_MS = 1000
+const HEARTBEAT_MS = 1000
 const SILENCE_MS_MAX = 30_000
 
 type Request<Type> = Extract<HostRequest, { readonly type: Type }>
@@ -57,7 +57,7 @@ function forward({ prefix, folder, env }: Request<'forward'>, [, ...args]: reado
   const child = spawnOnHost(prefix, { type: 'run', args, folder, env })
   child.stdout.pipe(process.stdout)
   child.stderr.pipe(process.stderr)
-  setInterval(() => child.stdin.write('\n'), SIGN_OF_LIFE_MS)
+  setInterval(() => child.stdin.write('\n'), HEARTBEAT_MS)
   child.once('close', (status) => process.exit(status ?? 1))
   process.once('disconnect', () => process.exit(1))
 }

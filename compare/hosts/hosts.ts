@@ -24,7 +24,7 @@ export interface RemoteHosts {
 }
 
 /** The settings that need the relay, or signals and control groups on this machine. */
-const OF_THIS_MACHINE = ['cpu', 'delay', 'bandwidth', 'link', 'disk', 'slow'] as const
+const LOCAL_ONLY_SETTINGS = ['cpu', 'delay', 'bandwidth', 'link', 'disk', 'slow'] as const
 const ANSWER_MS_MAX = 30_000
 
 /**
@@ -50,7 +50,9 @@ export function parseRemoteHosts(texts: readonly string[]): RemoteHost[] {
 export function refuseExperimentOnHosts(experiment: Experiment, hosts: readonly RemoteHost[]): void {
   const { costs, cases, contenders, points } = experiment
   if (costs !== null) throw new ExperimentError('simulate: a simulation runs here; leave --host out')
-  const setting = OF_THIS_MACHINE.find((name) => cases.some(({ settings }) => settings[name] !== undefined))
+  const setting = LOCAL_ONLY_SETTINGS.find((name) =>
+    cases.some(({ settings }) => settings[name] !== undefined),
+  )
   if (setting !== undefined)
     throw new ExperimentError(
       `${setting}: with --host, the machines and links are as they are; leave this out`,
@@ -65,7 +67,7 @@ export function refuseExperimentOnHosts(experiment: Experiment, hosts: readonly 
 }
 
 /**
- * Runs a program on the host, and returns what it has found out.
+ * Runs a program on the host, and returns the host's description.
  *
  * @throws {ExperimentError} the prefix fails or hangs, or the host has another build of Catenary.
  */

@@ -7,12 +7,12 @@ import { buildOutputPath } from '../systems/built-files.ts'
 export type HostRequest =
   /** On the host: print a `HostReport`. */
   | { readonly type: 'describe'; readonly folder: string }
-  /** Here: let the host run the command of Node.js that follows in the arguments, until this process ends. */
-  | ({ readonly type: 'forward'; readonly prefix: string } & Surroundings)
-  /** On the host: run Node.js with these arguments, while signs of life arrive on standard input. */
-  | ({ readonly type: 'run'; readonly args: readonly string[] } & Surroundings)
+  /** On this machine: forward the Node.js command in the remaining arguments to the host. */
+  | ({ readonly type: 'forward'; readonly prefix: string } & ProcessEnvironment)
+  /** On the host: run Node.js with these arguments, while heartbeats arrive on standard input. */
+  | ({ readonly type: 'run'; readonly args: readonly string[] } & ProcessEnvironment)
 
-interface Surroundings {
+interface ProcessEnvironment {
   /** The folder in which the process gets a data directory of its own. */
   readonly folder: string
   readonly env: Readonly<Record<string, string>>

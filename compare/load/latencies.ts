@@ -12,10 +12,6 @@ export class LatencyHistogram {
   #minUs = Number.POSITIVE_INFINITY
   #maxUs = 0
 
-  get count(): number {
-    return this.#count
-  }
-
   record(ms: number): void {
     const us = ms * 1000
     const bucket = us <= 1 ? 0 : Math.min(BUCKETS - 1, Math.round(Math.log(us) * BUCKETS_PER_E))

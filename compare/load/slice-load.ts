@@ -80,7 +80,9 @@ export class TimeSliceLoadRunner {
   readonly #tally: RequestStatisticsCollector
   readonly #slots: Slot[] = []
   readonly #lanes: Lane[] = []
-  /** In the phase `extended`, the least time has passed, and the measurement waits for enough requests. */
+  /**
+   * In the phase `extended`, the minimum duration has passed, and the measurement waits for enough requests.
+   */
   #phase: 'lead-in' | 'first-answers' | 'measuring' | 'extended' | 'draining' | 'drained' = 'lead-in'
   #inFlight = 0
   #firstInFlight = 0

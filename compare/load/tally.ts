@@ -47,6 +47,8 @@ export class RequestStatisticsCollector {
   readonly #timeline: readonly Outcomes[] | null
   #beginMs = Number.POSITIVE_INFINITY
   #succeeded = 0
+  /** The successful requests that began in the slice. */
+  readonly #completed = { reads: 0, writes: 0 }
 
   constructor({ measureMs, enough, loop, hasTimeline }: LoadSpec) {
     const intervals = Math.min(INTERVALS_MAX, Math.max(1, Math.round(measureMs / INTERVAL_MS)))
@@ -62,15 +64,15 @@ export class RequestStatisticsCollector {
     this.#beginMs = atMs
   }
 
-  /** Ends the measurement before its longest time. No request may have ended later than `atMs`. */
+  /** Ends the measurement before its time limit. No request may have ended later than `atMs`. */
   endAt(atMs: number): void {
     this.#measureMs = Math.min(this.#measureMs, atMs - this.#beginMs)
   }
 
-  /** Whether as many reads and writes were counted as the load asks for. */
+  /** Whether as many reads and writes have succeeded as the load asks for. */
   get hasEnough(): boolean {
     const { reads = 0, writes = 0 } = this.#enough ?? {}
-    return this.#total.reads.count >= reads && this.#total.writes.count >= writes
+    return this.#completed.reads >= reads && this.#completed.writes >= writes
   }
 
   get endMs(): number {
@@ -80,6 +82,7 @@ export class RequestStatisticsCollector {
   succeeded(request: RequestTimingSample, nowMs: number): void {
     this.#succeeded += this.#shareInSlice(request.startedMs, nowMs)
     this.#add(request, nowMs - request.startedMs, false)
+    if (this.#beganInSlice(request)) this.#completed[request.isWrite ? 'writes' : 'reads']++
   }
 
   failed(request: RequestTimingSample, nowMs: number): void {
@@ -115,9 +118,14 @@ export class RequestStatisticsCollector {
     return insideMs > 0 ? insideMs / (endedMs - startedMs) : 0
   }
 
-  #add({ isWrite, startedMs }: RequestTimingSample, latencyMs: number | null, isError: boolean): void {
+  #beganInSlice({ startedMs }: RequestTimingSample): boolean {
+    return startedMs >= this.#beginMs && startedMs - this.#beginMs < this.#measureMs
+  }
+
+  #add(request: RequestTimingSample, latencyMs: number | null, isError: boolean): void {
+    if (!this.#beganInSlice(request)) return
+    const { isWrite, startedMs } = request
     const atMs = startedMs - this.#beginMs
-    if (atMs < 0 || atMs >= this.#measureMs) return
     this.#total.add(isWrite, latencyMs, isError)
     this.#timeline?.[Math.floor(atMs / this.#intervalMs)]?.add(isWrite, latencyMs, isError)
   }

@@ -150,9 +150,11 @@ export class ResultsAnalysis {
       if (isBehind(other)) return isBehind(best) ? null : Number.POSITIVE_INFINITY
       return this.#lead(one, point, { metric, better: best, worse: other })
     })
-    const clear = leads.filter((lead) => lead !== null)
+    // A contender is not left out if a worse one is named.
+    const tied = leads.lastIndexOf(null) + 1
+    const clear = leads.slice(tied).filter((lead) => lead !== null)
     return {
-      leaders: [best, ...others.filter((_, i) => leads[i] === null)],
+      leaders: [best, ...others.slice(0, tied)],
       lead: clear.length === 0 ? null : Math.min(...clear),
     }
   }

@@ -176,14 +176,14 @@ function valuesAtBusiestLink(protocol: Known, point: MeasurementConditions): num
   const tailShare = (replica: number) => headShare((replica + 1) % replicas)
   const isLeaderless = shape.startsWith('anyone')
 
-  // The replica's position decides about these values.
+  // A replica must send the copies of writes, and the reads that only its position may answer.
   const bound = positions(point).map((replica) => {
     const copies = shape === 'chain' ? 1 - tailShare(replica) : (replicas - 1) * headShare(replica)
     const answered = { any: 0, head: headShare(replica), tail: tailShare(replica) }[readsAt]
     return (isLeaderless ? 0 : writes * copies) + reads * answered
   })
-  // Any replica that a client asks can send these. A client of an idle replica sends more requests than one
-  // of a busy replica, so at best they even out the load.
+  // All other values can be sent by any replica that a client asks. A client of an idle replica sends more
+  // requests than one of a busy replica, so at best they even out the load.
   const free = (readsAt === 'any' ? reads : 0) + (isLeaderless ? writes * (replicas - 1) : 0)
   const routes = Array.from({ length: clients }, (_, client) =>
     replicaIndexesServingClient(protocol, point, client),

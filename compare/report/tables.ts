@@ -107,7 +107,7 @@ function pricesOf(analysis: ResultsAnalysis, one: ExperimentCase, point: Measure
   })
   return [...new Set(winners)].map((winner) => {
     const price = analysis.price(one, point, winner)
-    if (price === null) return `${winner.title}: no rival is better in throughput or latency`
+    if (price === null) return `${winner.title}: no rival is clearly better in throughput or latency`
     const { rival, factor, metric } = price
     return `${winner.title}: ${comparedSystemLabel(rival)} is ${formatFactor(factor)} better in ${METRIC_DEFINITIONS[metric].title}`
   })

@@ -107,6 +107,11 @@ describe('the winner', () => {
     expect(buildComparisonReport(results, 'x').files['x.svg']).toMatch(/>!<.*FAILS for 1 of 3/s)
   })
 
+  test('does not leave out a contender whose median is better than that of one that is named', () => {
+    const rates = { craq: [100, 100, 100], control: [100, 100, 100], raft: [90, 90, 90], abd: [80, 80, 101] }
+    expect(winnerOf(rates)).toBe('none: within the noise')
+  })
+
   test('is named with what it pays', () => {
     const results = changed(
       resultsOf({}, { craq: [100, 100], control: [100, 100], raft: [50, 50] }),

@@ -80,6 +80,10 @@ describe.each([{ type: 'closed', outstanding: 1 } as const, open(100)])('a slice
     expect((all?.count ?? 0) / 400).toBeCloseTo(1, 1)
   })
 
+  test('does not count requests that fail as enough', () => {
+    expect(run({ ...load, enough }, (_, nowMs) => ({ atMs: nowMs + 1, error: 'no' })).isCapped).toBe(true)
+  })
+
   test('ends at its cap, and says so', () => {
     const { writes, perSecond, isCapped } = run(
       { ...load, enough: { ...enough, msMax: 1000 } },
