@@ -4,6 +4,7 @@ import {
   REQUEST_ROUTING_POLICIES,
 } from '../../compare/description/description.ts'
 import { METRIC_NAMES } from '../../compare/description/metrics.ts'
+import { quoteForShell } from '../../runtime/shell-word.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption, numberOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { splitCommaList } from '../options/shared-options.ts'
@@ -168,7 +169,4 @@ const pick = (args: Readonly<Record<string, unknown>>, options: object) =>
   Object.fromEntries(Object.entries(args).filter(([name, value]) => name in options && value !== undefined))
 
 /** Quotes a word for a shell, and hides the login in a URL. */
-function quoted(word: string): string {
-  const shown = word.replace(/\/\/[^/]*@/g, '//')
-  return /^[\w@%+=:,./-]+$/.test(shown) ? shown : `'${shown.replaceAll("'", "'\\''")}'`
-}
+const quoted = (word: string): string => quoteForShell(word.replace(/\/\/[^/]*@/g, '//'))

@@ -1,9 +1,10 @@
 /** Starts host-process.ts on another machine, through a command prefix such as `ssh m1`. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { quoteForShell } from '../../runtime/shell-word.ts'
 import type { MachineDescription } from '../results.ts'
 import { buildOutputPath } from '../systems/built-files.ts'
 
-/** What host-process.ts is asked to do. Its first argument is this, as JSON. */
+/** A request to host-process.ts, which gets it as JSON in its first argument. */
 export type HostRequest =
   /** On the host: print a `HostReport`. */
   | { readonly type: 'describe'; readonly folder: string }
@@ -33,10 +34,10 @@ export const hostProgramPath = (): string => buildOutputPath('bundle/host-proces
  */
 export function spawnOnHost(prefix: string, request: HostRequest): ChildProcessWithoutNullStreams {
   const child = spawn('sh', ['-c', `exec ${prefix} sh`])
-  const node = `"$(command -v ${quoted(process.execPath)} || echo node)"`
+  const node = `"$(command -v ${quoteForShell(process.execPath)} || echo node)"`
   child.stdin.on('error', () => {}) // the exit of the child tells what went wrong
-  child.stdin.write(`exec ${node} ${quoted(hostProgramPath())} ${quoted(JSON.stringify(request))}\n`)
+  child.stdin.write(
+    `exec ${node} ${quoteForShell(hostProgramPath())} ${quoteForShell(JSON.stringify(request))}\n`,
+  )
   return child
 }
-
-const quoted = (word: string) => `'${word.replaceAll("'", "'\\''")}'`

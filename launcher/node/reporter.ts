@@ -6,6 +6,7 @@ import { formatAddress } from '../../protocol/address.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { quoteForShell } from '../../runtime/shell-word.ts'
 import { whyServerNotSynced } from '../../server/status/readiness.ts'
 import type { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { ENSEMBLE_SIZE, isCoordinatorInRoster } from './ensemble-step.ts'
@@ -112,7 +113,7 @@ function nextSteps({ directory, isLoopback, showsToken }: ReporterParts): string
     ...(tlsFiles?.mutual && { cert: tlsFiles.cert, key: tlsFiles.key }),
   }
   const store = { servers: [formatAddress({ host, port: ports.port })], ...(usesTls && { tls: files }) }
-  const login = `  catenary login ${quoted(formatStoreUrl(store))} --secret-file ${quoted(directory.secretFile)}`
+  const login = `  catenary login ${quoteForShell(formatStoreUrl(store))} --secret-file ${quoteForShell(directory.secretFile)}`
   const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
   const stored = number === 1 ? readTrimmedFile(directory.passwordFile('app')) : null
   if (stored === null) return ['', ...forCommands].join('\n')
@@ -129,7 +130,7 @@ function nextSteps({ directory, isLoopback, showsToken }: ReporterParts): string
       ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
       : 'To add a node, run this on another machine:',
     `  catenary node --data ${isLoopback ? '<its directory>' : './data'} --host <its address> --join ${token}${tlsOptions}`,
-    `A token expires after an hour. \`catenary node token --data ${quoted(directory.path)}\` prints a new one.`,
+    `A token expires after an hour. \`catenary node token --data ${quoteForShell(directory.path)}\` prints a new one.`,
     '',
     `Applications connect to this URL; the password is in ${directory.passwordFile('app')}:`,
     `  ${formatStoreUrl({ ...store, user: 'app', password })}`,
@@ -141,7 +142,3 @@ function nextSteps({ directory, isLoopback, showsToken }: ReporterParts): string
     ...forCommands,
   ].join('\n')
 }
-
-/** Quotes a word for a shell, if it needs that. */
-const quoted = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
