@@ -118,15 +118,15 @@ export function describeSampleSizes(analysis: ResultsAnalysis): string {
 
 /** Says for how many of the shown figures the first contender agreed with its second copy. */
 export function describeControlRunAgreement(analysis: ResultsAnalysis): string {
-  const judged = analysis.experiment.cases.flatMap(({ show, points }) =>
+  const agreements = analysis.experiment.cases.flatMap(({ show, points }) =>
     points.flatMap((point) => show.flatMap((metric) => analysis.controlHolds(point, metric) ?? [])),
   )
-  if (judged.length === 0) return 'The control was not measured, so no winner is named.'
+  if (agreements.length === 0) return 'The control was not measured, so no winner is named.'
   const control = `a second ${analysis.experiment.contenders[0]?.title}`
-  const failed = judged.filter((holds) => !holds).length
+  const failed = agreements.filter((holds) => !holds).length
   return failed === 0
     ? `The control holds at every point: ${control} was within ${100 * CONTROL_TOLERANCE} % of the first.`
-    : `THE CONTROL FAILS for ${failed} of ${judged.length} figures, which name no winner: ${control} was not within ${100 * CONTROL_TOLERANCE} % of the first.`
+    : `THE CONTROL FAILS for ${failed} of ${agreements.length} figures, which name no winner: ${control} was not within ${100 * CONTROL_TOLERANCE} % of the first.`
 }
 
 export const formatRatio = (ratio: number): string => ratio.toFixed(2)

@@ -48,7 +48,7 @@ export function predictMetricByFormula(
   metric: MetricName,
 ): number | null {
   const protocol = known(contender)
-  // With several chains, a replica has another position in each, so a delay has no single effect.
+  // A replica has another position in each of several chains, so its delay has no single effect.
   const hasDelays = point.network.links.length > 0 || hasSlowDisk(point)
   if (protocol === null || point.faults.length > 0 || (point.chains > 1 && hasDelays)) return null
   const microseconds = (times: readonly number[]) => 1000 * medianOrZero(times) || null

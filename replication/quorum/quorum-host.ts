@@ -349,7 +349,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   /**
    * Spreads the leaders of several groups over the servers, as the heads of chains are spread. The manager
-   * lists a different server first in each group, and a leader hands over to that member (Raft thesis §3.10).
+   * lists a different server first in each group, and a leader hands over to it (Raft thesis §3.10).
    * Only an idle leader does so, because writes are refused meanwhile, and reads renew the no-vote promises.
    */
   #handOverToFirstMember(leader: LeaderState, last: LogIndex): void {

@@ -16,7 +16,7 @@ const SMALL_FILE_BYTES = 256 * 1024 * 1024
 const CHUNK_BYTES = 1024 * 1024
 /**
  * One system call reads this many chunks. Each call waits for the event loop, which a cold join keeps busy.
- * With one chunk for each call, the join would be faster than the read-ahead, and gain nothing from it.
+ * The join would outrun a read-ahead that reads one chunk in each call, and gain nothing from it.
  */
 const CHUNKS_AT_ONCE = 64
 /** The files of all stores fit if they need at most this share of the memory that the process may use. */
