@@ -9,8 +9,8 @@ import type { SimProcess } from './process.ts'
 import type { VirtualTimeScheduler } from './scheduler.ts'
 
 /**
- * Receives the events of one end of a link. `onDown` is called at most once, as the last event, and never at
- * an end that has closed the link itself.
+ * Receives the events of one end of a link. If the link opens, `onOpen` is the first event. `onDown` is called
+ * at most once, as the last event, and never at an end that has closed the link itself.
  */
 export interface ConnectionEndpointHandlers {
   onOpen?(): void
@@ -55,6 +55,8 @@ interface End {
   readonly process: SimProcess
   readonly incarnation: number
   events: ConnectionEndpointHandlers | null
+  /** Whether the link has opened, and the process has not handled that yet. */
+  isOpening: boolean
   /** Arrival time of the newest message. A message that is sent later never arrives earlier. */
   lastArrivalUs: number
   /** Messages that wait because the network between the two ends is cut, in the order of sending. */
@@ -156,7 +158,7 @@ export class SimConnection {
       }
       far.events = events
       this.#far = far
-      far.process.run(() => events.onOpen?.())
+      this.#announceOpening(far)
       far.lastArrivalUs = this.#scheduler.nowUs
       this.#near.lastArrivalUs = this.#scheduler.nowUs + back
       this.#scheduler.after(back, () => this.#open())
@@ -166,9 +168,24 @@ export class SimConnection {
   #open(): void {
     if (this.#broken) return
     this.#opened = true
-    this.#tell(this.#near, (events) => events.onOpen?.())
+    this.#announceOpening(this.#near)
     if (this.#isCut()) this.#losePatience()
     this.#sendHeld(this.#near)
+  }
+
+  #announceOpening(end: End): void {
+    end.isOpening = true
+    this.#tell(end, () => {})
+  }
+
+  /**
+   * Calls `onOpen` if that is still due. Every event of an end does this first, because a process that is busy
+   * and then paused runs its waiting actions in another order.
+   */
+  #finishOpening(end: End): void {
+    if (!end.isOpening) return
+    end.isOpening = false
+    end.events?.onOpen?.()
   }
 
   joins(a: string, b: string): boolean {
@@ -303,6 +320,7 @@ export class SimConnection {
 
   /** Handles the next message that has arrived. */
   #receive(end: End): void {
+    if (!end.closed) this.#finishOpening(end)
     const parcel = end.arrived.shift()
     if (end.closed || parcel === undefined) return
     parcel.onHandled?.()
@@ -411,6 +429,7 @@ export class SimConnection {
     const { process, incarnation } = end
     if (!process.alive || process.incarnation !== incarnation) return
     process.run(() => {
+      if (!end.closed) this.#finishOpening(end)
       if (!end.closed && end.events !== null) tell(end.events)
     })
   }
@@ -470,6 +489,7 @@ const newEnd = (process: SimProcess, events: ConnectionEndpointHandlers | null):
   process,
   incarnation: process.incarnation,
   events,
+  isOpening: false,
   lastArrivalUs: 0,
   held: [],
   coming: [],

@@ -58,3 +58,32 @@ test('a cut that heals while messages are still on the way turns no order round'
     expect(await sentThroughCut({ seed, cutAtUs, healAtUs }), `seed ${seed}`).toEqual([1, 2, 3, 4, 5, 6])
   }
 })
+
+test('a process that is busy and then paused accepts a connection before it reads from it', async () => {
+  const scheduler = new VirtualTimeScheduler()
+  const kernel = {
+    scheduler,
+    trace: new HashedEventTrace(),
+    onBug: (_: unknown, error: unknown) => expect(error).toBeNull(),
+  }
+  const network = new Network(scheduler, new Rng(1), MODEL)
+  const client = new SimProcess(kernel, 'client', new Rng(2))
+  const server = new SimProcess(kernel, 'server', new Rng(3))
+  const heard: unknown[] = []
+  server.start(() =>
+    network.listen(server, 'listener', () => ({
+      onOpen: () => heard.push('open'),
+      onReceive: (payload) => heard.push(payload),
+      onDown: () => heard.push('down'),
+    })),
+  )
+  server.occupy(20_000)
+  client.start(() => {
+    const link = network.dial(client, 'server', 'listener', { onReceive: () => {}, onDown: () => {} })
+    scheduler.at(10_000, () => link.send('hello'))
+  })
+  scheduler.at(5_000, () => server.pause())
+  scheduler.at(30_000, () => server.resume())
+  await scheduler.runUntil(40_000)
+  expect(heard).toEqual(['open', 'hello'])
+})
