@@ -28,6 +28,8 @@ export interface ComparedCatenaryProtocol extends Named {
   readonly consistency: 'strong' | 'eventual'
   /** Whether one replica sends each written value to all others. */
   readonly leaderSendsAllCopies: boolean
+  /** Whether clients never read at the leader, even if its link has room for that. */
+  readonly sparesLeader?: true
   /**
    * The store as it is deployed, with all defaults, and how clients reach it. Absent for a protocol, which
    * runs without the optimizations that the other protocols lack.
@@ -79,6 +81,17 @@ const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): Com
 export const COMPARED_PROTOCOLS_AND_STORES: readonly ComparedProtocolOrStore[] = [
   ...REPLICATION_PROTOCOL_NAMES.map((replication) => protocol(replication)),
   protocol('raft-lease', { name: 'raft-followers', title: 'Raft, follower reads', readsAt: 'any' }),
+  protocol('raft-lease', {
+    name: 'raft-followers-only',
+    title: 'Raft, only followers read',
+    readsAt: 'any',
+    sparesLeader: true,
+  }),
+  protocol('primary-backup-local', {
+    name: 'primary-backup-spared',
+    title: 'Primary/backup, only backups read',
+    sparesLeader: true,
+  }),
   protocol('craq', {
     name: 'craq-eventual',
     title: 'CRAQ, eventual reads',

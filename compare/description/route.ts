@@ -39,15 +39,18 @@ export function replicaIndexesServingClient(
 }
 
 /**
- * Whether the copies of the writes alone make the leader's link the busiest. An operator would then keep all
- * reads away from the leader, and so do we.
+ * Whether clients keep all reads away from the leader. An operator would do that if the copies of the writes
+ * alone make the leader's link the busiest, and so do we. No such rule is known for the CPU, so some
+ * contenders always do it.
  */
 function sparesLeader(contender: ComparedProtocolOrStore, point: MeasurementConditions): boolean {
   if (contender.kind !== 'catenary' || !contender.leaderSendsAllCopies || contender.readsAt !== 'any')
     return false
   const { replicas, chains, network, workload } = point
-  if (chains > 1 || network.links.length > 0 || valuesPerSecondOfReplica(point) === null) return false
+  if (chains > 1 || replicas === 1) return false
+  if (contender.sparesLeader) return true
+  if (network.links.length > 0 || valuesPerSecondOfReplica(point) === null) return false
   // The leader sends n - 1 copies of each write, and each follower answers one of n - 1 reads.
   const readPercent = Math.round(100 * workloadReadFraction(workload))
-  return replicas > 1 && (100 - readPercent) * (replicas - 1) ** 2 >= readPercent
+  return (100 - readPercent) * (replicas - 1) ** 2 >= readPercent
 }
