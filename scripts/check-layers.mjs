@@ -85,6 +85,7 @@ const PORTABLE = [
   'sim/znode-client',
   'learn/page/board',
   'learn/page/chapters',
+  'learn/page/drawing',
   'learn/page/essay',
   'learn/page/race',
   'learn/page/raft-board',

@@ -23,6 +23,7 @@ const guide = new Marked({
       const text = this.parser.parseInline(tokens)
       const chapter = /^(?:\.\/)?(\d\d-[a-z-]+)\.md/.exec(href)?.[1]
       if (chapter !== undefined) return `<a href="#${Number.parseInt(chapter, 10)}">${text}</a>`
+      if (href.startsWith('zookeeper-in-depth.md')) return `<a href="#zookeeper-in-depth">${text}</a>`
       if (/^https?:/.test(href)) return `<a href="${href}" rel="noopener" target="_blank">${text}</a>`
       return `<span class="file-link" title="${href}">${text}</span>`
     },
@@ -69,7 +70,17 @@ const site = new Marked({
 /** Turns a text of docs/guide into HTML for the exported site. */
 export const renderGuideMarkdownForSite = (text: string): string => site.parse(text, { async: false })
 
-/** Writes the whole guide as HTML and the races' stills next to the page, for `catenary lab --export`. */
+/** Returns the styles of the exported guide. It has no script, so the system chooses its colours. */
+function siteStyles(): string {
+  const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8')
+  const drawing = read('drawing/drawing.css').replace(
+    /:root\[data-theme="dark"\] (\{[^}]*\})/,
+    '@media (prefers-color-scheme: dark) { :root $1 }',
+  )
+  return drawing + read('serve/site.css')
+}
+
+/** Writes the guide as HTML, its styles and the races' stills next to the page, for `catenary lab --export`. */
 export const siteExportPlugin = (): Plugin => ({
   name: 'site-texts',
   apply: (_, { mode }) => mode === 'page',
@@ -91,5 +102,6 @@ export const siteExportPlugin = (): Plugin => ({
     )
     emit('guide.json', texts)
     emit('stills.json', stills)
+    this.emitFile({ type: 'asset', fileName: 'site.css', source: siteStyles() })
   },
 })

@@ -14,7 +14,7 @@ function oneFile(): Plugin {
       const texts = { css: '', js: '' }
       for (const [name, file] of Object.entries(bundle)) {
         if (file.type === 'chunk') texts.js += file.code
-        else if (name.endsWith('.css')) texts.css += String(file.source)
+        else if (name.endsWith('.css') && name !== 'site.css') texts.css += String(file.source)
         else continue
         delete bundle[name]
       }

@@ -95,7 +95,7 @@ async function essay(browser: Browser): Promise<void> {
   report('until it moves', timesMs)
   const page = await openAt(browser, '', { width: 1440, height: 900 })
   const rates = [await page.evaluate(FRAMES_A_SECOND)]
-  for (const figure of await page.locator('main figure').all()) {
+  for (const figure of await page.locator('main figure:has(.trials)').all()) {
     await figure.locator('.trials button').first().click()
     rates.push(await page.evaluate(FRAMES_A_SECOND))
   }
@@ -162,7 +162,7 @@ async function walk(browser: Browser, key: 'ArrowRight' | 'ArrowLeft'): Promise<
     else betweenMs.push(await timeOf(page, key))
     const { id, stops } = await page.evaluate<{ id: string; stops: number }>(`({
       id: window.catenary.state.quiz ?? window.catenary.state.scenario.id,
-      stops: Number(document.querySelector('.stops .hint')?.textContent.split(' of ')[1] ?? 1),
+      stops: Number(document.querySelector('.position')?.textContent.split(' of ')[1] ?? 1),
     })`)
     if (id !== (typeof position.slide === 'string' ? position.slide : position.slide.id))
       throw new Error(`the key has led to ${id} instead of ${formatGuideUrlFragment(position)}`)

@@ -22,9 +22,21 @@ export class SpaceTimeArrowLog {
   sent({ id, from, to }: InFlightMessageView, words: MessageDescription, sentMs: number): void {
     if (words.routine) return
     if (this.#arrows.length >= ARROWS_MAX) this.#forget()
-    const { plane, kind, label, routine } = words
+    const { plane, tone, kind, label, routine } = words
     this.#indexById.set(id, this.#forgotten + this.#arrows.length)
-    this.#arrows.push({ id, from, to, plane, kind, label, sentMs, receivedMs: null, lost: false, routine })
+    this.#arrows.push({
+      id,
+      from,
+      to,
+      plane,
+      tone,
+      kind,
+      label,
+      sentMs,
+      receivedMs: null,
+      lost: false,
+      routine,
+    })
   }
 
   received(id: number, receivedMs: number): void {

@@ -33,6 +33,10 @@ export const MESSAGE_HANDLER_CAPTIONS: Readonly<
     barrier: of('onReadBarrier', BARRIER, 'docs/architecture/leases.md'),
     'barrier-reply': of('onReadBarrierReply', BARRIER, 'docs/architecture/leases.md'),
     config: of('onConfig', 'chain/configuration.ts', 'Chain Replication §3'),
+    'abd-query': of('onQuery', 'replication/abd/core/replica.ts'),
+    'abd-store': of('onStoreRequest', 'replication/abd/core/replica.ts'),
+    'abd-answer': of('onQueryAnswer', 'replication/abd/core/operations.ts'),
+    'abd-ack': of('onStoreAck', 'replication/abd/core/operations.ts'),
     'config-request': of('passesEpochFence', 'chain/step.ts', 'docs/architecture/failover.md'),
   },
   client: {

@@ -3,11 +3,13 @@
  * and shows a sentence at each. The whole run is recorded before it is displayed, so playing, stepping and
  * seeking cannot change it.
  */
+
 import type { TimedVisitorAction } from './action.ts'
 import { InteractiveSimulation } from './board.ts'
 import type { InteractiveSimulationOptions } from './options.ts'
 import type { YieldToBrowser } from './run.ts'
 import { highlightsCoordinators, type TutorialPausePoint } from './stop.ts'
+import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
 
 export interface TutorialRunScript {
   /** Overrides of `DEFAULT_BOARD_OPTIONS`, as passed to `InteractiveSimulation.open`. */
@@ -25,10 +27,16 @@ export interface TutorialRunScript {
   readonly stops: readonly TutorialPausePoint[]
 }
 
+interface RecordedStop extends TutorialPausePoint {
+  readonly atMs: number
+  readonly view: SimulatedClusterView
+  readonly verdict: SimulationCheckerVerdict
+}
+
 export interface RecordedTutorialRun {
   /** The simulated cluster. It has already run up to the last moment at which playback pauses. */
   readonly board: InteractiveSimulation
-  readonly stops: readonly (TutorialPausePoint & { readonly atMs: number })[]
+  readonly stops: readonly RecordedStop[]
   /** The times at which something happens that the reader can see. They include the times of all `stops`. */
   readonly eventsMs: readonly number[]
 }
@@ -50,7 +58,7 @@ export async function recordTutorialRun(
   const before = actions.filter(({ atMs }) => atMs <= fromMs)
   const script = actions.slice(before.length)
   const board = await InteractiveSimulation.open(options, before, { untilMs: fromMs, told: true, breathe })
-  const found: RecordedTutorialRun['stops'][number][] = []
+  const found: RecordedStop[] = []
   const eventsMs = new Set<number>()
   for (const stop of stops) {
     board.quiet = !highlightsCoordinators(stop)
@@ -59,7 +67,7 @@ export async function recordTutorialRun(
       if (await board.recordNext(script, LOOK_EVERY_MS)) eventsMs.add(board.view.atMs)
       await breathe?.()
     }
-    found.push({ ...stop, atMs: board.view.atMs })
+    found.push({ ...stop, atMs: board.view.atMs, view: board.view, verdict: board.verdict })
     eventsMs.add(board.view.atMs)
   }
   return { board, stops: found, eventsMs: [...eventsMs] }

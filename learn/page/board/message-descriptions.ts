@@ -9,14 +9,18 @@ import { decodeZnodeCommand } from '../../../coordinator/znodes/command.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import type { MessageBatch } from '../../../protocol/codec/batch.ts'
+import { isReservedKey } from '../../../protocol/collections.ts'
 import { isChainMessage, isHealthProbeOrReply } from '../../../protocol/peer-messages.ts'
+import { decodeAbdMessage } from '../../../replication/abd/wire.ts'
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
-import { describeChainLogEntry, formatOnOneLine } from './value-text.ts'
+import type { MessageLook } from '../drawing/picture.ts'
+import { describeAbdMessage } from './abd-descriptions.ts'
+import { bytesToDisplayText, describeChainLogEntry, formatOnOneLine } from './value-text.ts'
 import type { DisplayedMessagePlane, MessageFieldView } from './view.ts'
 import { describeZooKeeperMessage, zookeeperMessageFields } from './zookeeper-descriptions.ts'
 
 /** A short description of a message. */
-export interface MessageDescription {
+export interface MessageDescription extends MessageLook {
   readonly plane: DisplayedMessagePlane
   readonly kind: string
   readonly label: string
@@ -24,6 +28,20 @@ export interface MessageDescription {
 }
 
 const NAMES_MAX = 3
+
+const OF_COORDINATORS: MessageLook = { tone: 'lease', sign: '' }
+/** The messages whose look does not depend on their content. All that are not listed are grey dots. */
+const LOOKS: Readonly<Record<string, MessageLook>> = {
+  'write-reply': { tone: 'ack', sign: '✓' },
+  read: { tone: 'read', sign: '?' },
+  failed: { tone: 'bad', sign: '✕' },
+  'version-query': { tone: 'query', sign: '?' },
+  'version-reply': { tone: 'query', sign: '!' },
+  barrier: { tone: 'query', sign: '?' },
+  'barrier-reply': { tone: 'query', sign: '!' },
+  'snapshot-page': { tone: 'write', sign: '≡' },
+  'slots-page': { tone: 'write', sign: '≡' },
+}
 
 /**
  * Describes messages as they are sent. A message that repeats the previous one on its link is classified as
@@ -35,17 +53,19 @@ export class MessageDescriber {
   /** Must be called once for each message, in the order of sending. */
   tell(parcel: InFlightMessageView): MessageDescription {
     const { from, to, listener, payload } = parcel
-    if (listener === 'client') return { plane: 'zookeeper', ...describeZooKeeperMessage(parcel) }
+    if (listener === 'client')
+      return { plane: 'zookeeper', ...describeZooKeeperMessage(parcel), ...OF_COORDINATORS }
     if (listener === 'peer') {
       const words = (payload as CoordinatorMessageBatch).messages.map((message) =>
         this.#peerWords(`${from}>${to}`, message),
       )
-      return joined('raft', words)
+      return { ...joined('raft', words), ...OF_COORDINATORS }
     }
     const batch = payload as MessageBatch
     if (batch.type === 'chain') {
       const words = batch.items.flatMap(({ chain, message }): Words[] => {
         if (isHealthProbeOrReply(message)) return [{ kind: message.type, label: message.type, routine: true }]
+        if (message.type === 'encoded') return [describeAbdMessage(decodeAbdMessage(message.payload))]
         return isChainMessage(message) ? [this.#chainWords(`${from}>${to}/${chain}`, message)] : []
       })
       return joined('chain', words)
@@ -67,13 +87,27 @@ export class MessageDescriber {
     if (type === 'append') {
       const news = this.#isNews(`${subject} append`, `${message.upstreamDurable} ${message.commit}`)
       const [first, last] = [message.entries[0]?.seq, message.entries.at(-1)?.seq]
+      const write = message.entries.flatMap(({ writes }) => writes).at(-1)
+      const sign =
+        write === undefined || isReservedKey(write.key) ? '≡' : (bytesToDisplayText(write.value) ?? '∅')
       if (first !== undefined)
-        return { kind: type, label: `append ${first === last ? first : `${first}..${last}`}`, routine: false }
+        return {
+          ...words(type, `append ${first === last ? first : `${first}..${last}`}`),
+          tone: 'write',
+          sign,
+        }
       return { kind: type, label: `append, on disk ${message.upstreamDurable}`, routine: !news }
     }
     if (type === 'ack') {
       const news = this.#isNews(`${subject} ack`, `${message.commit} ${message.received}`)
-      return { kind: type, label: `ack ${message.commit}`, routine: !news }
+      // An ack that reports no new commit only says what has arrived.
+      const commits = this.#isNews(`${subject} commit`, `${message.commit}`) && message.commit > 0
+      return {
+        kind: type,
+        label: `ack ${message.commit}`,
+        routine: !news,
+        ...(commits && { tone: 'ack', sign: '✓' }),
+      }
     }
     if (type === 'version-reply') return words(type, `version-reply ${message.commit ?? 'none'}`)
     if (type === 'slots-page' && message.isLast) return words(type, 'last page')
@@ -116,7 +150,7 @@ export class MessageDescriber {
   }
 }
 
-type Words = Omit<MessageDescription, 'plane'>
+type Words = Omit<MessageDescription, 'plane' | keyof MessageLook> & Partial<MessageLook>
 
 const words = (kind: string, label: string): Words => ({ kind, label, routine: false })
 
@@ -125,7 +159,17 @@ function clientWords(message: ClientToServerMessage | ServerToClientMessage): Wo
   if (type === 'write' || type === 'read') {
     const { command } = message
     const key = 'key' in command ? ` ${command.key}` : 'keys' in command ? ` ${command.keys.join(' ')}` : ''
-    return words(type, `${command.type}${key}`)
+    const described = words(type, `${command.type}${key}`)
+    if (type === 'read') return described
+    return {
+      ...described,
+      tone: 'write',
+      sign: ('value' in command && bytesToDisplayText(command.value)) || '≡',
+    }
+  }
+  if (type === 'read-reply') {
+    const found = message.result.type === 'values' ? message.result.values[0] : null
+    return { ...words(type, type), tone: 'read', sign: bytesToDisplayText(found?.value ?? null) || '∅' }
   }
   if (type === 'failed') return words(type, message.failure.code)
   return { kind: type, label: type, routine: type === 'map-request' || type === 'map-reply' }
@@ -136,7 +180,9 @@ function joined(plane: DisplayedMessagePlane, all: readonly Words[]): MessageDes
   const shown = telling.length > 0 ? telling : all.slice(0, 1)
   const more = shown.length - NAMES_MAX
   const label = shown.slice(0, NAMES_MAX).map((one) => one.label)
+  const looks = shown.flatMap(({ kind, tone, sign = '' }) => (tone ? { tone, sign } : (LOOKS[kind] ?? [])))
   return {
+    ...(looks[0] ?? { tone: 'other', sign: '' }),
     plane,
     kind: shown[0]?.kind ?? 'empty',
     label: more > 0 ? `${label.join(', ')} and ${more} more` : label.join(', '),
@@ -170,7 +216,7 @@ export function buildMessageFieldViews({
       : (payload as MessageBatch).type === 'chain'
         ? (payload as Extract<MessageBatch, { type: 'chain' }>).items.map(({ chain, message }) => ({
             chain,
-            ...message,
+            ...(message.type === 'encoded' ? decodeAbdMessage(message.payload) : message),
           }))
         : (payload as Extract<MessageBatch, { type: 'client' | 'server' }>).messages
   return messages.flatMap((message, i) => fields(message, messages.length > 1 ? `${i + 1}. ` : ''))

@@ -7,6 +7,7 @@ import { isReservedKey } from '../../../protocol/collections.ts'
 import { asSeq, type Key } from '../../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../../protocol/timers.ts'
+import { AbdHost } from '../../../replication/abd/host.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import type { SimDataServer } from '../../../sim/server/sim-data-server.ts'
 import { SLOW_MOTION_LEASE_MS } from './options.ts'
@@ -40,7 +41,7 @@ export function buildServerView(server: SimDataServer, startUs: number): ServerV
   const replicas = [...(server.replicas?.values() ?? [])]
   return {
     ...buildProcessView(server.process),
-    replicas: replicas.map(replicaView),
+    replicas: [...replicas.map(replicaView), ...quorumMemberViews(server)],
     lease: leaseView(server.process, replicas, { lengthMs: USED_LEASE_MS, startUs }),
   }
 }
@@ -73,6 +74,33 @@ function replicaView(replica: Replica): ReplicaView {
     waitingReads: waitingReads.length + behindReads.length + (query?.reads.length ?? 0),
     query: query?.kind ?? null,
   }
+}
+
+function quorumMemberViews(server: SimDataServer): ReplicaView[] {
+  return [...server.stores.keys()].flatMap((chain): ReplicaView[] => {
+    const host = server.process.alive ? server.hosted(chain) : null
+    if (!(host instanceof AbdHost)) return []
+    const { epoch, serving, waitingReads = 0 } = host.status
+    const { items } = host.registers.page(null, Infinity)
+    const keys = items.slice(0, KEYS_SHOWN_MAX).map(
+      ({ key, register: { tag, value } }): KeyView => ({
+        key,
+        versions: [{ version: tag.counter, value: bytesToDisplayText(value), state: 'tagged' }],
+      }),
+    )
+    const withoutLog = { last: 0, durable: 0, commit: 0, log: [], query: null, leaving: false }
+    return [
+      {
+        chain,
+        role: host.abd === null ? 'outside' : 'member',
+        epoch,
+        serving,
+        keys,
+        waitingReads,
+        ...withoutLog,
+      },
+    ]
+  })
 }
 
 function roleOf(replica: Replica): ReplicaRole {

@@ -1,6 +1,8 @@
 /** Validates links, scenarios and forms. Errors are returned, never thrown. */
+
 import * as v from 'valibot'
 import { nonArrayObjectSchema } from '../../../protocol/json.ts'
+import { isLeaderless } from '../../../protocol/replication.ts'
 import { EVENT_OR_MESSAGE_NUMBER_MAX, type TimedVisitorAction, validateVisitorAction } from './action.ts'
 import { describeFirstSchemaError, integerInRangeSchema, numberInRangeSchema } from './field-schemas.ts'
 import {
@@ -34,6 +36,13 @@ export function parseInteractiveSimulationOptions(
   const { replicationFactor, servers, sessionTimeoutMs, latencyMs } = options
   if (replicationFactor > servers)
     return { error: `replicationFactor ${replicationFactor} is more than there are servers (${servers})` }
+  if (
+    isLeaderless(options.replication) &&
+    (options.mutant !== null || options.exactlyOnce || options.workload)
+  )
+    return {
+      error: 'a quorum has no rule of a chain to leave out, no exactly-once writes, and no random requests',
+    }
   if (sessionTimeoutMs < 30 * latencyMs)
     return {
       error: `sessionTimeoutMs ${sessionTimeoutMs} is too short for links of ${latencyMs} ms: at least ${30 * latencyMs}`,

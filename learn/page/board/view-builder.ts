@@ -129,6 +129,8 @@ export class SimulatedClusterViewBuilder {
       plane: told?.plane ?? 'chain',
       label: told?.label ?? 'message',
       kind: told?.kind ?? 'message',
+      tone: told?.tone ?? 'other',
+      sign: told?.sign ?? '',
       fields: buildMessageFieldViews(parcel),
       sentMs: (parcel.sentUs - startUs) / 1000,
       dueMs,

@@ -2,6 +2,7 @@
  * Everything that the page displays for one moment of a run, as plain data. Unchanged parts are the same
  * objects as in the previous view.
  */
+import type { MessageLook, Tone } from '../drawing/picture.ts'
 
 /**
  * The state of the whole simulated cluster at one moment, as the page displays it. Times are in virtual
@@ -63,11 +64,12 @@ export interface LeaseView {
   readonly lengthMs: number
 }
 
-/** Returns the remaining fraction of the lease, from 0 to 1. The page draws it as a ring. */
+/** Returns the remaining fraction of the lease, from 0 to 1. */
 export const remainingLeaseFraction = (lease: LeaseView | null, atMs: number): number =>
   lease === null ? 0 : Math.max(0, Math.min(1, (lease.untilMs - atMs) / lease.lengthMs))
 
-export type ReplicaRole = 'only' | 'head' | 'middle' | 'tail' | 'joining' | 'removed' | 'outside'
+/** `member`: a member of a quorum without a leader (ABD). */
+export type ReplicaRole = 'only' | 'head' | 'middle' | 'tail' | 'joining' | 'removed' | 'outside' | 'member'
 
 export interface ReplicaView {
   readonly chain: string
@@ -123,7 +125,8 @@ export interface KeyVersionView {
   readonly version: number
   /** Null for a deletion. */
   readonly value: string | null
-  readonly state: 'clean' | 'dirty'
+  /** `tagged`: ABD keeps one value for each key, and `version` is the number of its tag. */
+  readonly state: 'clean' | 'dirty' | 'tagged'
 }
 
 export type RaftRole = 'leader' | 'follower' | 'candidate' | 'pre-candidate'
@@ -191,7 +194,7 @@ export interface ClientOperationView {
   readonly checked: boolean
 }
 
-export interface MessageView {
+export interface MessageView extends MessageLook {
   /** The id by which actions refer to this message. It is the same in every replay. */
   readonly id: number
   readonly from: string
@@ -203,7 +206,7 @@ export interface MessageView {
    * of its kinds of messages are joined by commas.
    */
   readonly label: string
-  /** Kind of the first message in the payload. It decides colour and caption. */
+  /** Kind of the first message in the payload. It decides the caption. */
   readonly kind: string
   /** The decoded fields, ready to be shown. */
   readonly fields: readonly MessageFieldView[]
@@ -289,6 +292,7 @@ export interface SpaceTimeArrowView {
   readonly from: string
   readonly to: string
   readonly plane: DisplayedMessagePlane
+  readonly tone: Tone
   readonly kind: string
   readonly label: string
   readonly sentMs: number

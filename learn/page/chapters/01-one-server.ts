@@ -14,6 +14,7 @@ export const ONE_SERVER_CHAPTER: Chapter = {
       'nothing, as if x had never been written',
     ],
     answer: 2,
+    picturedAt: 2,
     because:
       'The content of the memory is lost, and the server does not even know that there was any data. The acknowledgement was a promise that it could not keep.',
   },

@@ -11,6 +11,7 @@ export const SPLIT_BRAIN_CHAPTER: Chapter = {
     text: 'The link between primary n1 and backup n2 breaks. Each of them decides that the other one is dead, and continues alone. Ann writes x = B at n1, which answers ok. After that, Bob reads x at n2. What does he get?',
     choices: ['A', 'B', 'no answer: n2 knows that it may be wrong'],
     answer: 0,
+    picturedAt: 4,
     because:
       'n2 made itself primary and never received B. A server cannot tell a dead server from an unreachable one.',
   },

@@ -25,6 +25,7 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
       'different values, but only for a moment',
     ],
     answer: 1,
+    picturedAt: 1,
     because:
       'Each copy keeps the write that arrived last, and the writes arrived in different orders. The copies stay different for ever.',
   },

@@ -103,6 +103,7 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
       'it waits, and neither the head nor the tail ever answers it',
     ],
     answer: 2,
+    picturedAt: 1,
     because:
       'A write needs every member, and nobody is left who could remove the middle server from the chain. No answer is wrong, but no write is answered.',
   },

@@ -36,6 +36,7 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
     text: 'x is A. A write x = B has reached the head, and takes long to reach the other servers. Every server answers with the newest value that it has. A client reads x at the head, and after that at the tail. What does it get?',
     choices: ['B, and then B', 'A, and then A', 'B, and then A'],
     answer: 2,
+    picturedAt: 1,
     because:
       'The head has B, and the tail does not have it yet. The later read returns the older value. A single server could never give these answers.',
   },

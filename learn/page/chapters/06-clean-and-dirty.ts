@@ -23,6 +23,7 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
     text: 'In CRAQ, every server answers reads, and asks another server only if it must. A write of x has passed the middle server and is not acknowledged yet. There is no write of y. Two reads reach the middle server, one of x and one of y. Which of them causes messages between servers?',
     choices: ['only the read of x', 'only the read of y', 'both', 'neither'],
     answer: 0,
+    picturedAt: 1,
     shownBy: 'craq',
     because:
       'y is clean, so the middle server knows that no newer version is committed. x is dirty, so it has to ask the tail which version is committed.',

@@ -55,6 +55,7 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
     text: 'The tail has committed x = B, and its acknowledgement takes long to reach the head. Suppose that servers answer with the newest value that they know to be committed, without any version query to the tail. A client reads x at the tail, and after that at the head, where A is clean and B is dirty. What does it get?',
     choices: ['A, and then A', 'A, and then B', 'B, and then B', 'B, and then A'],
     answer: 3,
+    picturedAt: 2,
     because:
       'The head does not know that B is committed. The value A is committed, too, but it is old, and a client has already seen the newer one.',
   },

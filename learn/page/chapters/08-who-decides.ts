@@ -72,6 +72,7 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
       'the head continues alone, and answers the write by itself',
     ],
     answer: 0,
+    picturedAt: 1,
     because:
       'The neighbours report that their link does not work, and the manager removes one of them. It does not matter which one was at fault.',
   },
@@ -115,7 +116,7 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
           serversHaveLease('n2'),
         ),
         pauseTutorialWhen(
-          'Each decision has a number, its epoch. n1 and n3 have learnt of epoch 3 (e3), in which they are neighbours.',
+          'Each decision has a number, its epoch. n1 and n3 have learnt of epoch 3, in which they are neighbours.',
           'n1 n3',
           replicasHaveFields('n1 n3', { epoch: 3 }),
           chainHasMembers('n1 n3'),
@@ -143,7 +144,7 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 16_000,
       stops: [
         pauseTutorialWhen(
-          'n1 is the head in epoch 1 (e1). Now n1 and client 2 lose their links to the coordinators.',
+          'n1 is the head in epoch 1. Now n1 and client 2 lose their links to the coordinators.',
           'n1 client-2',
           linkHasFault('n1>coordinator-1', 'cut'),
           linkHasFault('client-2>coordinator-1', 'cut'),

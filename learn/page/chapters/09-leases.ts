@@ -57,6 +57,7 @@ export const LEASES_CHAPTER: Chapter = {
     text: 'Only client 2 can still reach n2, which has been removed from the chain and does not know it. Client 1 writes x = B, and the answer is ok. Then client 2 reads x at n2. Without leases, what does it get?',
     choices: ['B', 'A', 'a refusal, because n2 is no longer a member'],
     answer: 1,
+    picturedAt: 2,
     because:
       'x = A is clean at n2, and n2 cannot know that there is a newer version. The epoch does not help, because the read needs no other server.',
   },
@@ -102,13 +103,13 @@ export const LEASES_CHAPTER: Chapter = {
     createSimulatedClusterScenario({
       id: 'lease',
       title: 'With leases',
-      watch: ['The ring around n2 shows its lease, which ends before the new epoch begins.'],
+      watch: ['The bar of n2 shows its lease, which ends before the new epoch begins.'],
       outcome: 'n2 does not answer. The read ends without an answer, and no client sees A again.',
       actions: story,
       untilMs: SCENARIO_START_MS + 18_000,
       stops: [
         pauseTutorialWhen(
-          'The green ring of a server is its lease. It may answer reads by itself only while the lease lasts.',
+          'The bar of a server is its lease. It may answer reads by itself only while the lease lasts.',
           'n1 n2 n3',
           serversHaveLease('n1 n2 n3'),
         ),

@@ -75,6 +75,7 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
     text: 'n3 has copied everything, and a new configuration makes it a member. n3 knows this at once, but n1 and n2 do not know it yet. A client writes x = C through n1 and n2, and the answer is ok. Then a client reads x at n3, which answers reads as soon as it is a member. What does it get?',
     choices: ['C, because n3 has copied everything', 'a refusal', 'B, the value before'],
     answer: 2,
+    picturedAt: 3,
     because:
       'n1 and n2 obey the configuration that they know, so they correctly commit without n3. But n3 believes that it is the tail, and that no write can commit without it.',
   },

@@ -49,6 +49,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       'B, after the servers have compared their data',
     ],
     answer: 0,
+    picturedAt: 1,
     because:
       'All three servers have lost their memory. Copies only help against failures that come one by one.',
   },

@@ -26,6 +26,7 @@ export const RAFT_CHAPTER: Chapter = {
       'no, because its last term is lower than that of S3',
     ],
     answer: 2,
+    picturedAt: 2,
     shownBy: 'last-term',
     because:
       'The leader of term 8 stored its own entry on two of three disks, so that entry is committed. A new leader must have it. Members make sure of this by comparing last terms before they vote (Raft §5.4.1).',

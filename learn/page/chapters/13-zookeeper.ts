@@ -1,5 +1,9 @@
 import { znodeCounterScene } from '../znode-stage/counter.ts'
-import { lockWithHerdEffectScene, lockWithoutHerdEffectScene } from '../znode-stage/locks.ts'
+import {
+  crashedLockHolderScene,
+  lockWithHerdEffectScene,
+  lockWithoutHerdEffectScene,
+} from '../znode-stage/locks.ts'
 import { watchAfterReconnectScene } from '../znode-stage/moved-watch.ts'
 import {
   readyZnodeRecreatedScene,
@@ -17,7 +21,7 @@ export const ZOOKEEPER_CHAPTER: Chapter = {
   summary:
     'ZooKeeper keeps a small tree of values. Its reads may be old, and a few guarantees make them useful.',
   question: {
-    text: 'Ann sets /x to 2, and the answer is ok. Bob is connected to another member, and then reads /x. Must he get 2?',
+    text: 'Ann sets /x to B, and the answer is ok. Bob is connected to another member, and then reads /x. Must he get B?',
     choices: [
       'yes, because the change is committed',
       'no, because his member may not have applied it yet',
@@ -31,7 +35,7 @@ export const ZOOKEEPER_CHAPTER: Chapter = {
     createSlideshowScenario(
       'stale',
       'A stale read, and sync',
-      'Bob reads 1. Ann moves to his member, and has to wait until it has her changes. After a sync, Bob reads 2.',
+      'Bob reads A. Ann moves to his member, and has to wait until it has her changes. After a sync, Bob reads B.',
       staleReadsScene,
       ['The zxid of each member.'],
     ),
@@ -83,6 +87,13 @@ export const ZOOKEEPER_CHAPTER: Chapter = {
       'There are three wake-ups, and the clients get the lock in order.',
       () => lockWithoutHerdEffectScene().frames,
       ['Which znode does each client watch?'],
+    ),
+    createSlideshowScenario(
+      'dead-holder',
+      'The holder of a lock dies',
+      'Bob gets the lock, and finds the new /a beside the old /b.',
+      crashedLockHolderScene,
+      ['What is deleted with Ann’s session, and what stays?'],
     ),
   ],
 }

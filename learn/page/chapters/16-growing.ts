@@ -82,6 +82,7 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
       'A, until the new chain has caught up',
     ],
     answer: 1,
+    picturedAt: 2,
     because:
       'The new chain copies the log only up to that entry. The write comes after it, and the old chain deletes its keys after the move.',
   },

@@ -6,7 +6,7 @@ export interface OperationTimeBar {
   readonly client: string
   readonly kind: 'read' | 'write'
   /** The value that is written, or that the read returns. */
-  readonly value: number
+  readonly value: string
   readonly from: number
   readonly to: number
 }
@@ -28,7 +28,7 @@ export function dragOperationBar(bar: OperationTimeBar, grip: BarDragHandle, by:
 }
 
 export const formatOperationBarLabel = ({ kind, value }: OperationTimeBar): string =>
-  `${kind === 'read' ? 'R' : 'W'}x${value}`
+  `${kind === 'read' ? 'R' : 'W'}(${value})`
 
 export const barsToCheckerOperations = (bars: readonly OperationTimeBar[]): HistoryOperation[] =>
   bars.map(({ client, kind, value, from, to }, id) => ({
@@ -52,7 +52,7 @@ export interface OperationBarsVerdict {
 export function checkBarsLinearizable(bars: readonly OperationTimeBar[]): OperationBarsVerdict {
   const [part] = checkLinearizability(barsToCheckerOperations(bars), { model: 'register' }).parts
   if (part !== undefined && part.conclusion !== 'linearizable') {
-    const why = (part.reason ?? '').replaceAll('(process ', '(')
+    const why = (part.reason ?? '').replaceAll('(process ', '(').replaceAll('"', '')
     return { isLinearizable: false, why, culprits: (part.smallest ?? []).map(({ id }) => id), points: [] }
   }
   const order = part?.longestPrefix ?? []

@@ -31,6 +31,8 @@ export interface QuizQuestion {
   readonly answer: number
   /** The id of the scenario after which the answer is revealed. Default: the first one. */
   readonly shownBy?: string
+  /** The index of the stop of that scenario whose picture stands beside the question. Default: 0. */
+  readonly picturedAt?: number
   /** The reason for the answer. */
   readonly because: string
 }

@@ -37,6 +37,7 @@ export interface EssayScenario extends TutorialRunScript {
 
 export const WRITING_CLIENT_NAME = 'client-1'
 export const READING_CLIENT_NAME = 'client-2'
+export const CLIENT_TITLES = { [WRITING_CLIENT_NAME]: 'writer', [READING_CLIENT_NAME]: 'reader' }
 const SERVERS = ['n1', 'n2', 'n3']
 
 /**

@@ -1,5 +1,6 @@
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
+import type { MessageLook } from '../drawing/picture.ts'
 
 /** A message in flight, which is drawn as an arrow. */
 export interface RaftMessageInFlight {
@@ -36,6 +37,18 @@ export function raftMessageLabel(message: RaftMessage): string {
     default:
       return unreachable(message)
   }
+}
+
+export function raftMessageLook(message: RaftMessage): MessageLook {
+  if (message.type.endsWith('vote-request')) return { tone: 'query', sign: '?' }
+  if ('granted' in message) return { tone: 'query', sign: message.granted ? '✓' : '✕' }
+  if (message.type === 'snapshot-chunk') return { tone: 'write', sign: '≡' }
+  if (message.type === 'append-entries') {
+    const last = message.entries.at(-1)
+    return last === undefined ? { tone: 'other', sign: '♥' } : { tone: 'write', sign: String(last.term) }
+  }
+  const fits = message.type !== 'append-reply' || message.outcome.type === 'matched'
+  return { tone: 'ack', sign: fits ? '✓' : '✕' }
 }
 
 /** Returns the tooltip of a message: every field with its value. */

@@ -12,7 +12,7 @@ export function firstElectionScene(): readonly SlideshowFrame[] {
     timeouts: { S1: 15, S2: 12, S3: 18 },
   })
   board.draw(
-    'Three servers start as followers, without a leader. Each has an election timer with a random timeout: here 15, 12 and 18 ticks of its clock.',
+    'Three servers start as followers, without a leader. Each has an election timer with a random timeout, here 15, 12 and 18 ticks. It is the ring around the server.',
     { cites: 'Raft §5.2' },
   )
   board.tick(12)
@@ -34,7 +34,7 @@ export function firstElectionScene(): readonly SlideshowFrame[] {
   board.tick(2)
   board.deliver(1)
   board.draw(
-    'Every 2 ticks, the leader sends a heartbeat, which sets the timers back to 0. While heartbeats arrive, nobody starts an election.',
+    'Every 2 ticks, the leader sends a heartbeat, which starts the timers again. While heartbeats arrive, nobody starts an election.',
   )
   board.settle()
   board.propose('S2', 'a')

@@ -19,14 +19,20 @@ import type {
   SlideshowLogEntry,
   SlideshowMessageArrow,
   SlideshowNode,
+  SlideshowWave,
 } from '../stage/frame.ts'
-import { type RaftMessageInFlight, raftMessageLabel, raftMessageTooltipLines } from './labels.ts'
+import {
+  type RaftMessageInFlight,
+  raftMessageLabel,
+  raftMessageLook,
+  raftMessageTooltipLines,
+} from './labels.ts'
 
 interface RaftBoardSetup {
   /** The terms of each log's entries, from index 1. */
   readonly logs: Readonly<Record<string, readonly number[]>>
   /**
-   * The election timeout that each server draws, in ticks. If they are given, the pictures show the timers.
+   * The election timeout that each server draws, in ticks.
    * Default: the longest for all, so that the script decides which server becomes a candidate.
    */
   readonly timeouts?: Readonly<Record<string, number>>
@@ -52,12 +58,10 @@ export class ScriptedRaftCluster {
   #inFlight: RaftMessageInFlight[] = []
   #before = new Map<string, readonly SlideshowLogEntry[]>()
   #proposals = 0
-  /** The messages of the next picture. */
-  readonly #arrows: SlideshowMessageArrow[] = []
-  readonly #showsTimers: boolean
+  /** The steps that lead to the next picture. */
+  readonly #waves: SlideshowWave[] = []
 
   constructor({ logs, timeouts, longestLogWins = false }: RaftBoardSetup) {
-    this.#showsTimers = timeouts !== undefined
     const known = Math.max(0, ...Object.values(logs).flat())
     for (const [id, terms] of Object.entries(logs)) {
       const server = new RaftNode({
@@ -122,13 +126,24 @@ export class ScriptedRaftCluster {
    * Starts an election: no server has heard from a leader for a long time, and this server times out first.
    */
   stand(id: string): void {
+    const tick = this.#beginTicks()
     for (const [other, { up, raft }] of this.#servers) {
       if (other === id || !up || raft.role.type === 'leader') continue
-      while (raft.electionElapsed < LIMITS.electionTicksMin) this.#step(other, { type: 'tick' })
+      while (raft.electionElapsed < LIMITS.electionTicksMin) tick(other)
     }
-    for (let tick = 0; tick <= LIMITS.electionTicksMax; tick++) {
-      this.#step(id, { type: 'tick' })
+    for (let count = 0; count <= LIMITS.electionTicksMax; count++) {
+      tick(id)
       if (this.raft(id).role.type !== 'follower') return
+    }
+  }
+
+  /** Begins a step in which time passes. @returns a function that lets one tick pass at a server. */
+  #beginTicks(): (id: string) => void {
+    const ticks: Record<string, number> = {}
+    this.#waves.push({ nodes: this.#nodes(), arrows: [], ticks })
+    return (id) => {
+      ticks[id] = (ticks[id] ?? 0) + 1
+      this.#step(id, { type: 'tick' })
     }
   }
 
@@ -140,8 +155,8 @@ export class ScriptedRaftCluster {
 
   /** Lets time pass at all servers. No message is delivered meanwhile. */
   tick(count: number): void {
-    for (let tick = 0; tick < count; tick++)
-      for (const id of this.#servers.keys()) this.#step(id, { type: 'tick' })
+    const tick = this.#beginTicks()
+    for (let i = 0; i < count; i++) for (const id of this.#servers.keys()) tick(id)
   }
 
   /** The leader takes a client's command. */
@@ -175,11 +190,11 @@ export class ScriptedRaftCluster {
    */
   deliver(waves: number): readonly RaftMessageInFlight[] {
     const sent: RaftMessageInFlight[] = []
-    for (let wave = 0; wave < waves; wave++)
-      for (const each of this.#inFlight.splice(0)) {
-        sent.push(each)
-        this.#arrows.push(this.#deliver(each))
-      }
+    for (let wave = 0; wave < waves && this.#inFlight.length > 0; wave++) {
+      const [nodes, messages] = [this.#nodes(), this.#inFlight.splice(0)]
+      sent.push(...messages)
+      this.#waves.push({ nodes, arrows: messages.map((each) => this.#deliver(each)), ticks: {} })
+    }
     return sent
   }
 
@@ -190,14 +205,19 @@ export class ScriptedRaftCluster {
   }
 
   draw(caption: string, { tone = 'plain', cites = null }: Omit<SlideshowFrameOptions, 'arrows'> = {}): void {
-    const arrows = this.#arrows.splice(0)
-    const nodes = [...this.#servers.keys()].map((id) => this.#node(id))
-    this.frames.push({ caption, cites, nodes, arrows, tone, operations: [] })
+    const waves = this.#waves.splice(0)
+    const arrows = waves.flatMap((wave) => wave.arrows)
+    const links = [...this.#cut].flatMap((pair) => {
+      const [from = '', to = ''] = pair.split(' ')
+      return from < to ? [{ from, to, isCut: true }] : []
+    })
+    this.frames.push({ caption, cites, nodes: this.#nodes(), arrows, links, waves, tone, operations: [] })
     for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
   }
 
   #deliver({ from, to, message }: RaftMessageInFlight): SlideshowMessageArrow {
-    const drawn = { from, to, label: raftMessageLabel(message), fields: raftMessageTooltipLines(message) }
+    const content = { label: raftMessageLabel(message), fields: raftMessageTooltipLines(message) }
+    const drawn = { from, to, ...content, ...raftMessageLook(message) }
     if (!this.#server(to).up || this.#cut.has(`${from} ${to}`)) return { ...drawn, outcome: 'lost' }
     this.#step(to, { type: 'message', from: asRaftMemberId(from), message })
     return { ...drawn, outcome: isRefusal(message) ? 'refused' : 'delivered' }
@@ -229,9 +249,13 @@ export class ScriptedRaftCluster {
     const held = log
       .slice(asLogIndex(log.base.lastIndex + 1), log.last)
       .map(({ index, term }): SlideshowLogEntry => {
-        return { index, text: `${term}`, mark: index <= commit ? 'committed' : 'plain' }
+        return { index, text: `${term}`, mark: index <= commit ? 'committed' : 'open' }
       })
     return [...covered, ...held]
+  }
+
+  #nodes(): readonly SlideshowNode[] {
+    return [...this.#servers.keys()].map((id) => this.#node(id))
   }
 
   #node(id: string): SlideshowNode {
@@ -240,25 +264,23 @@ export class ScriptedRaftCluster {
     const now = this.#slots(id)
     const isThere = (slot: SlideshowLogEntry) =>
       now.some(({ index, text, mark }) => index === slot.index && (text === slot.text || mark === 'snapshot'))
-    const wasThere = (slot: SlideshowLogEntry) =>
-      before.some(({ index, text }) => index === slot.index && text === slot.text)
-    const slots = now.map((slot) =>
-      slot.mark === 'plain' && !wasThere(slot) ? { ...slot, mark: 'new' as const } : slot,
-    )
     const notes = [`commit ${raft.commit}`]
     if (raft.votedFor !== null) notes.push(`voted for ${raft.votedFor} in term ${raft.term}`)
     if (raft.log.snapshot.lastIndex > 0) notes.push(`snapshot up to ${raft.log.snapshot.lastIndex}`)
-    if (this.#showsTimers && up && raft.role.type !== 'leader')
-      notes.push(`timer ${raft.electionElapsed} of ${raft.electionTimeout}`)
     if (this.#violations.has(id)) notes.push(`stopped: ${this.#violations.get(id)}`)
     return {
       id,
       role: up ? raft.role.type : 'down',
       state: up ? 'up' : 'down',
       term: raft.term,
-      slots,
+      slots: now,
       dropped: before.filter((slot) => !isThere(slot)),
+      values: [],
       notes,
+      ...(up &&
+        raft.role.type !== 'leader' && {
+          timer: { elapsed: raft.electionElapsed, timeout: raft.electionTimeout },
+        }),
     }
   }
 }

@@ -6,11 +6,9 @@ import type { Chapter, ChapterScenario } from '../chapters/chapter.ts'
 import { CHAPTERS } from '../chapters/chapters.ts'
 import { formatGuideUrlFragment } from '../chapters/position.ts'
 import { builtPageDirectory } from './page-files.ts'
-import { renderTutorialRunPictures } from './pictures/board.ts'
+import { renderRacePictures, renderSlideshowPictures, renderTutorialRunPictures } from './pictures/figures.ts'
 import { renderOperationHistoryPictures } from './pictures/history.ts'
 import { type CaptionedPicture, htmlSpan } from './pictures/parts.ts'
-import { renderRacePictures } from './pictures/race.ts'
-import { renderSlideshowFramePicture } from './pictures/stage.ts'
 
 /** The files of docs/guide as HTML, by their names on the site. learn/page/guide-text.ts builds them. */
 type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
@@ -19,14 +17,13 @@ type Stills = Readonly<Record<string, string>>
 
 /** The explanation of each mark in the pictures. A chapter gets those that its pictures need. */
 const LEGEND: Readonly<Record<string, string>> = {
-  'value clean': `${htmlSpan('value clean', 'A')} is a clean value.`,
-  'value dirty': `${htmlSpan('value dirty', 'B')} is a dirty value, which is not known here to be committed.`,
-  'slot committed': `${htmlSpan('slot committed', '1')} is a committed log entry.`,
-  'slot new': `${htmlSpan('slot new', '1')} is a log entry that has just arrived.`,
-  'slot dropped': `${htmlSpan('slot dropped', '1')} is a log entry that was discarded.`,
-  'message right': 'Arrows are messages.',
+  'value is-clean': `${htmlSpan('word is-clean', 'A')} is a clean value.`,
+  'value is-dirty': `${htmlSpan('word is-dirty', 'B')} is a dirty value, which is not known here to be committed.`,
+  'letter is-write': `A circle is a message: a ${htmlSpan('word is-write', 'write')}, a ${htmlSpan('word is-read', 'read')}, an ${htmlSpan('word is-ack', 'acknowledgement')} or a ${htmlSpan('word is-query', 'question')}.`,
+  timer:
+    'The ring around a server is its election timer. An entry of a log shows its term, and is dashed until the server knows that it is committed.',
   point: 'A dot marks a moment at which the operation may have taken effect.',
-  loads: 'A box is a replica, and shows how busy it was in the last second. The times are medians.',
+  'drawing is-race': 'The bar of a replica shows how busy it was in the last second. The times are medians.',
 }
 
 /**
@@ -96,7 +93,7 @@ ${nav}
 async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
   let html = ''
   for (const slide of chapter.scenarios) {
-    const stops = (await stopsOf(slide, stills)).map(
+    const stops = (await stopsOf(slide, chapter, stills)).map(
       ({ say, picture }) => `<li>${escapeHtml(say)}<figure>${picture}</figure></li>\n`,
     )
     const link = `<a href="../index.html#${formatGuideUrlFragment({ chapter, slide, stop: 0 })}">Run it.</a>`
@@ -107,9 +104,13 @@ async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
   return `<h2>The runs</h2>\n<p class="legend">${legend.join(' ')}</p>\n${html}`
 }
 
-async function stopsOf(scenario: ChapterScenario, stills: Stills): Promise<readonly CaptionedPicture[]> {
-  if (scenario.kind === 'stage') return scenario.frames().map(renderSlideshowFramePicture)
+async function stopsOf(
+  scenario: ChapterScenario,
+  { number }: Chapter,
+  stills: Stills,
+): Promise<readonly CaptionedPicture[]> {
+  if (scenario.kind === 'stage') return renderSlideshowPictures(scenario.frames())
   if (scenario.kind === 'race') return renderRacePictures(scenario, stills[scenario.id] ?? '')
   if (scenario.kind === 'history') return renderOperationHistoryPictures(scenario.bars)
-  return renderTutorialRunPictures(scenario)
+  return renderTutorialRunPictures(scenario, number)
 }

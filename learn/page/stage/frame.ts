@@ -1,7 +1,8 @@
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
+import type { MessageLook } from '../drawing/picture.ts'
 
 /**
- * One picture of a precomputed scenario: machines in a row, their state, the messages between them, and a
+ * One picture of a precomputed scenario: machines, their state, the messages between them, and a
  * caption. It is plain data, which the page draws.
  */
 export interface SlideshowFrame {
@@ -11,6 +12,10 @@ export interface SlideshowFrame {
   /** The nodes from left to right. Every frame of a scenario has the same ids. */
   readonly nodes: readonly SlideshowNode[]
   readonly arrows: readonly SlideshowMessageArrow[]
+  /** The connections that are drawn, such as that of a client's session. */
+  readonly links: readonly SlideshowLink[]
+  /** The steps that lead to this frame, if the story knows the state before each of them. */
+  readonly waves?: readonly SlideshowWave[]
   /** Whether the frame shows a failure (`bad`), its fix (`good`), or neither. */
   readonly tone: GoodBadOrPlainTone
   /**
@@ -18,6 +23,21 @@ export interface SlideshowFrame {
    * clients.
    */
   readonly operations: readonly SlideshowClientOperation[]
+}
+
+export interface SlideshowLink {
+  readonly from: string
+  readonly to: string
+  readonly isCut: boolean
+}
+
+/** A step in which some messages travel at the same time, or in which time passes. */
+export interface SlideshowWave {
+  /** The state before this step. */
+  readonly nodes: readonly SlideshowNode[]
+  readonly arrows: readonly SlideshowMessageArrow[]
+  /** The ticks that pass at each node. */
+  readonly ticks: Readonly<Record<string, number>>
 }
 
 /** The optional parts of a frame. Default: no arrows, a plain tone, and no citation. */
@@ -36,19 +56,46 @@ export interface SlideshowNode {
   readonly slots: readonly SlideshowLogEntry[]
   /** The log entries that the node discarded in this picture. They are drawn struck out. */
   readonly dropped: readonly SlideshowLogEntry[]
-  /** Lines of text that describe the node's state, such as `x = 2`. */
+  /** The values of the key x that the node holds. */
+  readonly values: readonly SlideshowValue[]
+  /** Lines of text that describe the node's state, such as `has the lock`. */
   readonly notes: readonly string[]
+  /** The election timer of a Raft server that does not lead, in ticks. */
+  readonly timer?: { readonly elapsed: number; readonly timeout: number }
+  /** The tree of a coordinator, sorted by path. */
+  readonly znodes?: readonly SlideshowZnode[]
+}
+
+export interface SlideshowValue {
+  /** Null if the place is empty. */
+  readonly value: string | null
+  /** Where the value is, such as `disk`. */
+  readonly place?: string
+  readonly isDirty?: boolean
+  readonly note?: string
+}
+
+export interface SlideshowZnode {
+  readonly path: string
+  /** Null for a znode that is watched, but does not exist. */
+  readonly value: string | null
+  /** Null if the story is not about versions. */
+  readonly version: number | null
+  /** The client with whose session an ephemeral znode ends. */
+  readonly owner: string | null
+  /** The clients that watch the znode at this coordinator. */
+  readonly watchers: readonly string[]
 }
 
 export interface SlideshowLogEntry {
   /** The log index of the entry, counted from 1. */
   readonly index: number
   readonly text: string
-  /** `new`: the entry arrived in this frame. `snapshot`: a snapshot has replaced the entry. */
-  readonly mark: 'plain' | 'committed' | 'new' | 'snapshot'
+  /** `open`: the node does not know that it is committed. `snapshot`: a snapshot has replaced it. */
+  readonly mark: 'open' | 'committed' | 'snapshot'
 }
 
-export interface SlideshowMessageArrow {
+export interface SlideshowMessageArrow extends MessageLook {
   readonly from: string
   readonly to: string
   readonly label: string
@@ -63,7 +110,7 @@ export interface SlideshowMessageArrow {
  */
 export interface SlideshowClientOperation {
   readonly client: string
-  /** A description such as `put x = 1` or `get x`. */
+  /** A description such as `put x = A` or `get x`. */
   readonly text: string
   readonly input: KvInput
   readonly output: KvOutput | null

@@ -1,6 +1,6 @@
 /** One server with one value, in memory or on a disk: chapter 1. */
-import type { SlideshowFrame } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from './scene-builder.ts'
+import type { SlideshowFrame, SlideshowValue } from './frame.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './scene-builder.ts'
 
 interface OneServer {
   readonly durable: boolean
@@ -8,9 +8,9 @@ interface OneServer {
   disk: string | null
 }
 
-const notesOf = ({ x, disk, durable }: OneServer): readonly string[] => [
-  `memory: ${x === null ? 'nothing' : `x = ${x}`}`,
-  ...(durable ? [`disk: ${disk === null ? 'nothing' : `x = ${disk}`}`] : []),
+const valuesOf = ({ x, disk, durable }: OneServer): readonly SlideshowValue[] => [
+  { place: 'memory', value: x },
+  ...(durable ? [{ place: 'disk', value: disk }] : []),
 ]
 
 /** A client writes, the server loses power, and the client reads. */
@@ -22,48 +22,47 @@ export function singleServerPowerLossScene({
   const server: OneServer = { durable, x: null, disk: null }
   const story = new SlideshowBuilder([
     createSlideshowNode('client', 'client'),
-    createSlideshowNode('server', 'server', notesOf(server)),
+    createSlideshowNode('server', 'server', { values: valuesOf(server) }),
   ])
   story.draw('There is one server and one client. The data has no other copy.')
   const put = story.call('client', 'put x = A', { f: 'put', key: 'x', value: 'A' })
-  story.draw('The client writes.', { arrows: [createSlideshowArrow('client', 'server', 'put x = A')] })
+  story.draw('The client writes.', { arrows: [createSlideshowArrow('client', 'server', SAYS.put('A'))] })
   server.x = 'A'
   if (durable) server.disk = 'A'
-  story.change('server', { notes: notesOf(server) })
+  story.change('server', { values: valuesOf(server) })
   story.answer(put, {})
   story.draw(
     durable
       ? 'The server writes to its disk, waits until the data is safe there, and only then answers.'
       : 'The server keeps the value in memory, and answers.',
     {
-      arrows: [createSlideshowArrow('server', 'client', 'ok')],
+      arrows: [createSlideshowArrow('server', 'client', SAYS.ok)],
     },
   )
   server.x = null
-  story.change('server', { state: 'down', notes: notesOf(server) })
+  story.change('server', { state: 'down', values: valuesOf(server) })
   story.draw('The power fails. The content of the memory is lost.', { tone: 'bad' })
   const lost = story.call('client', 'get x', { f: 'get', key: 'x' })
   story.draw('The client reads, and gets no answer. With a single server, one failure stops the service.', {
-    arrows: [createSlideshowArrow('client', 'server', 'get x', 'lost')],
+    arrows: [createSlideshowArrow('client', 'server', SAYS.get, 'lost')],
     tone: 'bad',
   })
   server.x = server.disk
-  story.change('server', { state: 'up', notes: notesOf(server) })
+  story.change('server', { state: 'up', values: valuesOf(server) })
   story.draw(
     durable
       ? 'The power returns. The server reads its disk.'
       : 'The power returns. The server starts with nothing.',
   )
   story.answer(lost, { found: server.x === null ? null : { value: server.x } })
-  const found = server.x === null ? 'nothing' : `x = ${server.x}`
   story.draw(
     durable
       ? 'The client tries again, and finds its write. It had to wait until the server was back.'
       : 'The client tries again, and finds nothing, although its write was acknowledged.',
     {
       arrows: [
-        createSlideshowArrow('client', 'server', 'get x'),
-        createSlideshowArrow('server', 'client', found),
+        createSlideshowArrow('client', 'server', SAYS.get),
+        createSlideshowArrow('server', 'client', SAYS.got(server.x)),
       ],
       tone: durable ? 'good' : 'bad',
     },

@@ -1,8 +1,10 @@
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
+import type { MessageLook } from '../drawing/picture.ts'
 import type {
   SlideshowClientOperation,
   SlideshowFrame,
   SlideshowFrameOptions,
+  SlideshowLink,
   SlideshowMessageArrow,
   SlideshowNode,
 } from './frame.ts'
@@ -11,7 +13,7 @@ import type {
 export const createSlideshowNode = (
   id: string,
   role: string,
-  notes: readonly string[] = [],
+  state: Partial<SlideshowNode> = {},
 ): SlideshowNode => ({
   id,
   role,
@@ -19,15 +21,35 @@ export const createSlideshowNode = (
   term: null,
   slots: [],
   dropped: [],
-  notes,
+  values: [],
+  notes: [],
+  ...state,
 })
+
+/** What a message says, and how it looks. */
+export type MessageContent = MessageLook & { readonly label: string }
+
+/** The messages that many stories have. */
+export const SAYS = {
+  put: (value: string): MessageContent => ({ label: `put x = ${value}`, tone: 'write', sign: value }),
+  copy: (value: string): MessageContent => ({ label: `x = ${value}`, tone: 'write', sign: value }),
+  ok: { label: 'ok', tone: 'ack', sign: '✓' },
+  get: { label: 'get x', tone: 'read', sign: '?' },
+  got: (value: string | null): MessageContent => ({
+    label: value === null ? 'nothing' : `x = ${value}`,
+    tone: 'read',
+    sign: value ?? '∅',
+  }),
+  heartbeat: { label: 'heartbeat', tone: 'other', sign: '♥' },
+  other: (label: string): MessageContent => ({ label, tone: 'lease', sign: '!' }),
+} as const
 
 export const createSlideshowArrow = (
   from: string,
   to: string,
-  label: string,
+  { label, tone, sign }: MessageContent,
   outcome: SlideshowMessageArrow['outcome'] = 'delivered',
-): SlideshowMessageArrow => ({ from, to, label, fields: [], outcome })
+): SlideshowMessageArrow => ({ from, to, label, tone, sign, fields: [], outcome })
 
 /** Formats the result of a read, to be appended to the text of the operation. */
 const readText = (output: KvOutput): string =>
@@ -40,6 +62,8 @@ const readText = (output: KvOutput): string =>
 export class SlideshowBuilder {
   readonly frames: SlideshowFrame[] = []
   readonly #nodes = new Map<string, SlideshowNode>()
+  /** The connections that the next frame shows. */
+  links: readonly SlideshowLink[] = []
   readonly #operations: SlideshowClientOperation[] = []
 
   constructor(nodes: readonly SlideshowNode[]) {
@@ -71,7 +95,18 @@ export class SlideshowBuilder {
   }
 
   draw(caption: string, { arrows = [], tone = 'plain', cites = null }: SlideshowFrameOptions = {}): void {
-    const nodes = [...this.#nodes.values()]
-    this.frames.push({ caption, cites, nodes, arrows, tone, operations: [...this.#operations] })
+    const nodes = [...this.#nodes.values()].map((node) => this.#withOperations(node))
+    const { links } = this
+    this.frames.push({ caption, cites, nodes, arrows, links, tone, operations: [...this.#operations] })
+  }
+
+  /** Lets a client say what it has written and read. */
+  #withOperations(node: SlideshowNode): SlideshowNode {
+    const notes = this.#operations.flatMap(({ client, input, output }) => {
+      if (client !== node.id) return []
+      if (input.f === 'put') return output === null ? `writes ${input.value}…` : `wrote ${input.value}`
+      return output === null ? 'reads…' : `got ${('found' in output && output.found?.value) || 'nothing'}`
+    })
+    return notes.length === 0 ? node : { ...node, notes }
   }
 }

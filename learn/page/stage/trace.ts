@@ -75,12 +75,16 @@ export function runTraceToSlideshowFrames({ failure, steps }: RunTrace): readonl
       cites: null,
       nodes: names.map((name) => nodeOf(name, down.has(name), notes.get(name))),
       arrows: arrow === null || arrow === undefined ? [] : [arrow],
+      links: [],
       tone: 'plain',
       operations: [],
     }
   })
   const nodes = frames.at(-1)?.nodes ?? []
-  return [...frames, { caption: failure, cites: null, nodes, arrows: [], tone: 'bad', operations: [] }]
+  return [
+    ...frames,
+    { caption: failure, cites: null, nodes, arrows: [], links: [], tone: 'bad', operations: [] },
+  ]
 }
 
 function arrowOf(step: string, askers: Map<string, string>): SlideshowMessageArrow | null {
@@ -95,7 +99,16 @@ function arrowOf(step: string, askers: Map<string, string>): SlideshowMessageArr
     const text = request === undefined ? label : `#${request}${label}`
     const short = inShort(text)
     const cut = short.length > LABEL_MAX ? `${short.slice(0, LABEL_MAX)}…` : short
-    return { from, to, label: cut, fields: [text], outcome }
+    const sign = outcome === 'refused' ? '✕' : request === undefined ? '≡' : '✓'
+    return {
+      from,
+      to,
+      label: cut,
+      fields: [text],
+      outcome,
+      tone: request === undefined ? 'other' : 'ack',
+      sign,
+    }
   }
   return null
 }
@@ -143,5 +156,8 @@ const isServer = (name: string) => /^n\d+$/.test(name) || name === 'follower'
 
 function nodeOf(id: string, isDown: boolean, note: string | undefined): SlideshowNode {
   const role = id === 'leader' || id === 'follower' ? id : isServer(id) ? 'replica' : 'client'
-  return { ...createSlideshowNode(id, role, note === undefined ? [] : [note]), state: isDown ? 'down' : 'up' }
+  return createSlideshowNode(id, role, {
+    notes: note === undefined ? [] : [note],
+    state: isDown ? 'down' : 'up',
+  })
 }

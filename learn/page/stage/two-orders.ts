@@ -1,6 +1,6 @@
 /** The scene of chapter 3 in which clients write directly to two copies. */
 import type { SlideshowFrame } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from './scene-builder.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './scene-builder.ts'
 
 const COPIES = ['n1', 'n2'] as const
 type Copy = (typeof COPIES)[number]
@@ -20,7 +20,7 @@ export function divergentWriteOrderScene(): readonly SlideshowFrame[] {
   const x: Record<Copy, string> = { n1: '', n2: '' }
   const story = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
-    ...COPIES.map((copy) => createSlideshowNode(copy, 'copy', ['no x'])),
+    ...COPIES.map((copy) => createSlideshowNode(copy, 'copy')),
     createSlideshowNode('Bob', 'client'),
   ])
   story.draw('There are two copies of x. Clients write to both, and wait for both answers.')
@@ -31,9 +31,9 @@ export function divergentWriteOrderScene(): readonly SlideshowFrame[] {
   story.draw('Ann writes A, and Bob writes B, at the same time.')
   for (const { copy, from, value } of ARRIVALS) {
     x[copy] = value
-    story.change(copy, { notes: [`x = ${value}`] })
+    story.change(copy, { values: [{ value }] })
     story.draw(`${copy} gets ${value} from ${from}.`, {
-      arrows: [createSlideshowArrow(from, copy, `x = ${value}`)],
+      arrows: [createSlideshowArrow(from, copy, SAYS.copy(value))],
     })
   }
   story.answer(puts.Ann, {})
@@ -51,10 +51,10 @@ export function divergentWriteOrderScene(): readonly SlideshowFrame[] {
     ['Bob', 'n1'],
   ] as const) {
     const get = story.call(reader, `get x at ${copy}`, { f: 'get', key: 'x' })
-    story.draw(`${reader} reads at ${copy}.`, { arrows: [createSlideshowArrow(reader, copy, 'get x')] })
+    story.draw(`${reader} reads at ${copy}.`, { arrows: [createSlideshowArrow(reader, copy, SAYS.get)] })
     story.answer(get, { found: { value: x[copy] } })
     story.draw(`${reader} gets ${x[copy]}.`, {
-      arrows: [createSlideshowArrow(copy, reader, `x = ${x[copy]}`)],
+      arrows: [createSlideshowArrow(copy, reader, SAYS.got(x[copy]))],
     })
   }
   story.draw(

@@ -12,28 +12,22 @@ import {
   createAbdState,
 } from '../../../replication/abd/core/state.ts'
 import { step } from '../../../replication/abd/core/step.ts'
-import type { TaggedRegister } from '../../../replication/leaderless/register.ts'
 import { RegisterStore } from '../../../replication/leaderless/registers.ts'
+import { describeAbdMessage } from '../board/abd-descriptions.ts'
 import type { SlideshowFrame, SlideshowFrameOptions, SlideshowMessageArrow } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from './scene-builder.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './scene-builder.ts'
 import { checkSceneLinearizable } from './verdict.ts'
 
-const NAMES = 'ABC'
+const NAMES = ['n1', 'n2', 'n3']
+const nameOf = (member: number) => NAMES[member] ?? ''
 const KEY = asKey('x')
 
 const textOf = (value: Uint8Array | null | undefined) => (value ? new TextDecoder().decode(value) : 'nothing')
-const tagged = ({ value, tag }: TaggedRegister) => `${textOf(value)}, tag ${tag.counter}`
-
-function labelOf(message: AbdMessage): string {
-  if (message.type === 'answer') return `tag ${message.registers[0]?.tag.counter}`
-  if (message.type === 'store') return `store ${textOf(message.items[0]?.register.value)}`
-  return message.type === 'query' ? 'your tag?' : 'stored'
-}
 
 class Quorum {
   readonly story = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
-    ...[...NAMES].map((name) => createSlideshowNode(name, 'replica')),
+    ...NAMES.map((name) => createSlideshowNode(name, 'replica')),
     createSlideshowNode('Bob', 'client'),
   ])
   readonly #members: readonly AbdState[]
@@ -44,7 +38,7 @@ class Quorum {
 
   constructor(writesBack: boolean) {
     const options = { memberCount: NAMES.length, incarnation: 1, isFounder: true, writesBack }
-    this.#members = [...NAMES].map((_, self) =>
+    this.#members = NAMES.map((_, self) =>
       createAbdState({ ...options, self, registers: new RegisterStore(new MemoryStore()) }),
     )
   }
@@ -60,7 +54,7 @@ class Quorum {
       ),
     )
     this.#clients.push(client)
-    this.#arrows.push(createSlideshowArrow(client, name, text))
+    this.#arrows.push(createSlideshowArrow(client, name, value === undefined ? SAYS.get : SAYS.put(value)))
     this.#step(
       NAMES.indexOf(name),
       value === undefined
@@ -76,15 +70,19 @@ class Quorum {
         // Round 0 is a probe, which only measures the link.
         if (message.stamp.round > 0)
           this.#arrows.push(
-            createSlideshowArrow(NAMES.charAt(from), NAMES.charAt(to), labelOf(message), outcome),
+            createSlideshowArrow(nameOf(from), nameOf(to), describeAbdMessage(message), outcome),
           )
         if (outcome === 'delivered') this.#step(to, { type: 'message', from, message })
       }
   }
 
   draw(caption: string, drawn: SlideshowFrameOptions = {}): void {
-    for (const { self, registers } of this.#members)
-      this.story.change(NAMES.charAt(self), { notes: [`x = ${tagged(registers.synced(KEY))}`] })
+    for (const { self, registers } of this.#members) {
+      const { value, tag } = registers.synced(KEY)
+      this.story.change(nameOf(self), {
+        values: [{ value: value && textOf(value), note: `tag ${tag.counter}` }],
+      })
+    }
     this.story.draw(caption, { ...drawn, arrows: this.#arrows.splice(0) })
   }
 
@@ -97,7 +95,11 @@ class Quorum {
         const value = result.type === 'values' ? textOf(result.values[0]?.value) : null
         this.story.answer(request, value === null ? {} : { found: { value } })
         this.#arrows.push(
-          createSlideshowArrow(NAMES.charAt(from), this.#clients[request] ?? '', value ?? 'ok'),
+          createSlideshowArrow(
+            nameOf(from),
+            this.#clients[request] ?? '',
+            value === null ? SAYS.ok : SAYS.got(value),
+          ),
         )
       },
       queuedBytes: () => 0,
@@ -109,43 +111,43 @@ class Quorum {
   }
 }
 
-/** A write reaches only A. Bob reads from A and B, and then from B and C. */
+/** A write reaches only n1. Bob reads from n1 and n2, and then from n2 and n3. */
 export function quorumReadWriteBackScene({
   writesBack,
 }: {
   readonly writesBack: boolean
 }): readonly SlideshowFrame[] {
   const quorum = new Quorum(writesBack)
-  quorum.ask('Ann', 'A', 'old')
+  quorum.ask('Ann', 'n1', 'A')
   quorum.deliver(2)
   quorum.draw(
-    'Three replicas have no leader, and any two are a quorum. Ann writes at A. The value gets a tag: a number above the highest one that A and B have.',
+    'Three replicas have no leader, and any two are a quorum. Ann writes A at n1. The value gets a tag: a number above the highest one that n1 and n2 have.',
   )
   quorum.deliver(2)
-  quorum.draw('A sends the value to the others, and answers Ann as soon as a quorum has stored it.')
-  quorum.ask('Ann', 'A', 'new')
+  quorum.draw('n1 sends the value to the others, and answers Ann as soon as a quorum has stored it.')
+  quorum.ask('Ann', 'n1', 'B')
   quorum.deliver(2)
   quorum.deliver(1, 'lost')
-  quorum.draw(
-    'Ann writes again, but both copies are lost on the way. Only A has the new value, and Ann waits.',
-  )
-  quorum.ask('Bob', 'A')
+  quorum.draw('Ann writes B, but both copies are lost on the way. Only n1 has B, and Ann waits.')
+  quorum.ask('Bob', 'n1')
   quorum.deliver(1)
-  quorum.draw('Bob reads at A. A read asks a quorum, here A and B, and takes the value with the highest tag.')
+  quorum.draw(
+    'Bob reads at n1. A read asks a quorum, here n1 and n2, and takes the value with the highest tag.',
+  )
   quorum.deliver(writesBack ? 3 : 1)
   quorum.draw(
     writesBack
-      ? 'The tags differ, so A first writes the new value back to the others. It answers Bob only when a quorum has stored it.'
-      : 'A has the higher tag, and gives Bob the new value at once. But still no other replica has it.',
+      ? 'The tags differ, so n1 first writes B back to the others. It answers Bob only when a quorum has stored it.'
+      : 'n1 has the higher tag, and gives Bob B at once. But still no other replica has it.',
   )
-  quorum.ask('Bob', 'B')
+  quorum.ask('Bob', 'n2')
   quorum.deliver(1)
-  quorum.draw('Bob reads again, now at B. This time the quorum is B and C, without A.')
+  quorum.draw('Bob reads again, now at n2. This time the quorum is n2 and n3, without n1.')
   quorum.deliver(1)
   quorum.draw(
     writesBack
-      ? 'B and C have the new value, so Bob gets it again. After the write-back, every quorum would find it.'
-      : 'B and C agree on the old value, so Bob gets it, after he has seen the new one. This read is stale.',
+      ? 'n2 and n3 have B, so Bob gets it again. After the write-back, every quorum would find it.'
+      : 'n2 and n3 agree on A, so Bob gets it, after he has seen B. This read is stale.',
   )
   const isLinearizable = checkSceneLinearizable(quorum.story.frames)?.conclusion === 'linearizable'
   quorum.draw(

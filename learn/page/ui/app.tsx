@@ -1,39 +1,24 @@
 import { Component, type ComponentChildren, type ErrorInfo } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
 import { CraqIntroEssay } from './essay/essay.tsx'
-import { HighlightedProcessesContext } from './figure/card.tsx'
-import { ChainSelector } from './figure/chain-choice.tsx'
-import { ClusterFigure } from './figure/figure.tsx'
-import { FONT_SIZE_PX, figureFontScale } from './figure/font-scale.ts'
-import { areChainsDisjoint } from './figure/geometry.ts'
-import { InFlightMessagesLayer } from './figure/message-layer.tsx'
-import { filterViewForTutorial } from './figure/tutorial-filter.ts'
-import { GuideSidebar } from './guide/guide.tsx'
+import { isPhone } from './figure/figure.tsx'
+import { ChapterText, GuideText } from './guide/chapter-text.tsx'
 import { DraggableHistoryView } from './guide/history-view.tsx'
-import { LectureTopBar } from './guide/lecture-strip.tsx'
-import { SimulationNarrationBar } from './guide/narration-bar.tsx'
 import { findChapter } from './guide/open-scenario.ts'
 import { Quiz } from './guide/quiz.tsx'
+import { RunView } from './guide/run-view.tsx'
 import { SlideshowView } from './guide/stage-view.tsx'
 import { LiveClusterDashboard } from './live/live-view.tsx'
-import { LastHandlerCaptionBar } from './panels/caption-bar.tsx'
-import { ClientOperationForm } from './panels/client-operation-form.tsx'
-import { TimelineMarkList } from './panels/notable-event-list.tsx'
 import { NewSimulationDialog } from './panels/setup-dialog.tsx'
 import { ShareDialog } from './panels/share-dialog.tsx'
 import { KeyboardShortcutsDialog } from './panels/shortcuts-dialog.tsx'
 import { SourceCodeDialog } from './panels/source-dialog.tsx'
-import { SpaceTimeDiagram } from './panels/space-time.tsx'
-import { PlaybackControlBar } from './panels/time-bar.tsx'
 import { TopBar } from './panels/top-bar.tsx'
-import { CheckerVerdictBar } from './panels/verdict-bar.tsx'
-import { ZnodesAndSessionsPanel } from './panels/znodes.tsx'
-import { Tabs } from './parts/tabs.tsx'
 import { ProtocolRaceView } from './race/race-view.tsx'
 import {
+  type PageState,
   type PageStore,
   PageStoreContext,
-  showsSimulatedCluster,
   usePageStore,
   useRedrawOnPageChange,
 } from './run/page.ts'
@@ -44,51 +29,68 @@ const DIALOGS = {
   keys: KeyboardShortcutsDialog,
   source: SourceCodeDialog,
 } as const
-const TABS = { 'space-time': 'Space and time', znodes: 'Znodes and sessions', story: 'What happened' }
+
+const FONT_SIZE_PX = 14
+
+/**
+ * Returns the size of the text. In a lecture, and when the page is embedded in another site, it is the
+ * largest at which a slide fits into the window. A real cluster needs more room.
+ */
+function fontSizePx({ lecture, embed, route }: PageState): number {
+  if ((!lecture && !embed) || isPhone() || route.type === 'essay') return FONT_SIZE_PX
+  const share = Math.min(innerWidth / 1920, innerHeight / 1080)
+  return FONT_SIZE_PX * (route.type === 'board' ? Math.max(0.75, 2 * share) : Math.max(1, 1.5 * share))
+}
 
 export function App({ page }: { readonly page: PageStore }) {
   useRedrawOnPageChange(page)
-  const { lecture, embed, guideOpen, dialog, route } = page.state
+  const { lecture, embed, dialog, route } = page.state
   const inHall = embed || (lecture && route.type === 'board')
-  const hasGuide = guideOpen && !embed && route.type === 'board'
-  const scale = figureFontScale(page.state)
+  const sizePx = fontSizePx(page.state)
   useLayoutEffect(() => {
     document.documentElement.classList.toggle('hall', inHall)
-    document.documentElement.style.fontSize = `${FONT_SIZE_PX * scale}px`
-  }, [inHall, scale])
-  if (route.type === 'essay')
-    return (
-      <Guarded>
-        <CraqIntroEssay />
-      </Guarded>
-    )
-  const board = showsSimulatedCluster(page.state) && !page.runner.loading ? page.runner.board : null
-  const view = board?.view ?? null
-  const names = view === null ? '' : namesOf([...view.servers, ...view.coordinators, ...view.clients])
+    document.documentElement.classList.toggle('embedded', embed)
+    document.documentElement.style.fontSize = `${sizePx}px`
+  }, [inHall, embed, sizePx])
   const DialogNow = dialog === null ? null : DIALOGS[dialog]
   return (
     <PageStoreContext.Provider value={page}>
-      <button type="button" class="skip" onClick={() => document.getElementById('board')?.focus()}>
-        To the board
-      </button>
-      {!inHall && <TopBar state={page.state} names={names} mutant={board?.options.mutant ?? null} />}
-      <div class={`page ${hasGuide ? 'with-guide' : ''}`}>
-        {hasGuide && <GuideSidebar state={page.state} />}
-        <main id="board" tabIndex={-1}>
-          <Guarded>
-            {lecture && route.type === 'board' && <LectureTopBar />}
-            {route.type === 'board' && <Notice />}
-            {route.type === 'live' ? <LiveClusterDashboard /> : <Middle />}
-          </Guarded>
-        </main>
-      </div>
+      {route.type === 'essay' ? (
+        <Guarded>
+          <CraqIntroEssay />
+        </Guarded>
+      ) : (
+        <>
+          {!embed && <TopBar state={page.state} />}
+          <main class="page">
+            <Guarded>
+              {route.type === 'live' && <LiveClusterDashboard />}
+              {route.type === 'zookeeper-in-depth' && (
+                <article class="reading">
+                  <h2>ZooKeeper in depth</h2>
+                  <GuideText name={route.type} />
+                </article>
+              )}
+              {route.type === 'board' && <Slide inHall={inHall} />}
+            </Guarded>
+          </main>
+        </>
+      )}
       {DialogNow !== null && <DialogNow onClose={() => page.set({ dialog: null })} />}
     </PageStoreContext.Provider>
   )
 }
 
-const namesOf = (processes: readonly { readonly name: string }[]): string =>
-  processes.map(({ name }) => name).join(' ')
+function Slide({ inHall }: { readonly inHall: boolean }) {
+  const chapter = findChapter(usePageStore().state.chapter)
+  return (
+    <>
+      <Notice />
+      <Middle />
+      {chapter !== null && !inHall && <ChapterText key={chapter.id} chapter={chapter} />}
+    </>
+  )
+}
 
 function Notice() {
   const { runner } = usePageStore()
@@ -110,65 +112,7 @@ function Middle() {
   if (scenario?.kind === 'stage') return <SlideshowView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'race') return <ProtocolRaceView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'history') return <DraggableHistoryView key={scenario.id} scenario={scenario} />
-  return <Run />
-}
-
-const NOTHING: readonly string[] = []
-
-function Run() {
-  const page = usePageStore()
-  const { runner, state } = page
-  const { board, told } = runner
-  if (board === null || runner.loading)
-    return <p class="loading">{runner.error === null ? 'The cluster starts…' : ''}</p>
-  const { verdict, history } = board
-  const view = filterViewForTutorial(page, board.view)
-  const look = (runner.isAtStop ? told?.stops[runner.stop]?.look : null) ?? NOTHING
-  const inHall = state.lecture || state.embed
-  const brief = inHall || state.scenario !== null
-  return (
-    <>
-      <SimulationNarrationBar />
-      {!(brief && areChainsDisjoint(view.configs)) && <ChainSelector configs={view.configs} />}
-      <HighlightedProcessesContext.Provider value={look}>
-        <ClusterFigure
-          view={view}
-          chain={state.chain}
-          culprits={verdict.culprits}
-          brief={brief}
-          over={(layout) => (
-            <InFlightMessagesLayer
-              // Messages that are drawn close together get a single label, from the first of them in this
-              // list. In the tutorial, put the newest message first, because the explanations refer to it.
-              messages={told === null ? view.messages : view.messages.toReversed()}
-              hidden={view.messagesHidden}
-              look={look}
-              faults={view.links}
-              layout={layout}
-            />
-          )}
-        />
-      </HighlightedProcessesContext.Provider>
-      <CheckerVerdictBar verdict={verdict} clients={view.clients} />
-      {(!inHall || state.scenario === null) && <PlaybackControlBar />}
-      {!inHall && (
-        <>
-          <ClientOperationForm
-            clients={namesOf(view.clients)}
-            servers={namesOf(view.servers)}
-            chosen={state.client}
-          />
-          <LastHandlerCaptionBar caption={view.caption} />
-          <Tabs label="more" tabs={TABS} chosen={state.tab} onChoose={(tab) => page.set({ tab })} />
-          <div class="tab" role="tabpanel">
-            {state.tab === 'space-time' && <SpaceTimeDiagram view={view} verdict={verdict} />}
-            {state.tab === 'znodes' && <ZnodesAndSessionsPanel view={view} />}
-            {state.tab === 'story' && <TimelineMarkList marks={history.marks} />}
-          </div>
-        </>
-      )}
-    </>
-  )
+  return <RunView />
 }
 
 /**

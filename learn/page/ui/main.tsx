@@ -4,12 +4,11 @@ import { syncPageWithUrl } from './run/address.ts'
 import { listenForShortcuts } from './run/keyboard.ts'
 import { PageStore } from './run/page.ts'
 import { followSystemTheme } from './run/theme.ts'
+import '../drawing/drawing.css'
 import './style/base.css'
 import './style/figure.css'
-import './style/messages.css'
 import './style/panels.css'
 import './style/guide.css'
-import './style/told.css'
 
 const root = document.getElementById('app')
 if (root === null) throw new Error('the page has no root element for the app')

@@ -10,7 +10,7 @@ import {
 } from './scripted-ensemble.ts'
 
 export function znodeCounterScene(): readonly SlideshowFrame[] {
-  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'versions' })
+  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], showsVersions: true })
   const applyAll = () => {
     stage.apply('Z1')
     stage.apply('Z2')

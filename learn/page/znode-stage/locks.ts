@@ -105,7 +105,7 @@ export function lockWithoutHerdEffectScene(): LockPlay {
   for (const [i, client] of CLIENTS.entries()) {
     const before = paths.get(CLIENTS[i - 1] ?? '')
     if (before !== undefined) told(stage, client, ZOOKEEPER_REQUEST_BUILDERS.exists(before, true))
-    stage.note(client, [before === undefined ? 'has the lock' : `watches ${before}`])
+    stage.note(client, [before === undefined ? 'has the lock' : `waits for ${CLIENTS[i - 1]}`])
   }
   stage.draw(
     'The client with the lowest number has the lock. Each other client watches the znode before its own.',
@@ -132,4 +132,33 @@ export function lockWithoutHerdEffectScene(): LockPlay {
     { tone: 'good' },
   )
   return { frames: stage.frames, wakeUps: stage.wakeUps }
+}
+
+/** The holder of a lock dies between two writes that belong together. */
+export function crashedLockHolderScene(): readonly SlideshowFrame[] {
+  const { create, exists, get, set } = ZOOKEEPER_REQUEST_BUILDERS
+  const stage = new ScriptedEnsemble({ members: ['Z1'], clients: ['Ann', 'Bob'] })
+  for (const path of ['/a', '/b']) told(stage, 'Ann', create(path, 'old'))
+  stage.forgetArrows()
+  told(stage, 'Ann', create('/lock', '', 'ephemeral'))
+  told(stage, 'Bob', exists('/lock', true))
+  stage.note('Ann', ['has the lock'])
+  stage.note('Bob', ['waits'])
+  stage.draw('/a and /b belong together. Ann takes the lock to change both, and Bob waits for it.')
+  told(stage, 'Ann', set('/a', 'new'))
+  stage.draw('Ann changes /a.')
+  stage.crash('Ann')
+  stage.draw('Ann dies before she has changed /b. Her session still has the lock.', { tone: 'bad' })
+  stage.expire('Ann')
+  stage.apply('Z1')
+  stage.note('Ann', [])
+  stage.draw('Her session times out. Its ephemeral znode is deleted, and Bob is told.', { cites: CITES })
+  told(stage, 'Bob', create('/lock', '', 'ephemeral'))
+  const [a, b] = ['/a', '/b'].map((path) => told(stage, 'Bob', get(path))?.text)
+  stage.note('Bob', ['has the lock', `a = ${a}`, `b = ${b}`])
+  stage.draw(
+    `Bob has the lock, and finds a = ${a} and b = ${b}. The lock has not undone Ann’s half-done work. Bob must detect it and repair it.`,
+    { tone: 'bad' },
+  )
+  return stage.frames
 }

@@ -6,19 +6,19 @@ import type { SlideshowFrame } from '../stage/frame.ts'
 import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
 export function watchAfterReconnectScene(): readonly SlideshowFrame[] {
-  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'watches' })
+  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
   const applyAll = () => {
     stage.apply('Z1')
     stage.apply('Z2')
   }
-  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', 'old'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', 'A'))
   applyAll()
   stage.forgetArrows()
   stage.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x', true))
   stage.draw('Bob reads /x at Z2 and sets a watch, which only Z2 knows.', { cites: 'ZooKeeper §4.4' })
   stage.disconnect('Bob')
   stage.draw('His connection breaks, and Z2 forgets the watch.')
-  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'new'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'B'))
   applyAll()
   stage.draw('Ann changes /x, and nobody tells Bob.', { tone: 'bad' })
   stage.move('Bob', 'Z1')

@@ -17,9 +17,16 @@ import type {
   SlideshowFrame,
   SlideshowMessageArrow,
   SlideshowNode,
+  SlideshowZnode,
 } from '../stage/frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from '../stage/scene-builder.ts'
-import { watchEventLabel, znodeRequestLabel, znodeResponseLabel } from './texts.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from '../stage/scene-builder.ts'
+import {
+  watchEventLabel,
+  znodeRequestLabel,
+  znodeRequestLook,
+  znodeResponseLabel,
+  znodeResponseLook,
+} from './texts.ts'
 
 interface StageMember {
   readonly name: string
@@ -31,14 +38,15 @@ interface StageMember {
 interface StageOptions {
   readonly members: readonly string[]
   readonly clients: readonly string[]
-  /** An extra detail of each znode that the pictures show. Default: none. */
-  readonly shows?: 'versions' | 'watches'
+  /** Whether the pictures show the version of each znode. Default: false. */
+  readonly showsVersions?: boolean
 }
 
 interface Client {
   readonly name: string
   member: StageMember
   connection: number
+  isConnected: boolean
   session: bigint
   xid: number
   /** The highest zxid that the client has seen in a reply. */
@@ -61,7 +69,9 @@ export class ScriptedEnsemble {
   readonly #clients = new Map<string, Client>()
   readonly #log: ZnodeCommand[] = []
   readonly #story: SlideshowBuilder
-  readonly #shows: StageOptions['shows']
+  readonly #showsVersions: boolean
+  /** Every path that a client has asked for. A path can be watched although its znode does not exist. */
+  readonly #paths = new Set<string>()
   /** Arrows since the last frame. */
   #arrows: SlideshowMessageArrow[] = []
   readonly #replies = new Map<string, ScriptedEnsembleReply[]>()
@@ -70,7 +80,7 @@ export class ScriptedEnsemble {
   wakeUps = 0
 
   constructor(options: StageOptions) {
-    this.#shows = options.shows
+    this.#showsVersions = options.showsVersions ?? false
     const nodes = [
       ...options.clients.map((name) => createSlideshowNode(name, 'client')),
       ...options.members.map((name, i) => createSlideshowNode(name, i === 0 ? 'leader' : 'follower')),
@@ -90,7 +100,9 @@ export class ScriptedEnsemble {
    */
   ask(client: string, request: ZkRequest): void {
     const one = this.#client(client)
-    this.#arrows.push(createSlideshowArrow(client, one.member.name, znodeRequestLabel(request)))
+    const content = { label: znodeRequestLabel(request), ...znodeRequestLook(request) }
+    this.#arrows.push(createSlideshowArrow(client, one.member.name, content))
+    if ('path' in request) this.#paths.add(request.path)
     one.xid += 1
     one.member.queue.step({ type: 'request', connection: one.connection, xid: one.xid, request, bytes: 50 })
   }
@@ -124,16 +136,36 @@ export class ScriptedEnsemble {
       lastZxidSeen: one.zxid,
       identities: identitiesOfIpAddress('127.0.0.1'),
     })
-    this.#arrows.push(createSlideshowArrow(client, to, `go on from zxid ${one.zxid}`))
+    this.#arrows.push(createSlideshowArrow(client, to, SAYS.other(`go on from zxid ${one.zxid}`)))
     one.member = member
     one.connection = connection
+    one.isConnected = true
   }
 
   /** Breaks the client's connection. Its session continues. */
   disconnect(client: string): void {
-    const { member, connection } = this.#client(client)
-    member.queue.step({ type: 'connection-lost', connection })
-    this.#arrows.push(createSlideshowArrow(client, member.name, 'connection', 'lost'))
+    const one = this.#client(client)
+    one.member.queue.step({ type: 'connection-lost', connection: one.connection })
+    one.isConnected = false
+  }
+
+  /** Lets the client die. Its session continues until `expire` is called. */
+  crash(client: string): void {
+    this.disconnect(client)
+    this.#story.change(client, { state: 'down' })
+  }
+
+  /** Appends the command with which the leader ends a silent session. */
+  expire(client: string): void {
+    const { session } = this.#client(client)
+    this.#log.push({
+      session,
+      owner: null,
+      order: 0,
+      identities: null,
+      timeWallMs: 0,
+      op: { type: 'expire-session' },
+    })
   }
 
   /** Sets the client's watch on a znode again, as a client library does after it has reconnected. */
@@ -164,7 +196,10 @@ export class ScriptedEnsemble {
     }: { readonly cites?: string | null; readonly tone?: GoodBadOrPlainTone } = {},
   ): void {
     for (const member of this.#members.values())
-      this.#story.change(member.name, { notes: this.#notesOf(member) })
+      this.#story.change(member.name, { notes: [`zxid ${member.tree.zxid}`], znodes: this.#znodesOf(member) })
+    this.#story.links = [...this.#clients.values()]
+      .filter(({ session, member }) => member.tree.sessions.has(session))
+      .map(({ name, member, isConnected }) => ({ from: name, to: member.name, isCut: !isConnected }))
     this.#story.draw(caption, { cites, tone, arrows: this.#arrows })
     this.#arrows = []
   }
@@ -200,24 +235,40 @@ export class ScriptedEnsemble {
     this.#members.set(name, { name, tree, watches, queue })
   }
 
-  #notesOf({ tree, watches }: StageMember): readonly string[] {
-    const notes = [`zxid ${tree.zxid}`]
-    for (const [path, { data, dataVersion }] of tree.nodes) {
-      if (FOUNDED.includes(path)) continue
-      notes.push(textOf(data) === '' ? path : `${path} = ${textOf(data)}`)
-      if (this.#shows === 'versions') notes.push(`version ${dataVersion}`)
-      if (this.#shows !== 'watches') continue
-      for (const { name, connection } of this.#clients.values())
-        if (watches.has(WATCHER_TYPES.data, path, connection)) notes.push(`${name} watches ${path}`)
-    }
-    return notes
+  #znodesOf({ tree, watches }: StageMember): readonly SlideshowZnode[] {
+    const clients = [...this.#clients.values()]
+    const paths = [...new Set([...tree.nodes.keys(), ...this.#paths])].filter(
+      (path) => !FOUNDED.includes(path),
+    )
+    return paths.sort().flatMap((path) => {
+      const node = tree.nodes.get(path)
+      const watchers = clients
+        .filter(({ connection }) => watches.has(WATCHER_TYPES.data, path, connection))
+        .map(({ name }) => name)
+      if (node === undefined && watchers.length === 0) return []
+      return {
+        path,
+        value: node === undefined ? null : textOf(node.data),
+        version: this.#showsVersions ? (node?.dataVersion ?? null) : null,
+        owner: clients.find(({ session }) => session === node?.ephemeralOwner)?.name ?? null,
+        watchers,
+      }
+    })
   }
 
   /** Opens a client's session. Clients are assigned to the coordinators round-robin. */
   #openSession(name: string, i: number): void {
     const names = [...this.#members.keys()]
     const member = this.#member(names[i % names.length] ?? '')
-    const client: Client = { name, member, connection: i + 1, session: 0n, xid: 0, zxid: 0 }
+    const client: Client = {
+      name,
+      member,
+      connection: i + 1,
+      isConnected: true,
+      session: 0n,
+      xid: 0,
+      zxid: 0,
+    }
     this.#clients.set(name, client)
     member.queue.step({
       type: 'connect',
@@ -238,7 +289,13 @@ export class ScriptedEnsemble {
       forward: (command) => void this.#log.push(command),
       // Every entry in the log is committed, so the read index is the end of the log.
       askReadIndex: (token) => {
-        this.#arrows.push(createSlideshowArrow(member, [...this.#members.keys()][0] ?? '', 'sync'))
+        this.#arrows.push(
+          createSlideshowArrow(member, [...this.#members.keys()][0] ?? '', {
+            label: 'sync',
+            tone: 'query',
+            sign: '?',
+          }),
+        )
         this.apply(member)
         this.#member(member).queue.step({ type: 'read-index-reached', token })
       },
@@ -250,13 +307,17 @@ export class ScriptedEnsemble {
       reply: (connection, _xid, zxid, err, response) => {
         const client = clientOf(connection)
         if (client === undefined) return
-        const text = err === 0 ? znodeResponseLabel(response, this.#shows === 'versions') : zkErrorName(err)
+        const text = err === 0 ? znodeResponseLabel(response, this.#showsVersions) : zkErrorName(err)
         client.zxid = Math.max(client.zxid, zxid)
         this.#replies.set(client.name, [
           ...(this.#replies.get(client.name) ?? []),
           { text, zxid, isError: err !== 0, response },
         ])
-        this.#arrows.push({ ...createSlideshowArrow(member, client.name, text), fields: [`zxid: ${zxid}`] })
+        const look = err === 0 ? znodeResponseLook(response) : ({ tone: 'bad', sign: '✕' } as const)
+        this.#arrows.push({
+          ...createSlideshowArrow(member, client.name, { label: text, ...look }),
+          fields: [`zxid: ${zxid}`],
+        })
       },
       notify: (connection, event) => {
         const client = clientOf(connection)
@@ -264,7 +325,9 @@ export class ScriptedEnsemble {
         const text = watchEventLabel(event)
         this.wakeUps += 1
         this.#events.set(client.name, [...(this.#events.get(client.name) ?? []), text])
-        this.#arrows.push(createSlideshowArrow(member, client.name, `watch: ${text}`))
+        this.#arrows.push(
+          createSlideshowArrow(member, client.name, { label: `watch: ${text}`, tone: 'query', sign: '!' }),
+        )
       },
       pause: () => {},
       resume: () => {},

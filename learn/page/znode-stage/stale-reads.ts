@@ -16,15 +16,15 @@ const last = (stage: ScriptedEnsemble, client: string) => {
  */
 export function staleReadsScene(): readonly SlideshowFrame[] {
   const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
-  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', '1'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', 'A'))
   stage.apply('Z1')
   stage.apply('Z2')
   stage.forgetArrows()
-  stage.draw('Ann is connected to the leader Z1, Bob to the follower Z2. /x is 1 at both.')
-  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', '2'))
+  stage.draw('Ann is connected to the leader Z1, Bob to the follower Z2. /x is A at both.')
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'B'))
   stage.apply('Z1')
   stage.takeReplies('Ann')
-  stage.draw('Ann sets /x to 2. The change is committed, and she has her answer. Z2 has not applied it yet.')
+  stage.draw('Ann sets /x to B. The change is committed, and she has her answer. Z2 has not applied it yet.')
   stage.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x'))
   stage.draw(
     `Bob reads at Z2: ${last(stage, 'Bob')}. This value is old. ZooKeeper allows it, and only Z2 had to work for this read.`,
@@ -35,7 +35,7 @@ export function staleReadsScene(): readonly SlideshowFrame[] {
   )
   stage.move('Ann', 'Z2')
   stage.draw(
-    'Ann moves to Z2. She has seen a higher zxid than Z2 has. So Z2 serves her only when it has applied that change, and she never sees 1 again.',
+    'Ann moves to Z2. She has seen a higher zxid than Z2 has. So Z2 serves her only when it has applied that change, and she never sees A again.',
     { tone: 'good', cites: 'ZooKeeper §4.4' },
   )
   stage.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.sync('/x'))

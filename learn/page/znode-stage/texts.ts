@@ -1,5 +1,6 @@
 import { WATCH_EVENT_TYPES, type ZkRequest, type ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 import type { WatcherEvent } from '../../../protocol/zookeeper/records.ts'
+import type { MessageLook } from '../drawing/picture.ts'
 
 const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
 
@@ -37,6 +38,18 @@ export function znodeResponseLabel(response: ZkResponse | null, withVersion: boo
     default:
       return 'ok'
   }
+}
+
+export function znodeRequestLook(request: ZkRequest): MessageLook {
+  if (request.type === 'setData') return { tone: 'write', sign: textOf(request.data) }
+  if (request.type === 'create') return { tone: 'write', sign: '+' }
+  if (request.type === 'delete') return { tone: 'write', sign: '−' }
+  return { tone: request.type === 'sync' || request.type === 'setWatches' ? 'query' : 'read', sign: '?' }
+}
+
+export function znodeResponseLook(response: ZkResponse | null): MessageLook {
+  if (response?.type === 'getData') return { tone: 'read', sign: textOf(response.data) }
+  return { tone: response?.type === 'exists' ? 'read' : 'ack', sign: '✓' }
 }
 
 export function watchEventLabel({ type, path }: WatcherEvent): string {

@@ -6,7 +6,7 @@ export const SCREENS = [
   { width: 390, height: 844, textPx: 10, lecture: false },
 ]
 
-/** A browser script that returns the layout problems of the current picture. */
+/** A browser script that returns the problems of the current screen: of its layout, and too many controls. */
 const FLAWS = `({ textPx, lecture }) => {
   const all = (selector) => [...document.querySelectorAll(selector)].filter((each) => box(each).width > 0)
   const box = (each) => each.getBoundingClientRect()
@@ -15,16 +15,25 @@ const FLAWS = `({ textPx, lecture }) => {
   const flaws = []
   if (scrollWidth > innerWidth) flaws.push('the page is too wide: ' + scrollWidth)
   if (lecture && scrollHeight > innerHeight) flaws.push('the page is too high: ' + scrollHeight)
-  for (const each of all(':is(.figure, .scene, .lanes, .stop-bar, .verdict, .quiz) :not(.sr)')) {
+  for (const each of all(':is(.scene, .transcript, .lanes, .stop-bar, .verdict, .quiz), :is(.scene, .transcript, .lanes, .stop-bar, .quiz) *')) {
     const hasText = [...each.childNodes].some((node) => node.nodeType === Node.TEXT_NODE && node.data.trim())
-    if (hasText && parseFloat(getComputedStyle(each).fontSize) < textPx) flaws.push('too small: ' + each.textContent)
+    const sizePx = parseFloat(getComputedStyle(each).fontSize) * (each.getScreenCTM?.().a ?? 1)
+    if (hasText && sizePx < textPx - 0.01) flaws.push('too small: ' + each.textContent)
   }
-  for (const each of all('.card, .keys, .version b, .waits, .operation .what, .operation .answer'))
-    if (each.scrollWidth > each.clientWidth + 1 || each.scrollHeight > each.clientHeight + 4) flaws.push('cut off: ' + each.textContent)
-  if (all('.figure').length > 0 && all('.card.client').length * all('.verdict').length === 0) flaws.push('the clients or the verdict are hidden')
-  const parts = all('.card, .stop-bar, .time-bar, .verdict, .stage-labels li')
+  for (const machine of all('.machine')) {
+    const outer = box(machine.querySelector('.box'))
+    for (const text of machine.querySelectorAll('text')) {
+      const { left, right, top, bottom } = box(text)
+      if (left < outer.left - 1 || right > outer.right + 1 || top < outer.top - 1 || bottom > outer.bottom + 1)
+        flaws.push('outside its box: ' + text.textContent)
+    }
+  }
+  if (all('.scene .drawing, .lane .drawing, .bars-bar').length === 0) flaws.push('nothing is drawn')
+  const parts = all('.box, .label, .logs text, .stop-bar, .transcript, .verdict, .top-bar')
   for (const [i, each] of parts.entries())
-    if (parts.slice(i + 1).some((other) => meet(box(each), box(other)))) flaws.push('covered: ' + each.textContent)
+    if (parts.slice(i + 1).some((other) => meet(box(each), box(other)))) flaws.push('covered: ' + each.parentNode.textContent)
+  const controls = all('a, button, select, input, summary, [tabindex="0"]').filter((each) => each.checkVisibility())
+  if (controls.length > 12) flaws.push(controls.length + ' controls')
   return flaws
 }`
 
@@ -49,7 +58,7 @@ export async function flawsAt(
   screen: (typeof SCREENS)[number],
 ): Promise<string[]> {
   await page.setViewportSize(screen)
-  await page.evaluate(`window.catenary.set({ lecture: ${screen.lecture}, guideOpen: ${!screen.lecture} })`)
+  await page.evaluate(`window.catenary.set({ lecture: ${screen.lecture}, details: false })`)
   const flaws: string[] = []
   for (const address of addresses)
     flaws.push(...(await page.evaluate<string[]>(`(${WALK})('${address}', ${JSON.stringify(screen)})`)))

@@ -14,15 +14,13 @@ const after = (page: Page, ...keys: readonly string[]) =>
     for (const key of ${JSON.stringify(keys)}) {
       document.body.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }))
       for (let i = 0; i < 50; i++) await null
-      const moves = document.querySelector('.stop-buttons').textContent.includes('Pause')
-        || document.querySelector('.scene')?.getAnimations({ subtree: true }).length > 0
-      seen.push(parseInt(document.querySelector('.stops .hint').textContent) + (moves ? ' moves' : ''))
+      const moves = document.querySelector('[data-moves=true]') !== null
+      seen.push(parseInt(document.querySelector('.position').textContent) + (moves ? ' moves' : ''))
     }
     return seen
   })()`)
 
-const reaches = (page: Page, stop: number) =>
-  page.locator(`[aria-label="stop ${stop}"][aria-pressed=true]`).waitFor()
+const reaches = (page: Page, stop: number) => page.locator('.position', { hasText: `${stop} of` }).waitFor()
 
 test('Next plays to the next stop, and jumps at a second press or with reduced motion', async () => {
   const page = await open({ hash: '#7/old-clean/1', calm: false })
@@ -42,13 +40,12 @@ test('Next plays to the next stop, and jumps at a second press or with reduced m
     await page.emulateMedia({ reducedMotion: 'no-preference' })
   }
   await page.evaluate("location.hash = '#13/stale/2'")
-  await page.locator('.scene').waitFor()
-  await page.waitForFunction('document.getAnimations().length === 0')
+  await page.locator('.stage').waitFor()
   expect(await after(page, 'ArrowRight', 'ArrowRight')).toEqual(['3 moves', '3'])
 })
 
 test('Next ends a stretch of a race after about six seconds, even at the lowest speed', async () => {
-  const page = await open({ hash: '#15/writes/1', calm: false })
+  const page = await open({ hash: '#15/writes/1', calm: false, details: true })
   await page.getByLabel('speed').selectOption('0.02')
   expect(await after(page, 'PageDown')).toEqual(['1 moves'])
   // Play would take four minutes. The limit leaves time for a busy machine.
@@ -56,14 +53,14 @@ test('Next ends a stretch of a race after about six seconds, even at the lowest 
 })
 
 test('a checkbox, a button, a message, a tab, a summary and a list keep the keys that operate them', async () => {
-  const page = await open({ hash: '#7/old-clean/2' })
+  const page = await open({ hash: '#7/old-clean/2', details: true })
   const heartbeats = page.getByRole('checkbox', { name: 'heartbeats' })
   await heartbeats.press('Space')
   expect(await heartbeats.isChecked()).toBe(true)
   await page.getByRole('button', { name: 'stop 3' }).press('Space')
   await reaches(page, 3)
-  await page.locator('.messages .dot').first().press('Space')
-  expect(await page.locator('.dot.pinned').count()).toBe(1)
+  await page.locator('.letter').first().press('Space')
+  expect(await page.locator('.letter[aria-pressed=true]').count()).toBe(1)
   const chosen = page.getByRole('tab', { selected: true })
   await page.getByRole('tab', { name: 'What happened' }).press('Space')
   expect(await chosen.textContent()).toBe('What happened')

@@ -17,6 +17,8 @@ export interface Shape {
    * True turns off animations, as most tests do. A click then need not wait for an element to stop moving.
    */
   readonly calm?: boolean
+  /** Whether the reader has asked for all details and controls. */
+  readonly details?: boolean
 }
 
 interface Opened {
@@ -49,6 +51,7 @@ export function pagesFromDisk() {
     height = 800,
     dark = false,
     calm = true,
+    details = false,
   }: Shape) => {
     if (browser === null) throw new Error('the browser is not there yet')
     const context = await browser.newContext({
@@ -70,6 +73,7 @@ export function pagesFromDisk() {
     })
     await page.goto(`${ADDRESS}${hash}`)
     await page.waitForFunction(READY)
+    if (details) await page.evaluate('window.catenary.set({ details: true })')
     return { page, errors, requests }
   }
   return {
@@ -83,9 +87,10 @@ export function pagesFromDisk() {
      * Navigates the page that is shared by all tests that need no new page. It keeps its state, as for a real
      * visitor.
      */
-    goTo: async (hash: string): Promise<Page> => {
+    goTo: async (hash: string, { details = false } = {}): Promise<Page> => {
       visited ??= await openAnew({ hash: '#1' })
       await visited.page.evaluate(`new Promise((resolve) => {
+        window.catenary.set({ details: ${details}, lecture: false })
         history.replaceState(null, '', '#elsewhere')
         addEventListener('hashchange', () => resolve(), { once: true })
         location.hash = ${JSON.stringify(hash)}
@@ -115,10 +120,10 @@ export const ready = (page: Page) => page.waitForFunction(READY)
 export const press = (page: Page, ...names: readonly string[]) =>
   page.evaluate(`(async () => {
     for (const name of ${JSON.stringify(names)}) {
-      const found = [...document.querySelectorAll('button')]
+      const found = [...document.querySelectorAll('button, [role=button]')]
         .find((button) => (button.getAttribute('aria-label') ?? button.textContent.trim()) === name)
       if (found === undefined || found.disabled) throw new Error('nothing to press: ' + name)
-      found.click()
+      found.dispatchEvent(new MouseEvent('click', { bubbles: true }))
       await new Promise((resolve) => setTimeout(resolve))
     }
   })()`)

@@ -34,27 +34,30 @@ const CLICK_ALL = `(async () => {
     window.catenary.set({ dialog: null })
     await frame()
   }
-  for (const menu of [...document.querySelectorAll('.menu')]) {
+  const openers = '[aria-label$=": faults"], [aria-label="faults of everybody"]'
+  for (const { ariaLabel } of [...document.querySelectorAll(openers)]) {
+    const toggle = () => {
+      document.querySelector('[aria-label="' + ariaLabel + '"]').dispatchEvent(new MouseEvent('click', { bubbles: true }))
+      return frame()
+    }
     for (let i = 0; ; i++) {
-      menu.querySelector('button').click()
-      await frame()
-      const choice = menu.querySelectorAll('[data-closes]')[i]
+      await toggle()
+      const choice = document.querySelectorAll('[data-closes]')[i]
       if (choice === undefined) break
       await click(choice)
     }
-    menu.querySelector('button').click()
-    await frame()
+    await toggle()
   }
   return clicked
 })()`
 
-/** A browser script that finds labels that overlap a card or another label. */
+/** A browser script that finds labels that overlap a box or another label. */
 const OVERLAPS = `(() => {
   const rects = (selector) => [...document.querySelectorAll(selector)]
     .map((element) => [element.dataset.node ?? element.textContent, element.getBoundingClientRect()])
-  const labels = rects('.dot:not(.behind) .label:not(.nowhere)').filter(([, { width }]) => width > 0)
+  const labels = rects('.letter .label').filter(([, { width }]) => width > 0)
   const meet = (a, b) => a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 1 && b.top < a.bottom - 1
-  const cards = rects('.figure .card')
+  const cards = rects('.figure .box')
   return labels.flatMap(([text, rect], i) =>
     [...cards, ...labels.slice(i + 1)].filter(([, other]) => meet(rect, other)).map(([other]) => text + ' on ' + other))
 })()`
@@ -62,8 +65,9 @@ const OVERLAPS = `(() => {
 describe('controls', () => {
   test('each can be clicked, and has a name', async () => {
     const page = await open({ calm: false })
-    await page.getByRole('button', { name: 'Write x = A' }).click()
-    await page.getByRole('button', { name: 'pause' }).click()
+    await page.getByRole('button', { name: 'Write B' }).click()
+    await page.getByRole('button', { name: 'Details' }).click()
+    await page.getByRole('button', { name: 'pause', exact: true }).click()
     for (const name of ['n2: faults', 'coordinator-1: faults', 'faults of everybody']) {
       await press(page, name)
       expect(await page.evaluate(NAMELESS)).toEqual([])
@@ -74,7 +78,7 @@ describe('controls', () => {
     await press(page, 'dirty read', 'Znodes and sessions', 'Ask')
     await page.getByLabel('operation', { exact: true }).selectOption('cas')
     await page.getByLabel('expect').fill('1')
-    await page.getByRole('button', { name: 'Send' }).click()
+    await page.getByRole('button', { name: 'Send', exact: true }).click()
     await page.getByLabel('operation', { exact: true }).selectOption('get')
     await page.getByLabel('consistency').selectOption('bounded-age')
     await press(page, 'Send', 'What happened')
@@ -93,14 +97,14 @@ describe('controls', () => {
     expect(await page.evaluate('document.documentElement.dataset.theme')).toBe('dark')
     await page.locator('.source').click()
     await press(page, 'close', 'Lecture')
-    expect(await page.locator('.guide').count()).toBe(0)
-    await press(page, 'end the lecture')
+    expect(await page.locator('.hall').count()).toBe(1)
+    await press(page, 'End the lecture')
     expect(await page.evaluate(NAMELESS)).toEqual([])
     expect(await page.locator('.notice').allTextContents()).toEqual([])
   })
 
   test('the answer of the coordinators to a request is shown', async () => {
-    const page = await open()
+    const page = await open({ details: true })
     await press(page, 'Znodes and sessions')
     await page.getByLabel('znode operation', { exact: true }).selectOption('get')
     await press(page, 'Ask')
@@ -109,18 +113,18 @@ describe('controls', () => {
   })
 
   test('every choice of every menu, and every button of every dialog', async () => {
-    const page = await open()
+    const page = await open({ details: true })
     const clicked = await page.evaluate<number>(CLICK_ALL)
     expect(clicked).toBeGreaterThan(50)
     await step(page, 3)
-    expect(await page.locator('.card.server').count()).toBeGreaterThan(3)
+    expect(await page.locator('.machine.server').count()).toBeGreaterThan(3)
   })
 
   test('a new run with a rule left out, and absurd numbers are not taken', async () => {
-    const page = await open({ dark: true, width: 820 })
+    const page = await open({ dark: true, width: 820, details: true })
     await press(page, 'New run')
     await page.locator('input[name=servers]').fill('999')
-    await page.getByRole('button', { name: 'Start' }).click()
+    await page.getByRole('button', { name: 'Start', exact: true }).click()
     expect(await page.locator('dialog').isVisible()).toBe(true)
     await page.locator('input[name=servers]').fill('5')
     await page.locator('input[name=replicationFactor]').fill('5')
@@ -129,7 +133,7 @@ describe('controls', () => {
     expect(await page.evaluate(NAMELESS)).toEqual([])
     await press(page, 'Start')
     await page.waitForSelector('[data-node=n5]')
-    expect(await page.locator('.mutant').textContent()).toMatch(/^Deliberate bug: .* dirty value/)
+    expect(await page.getByLabel('leave out a rule').inputValue()).toBe('Answer with the dirty value')
     expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(820)
     await ready(page)
     for (let i = 1; i <= 6; i++) await act(page, { ...put(String(i)), client: `client-${i}` })
@@ -137,33 +141,33 @@ describe('controls', () => {
       await step(page, steps)
       expect(await page.evaluate(OVERLAPS)).toEqual([])
     }
-    expect(await page.locator('.dot.several').count()).toBeGreaterThan(0)
+    expect(await page.locator('.letter.several').count()).toBeGreaterThan(0)
   })
 })
 
 describe('messages', () => {
   test('are reached, read, pinned, held and dropped by keyboard alone', async () => {
-    const page = await goTo('#board')
+    const page = await goTo('#board', { details: true })
     await act(page, put('1'))
     await step(page, 2)
     await page.getByRole('link', { name: 'Catenary' }).focus()
     for (let i = 0; i < 80; i++) {
       await page.keyboard.press('Tab')
-      if (await page.evaluate<boolean>("document.activeElement.matches('.messages .dot')")) break
+      if (await page.evaluate<boolean>("document.activeElement.matches('.letter')")) break
     }
     expect(await page.locator('.inspector').textContent()).toMatch(/Click it, or press Enter/)
     await page.keyboard.press('Enter')
-    const hold = page.getByRole('button', { name: 'Hold' })
+    const hold = page.getByRole('button', { name: 'Hold', exact: true })
     await hold.focus()
     await page.keyboard.press('Enter')
-    await page.waitForSelector('.messages .dot.held')
+    await page.waitForSelector('.letter.held')
     await page.getByRole('button', { name: 'Drop' }).focus()
     await page.keyboard.press('Enter')
     await page.waitForFunction("document.querySelector('.inspector') === null")
     await page.evaluate('document.activeElement.blur()')
     await page.keyboard.press('.')
     await page.keyboard.press(' ')
-    await page.getByRole('button', { name: 'pause' }).waitFor()
+    await page.getByRole('button', { name: 'pause', exact: true }).waitFor()
     await page.keyboard.press(' ')
     await page.keyboard.press('?')
     await page.getByRole('heading', { name: 'Keys' }).waitFor()
@@ -174,7 +178,7 @@ describe('messages', () => {
 
 describe('a share link', () => {
   test('replays to the same hash, here and in Node', async () => {
-    const page = await goTo('#board')
+    const page = await goTo('#board', { details: true })
     await act(page, put('1'))
     await step(page, 6)
     await act(page, { type: 'crash', node: 'n3' })
@@ -205,7 +209,7 @@ describe('a share link', () => {
       if (hash !== null) await page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
     }
     await step(page, 1)
-    expect(await page.locator('.card.server').count()).toBe(3)
+    expect(await page.locator('.machine.server').count()).toBe(3)
   })
 
   test('of a graded file shows the run that failed', async () => {
@@ -216,7 +220,7 @@ describe('a share link', () => {
     await next.click()
     await next.click()
     expect(await page.locator('.sentence').textContent()).toContain('too early')
-    expect(await page.locator('.stage-node').allTextContents()).toHaveLength(2)
+    expect(await page.locator('.machine').allTextContents()).toHaveLength(2)
     await page.getByRole('img', { name: 'space-time diagram' }).waitFor()
   })
 })
@@ -233,14 +237,17 @@ const OPEN_ALL = `(async (chapters) => {
   const find = (selector) => document.querySelector(selector)
   const notices = []
   for (const { id, number, kinds } of chapters) {
-    const choice = find('select[aria-label=chapter]')
-    choice.value = id
-    choice.dispatchEvent(new Event('change', { bubbles: true }))
-    await until(id, () => find('.chapter-number')?.textContent === 'Chapter ' + number)
+    const choose = (name, value) => {
+      const choice = find('select[aria-label=' + name + ']')
+      choice.value = value
+      choice.dispatchEvent(new Event('change', { bubbles: true }))
+    }
+    choose('chapter', String(number))
+    await until(id, () => find('.quiz small')?.textContent === 'Chapter ' + number)
     for (const [i, kind] of kinds.entries()) {
       if (kinds.indexOf(kind) !== i) continue
-      const buttons = [...document.querySelectorAll('.scenario > button')]
-      buttons.filter((button) => button.textContent.includes('▶'))[i].click()
+      choose('slide', String(i + 1))
+      await until(id + ' ' + i, () => find('.quiz') === null)
       const { runner } = window.catenary
       await until(id + ' ' + i, () =>
         kind === 'board' ? !runner.loading && find('.figure') !== null : find('.stage, .bars, .lane') !== null)
@@ -258,4 +265,11 @@ test('every chapter opens, with a scenario of each kind that it has', async () =
     kinds: scenarios.map(({ kind }) => kind),
   }))
   expect(await page.evaluate(`${OPEN_ALL}(${JSON.stringify(chapters)})`)).toEqual([])
+})
+
+test('the text that continues chapter 13 is a part of the page', async () => {
+  const page = await goTo('13')
+  await page.getByText('Read chapter 13').click()
+  await page.getByRole('link', { name: 'ZooKeeper in depth' }).click()
+  await page.getByRole('heading', { name: 'The calls on znodes' }).waitFor()
 })

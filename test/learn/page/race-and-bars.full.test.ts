@@ -1,5 +1,6 @@
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
+import { flawsAt, SCREENS } from './flaws.ts'
 import { pagesFromDisk } from './open-page.ts'
 
 const { goTo } = pagesFromDisk()
@@ -13,11 +14,12 @@ test('the checker answers while a bar is dragged, and after each key', async () 
   await shows(page, 'Decide first')
   await page.keyboard.press('PageDown')
   await shows(page, '✕ Not linearizable')
-  const bar = page.getByRole('slider', { name: 'Rx1 by R1', exact: true })
+  await page.getByRole('button', { name: 'Change the history' }).click()
+  const bar = page.getByRole('slider', { name: 'R(A) by R1', exact: true })
   await bar.hover()
   await page.mouse.down()
   await page.mouse.move(0, 300)
-  await shows(page, 'in the order Wx1, Rx1, Wx2, Rx2')
+  await shows(page, 'in the order W(A), R(A), W(B), R(B)')
   await page.mouse.up()
   await bar.press('ArrowRight')
   await page.locator('[data-grip=whole][aria-valuenow="0.5"]').waitFor()
@@ -35,36 +37,26 @@ test('a race plays to its next stop, and its address follows the sliders and the
     'Raft, leader reads',
     'Primary/backup',
   ])
-  await goTo('15/healthy?protocols=craq,raft-lease')
+  await goTo('15/healthy?protocols=craq,raft-lease', { details: true })
   await shows(page, 'your own conditions')
   await page.getByRole('button', { name: 'last replica', exact: true }).click()
-  await page.locator('[data-role=dead]').nth(1).waitFor()
+  await page.locator('[aria-label^=dead]').nth(1).waitFor()
   await page.getByRole('button', { name: 'stop 1' }).click()
   await page.getByRole('slider', { name: 'Replicas' }).press('ArrowRight')
   await addressIs(page, '#15/healthy/2?protocols=craq,raft-lease&replicas=4&crash=last@0')
   await recorded(page)
-  expect(await page.locator('.lane-replica').count()).toBe(8)
+  expect(await page.locator('.lane .server').count()).toBe(8)
 })
 
 test('a race fits a hall, with type of 24 px at 1920 x 1080, and the width of a phone', async () => {
   const page = await goTo('15/two-sites')
   await shows(page, 'further away')
   await recorded(page)
-  await page.evaluate('window.catenary.set({ lecture: true, guideOpen: false })')
-  for (const [width, height, typePx] of [
-    [1920, 1080, 24],
-    [1280, 720, 16],
-    [390, 2000, 10],
-  ] as const) {
-    await page.setViewportSize({ width, height })
-    await page.waitForFunction(`document.documentElement.scrollWidth === ${width}
-      && document.documentElement.scrollHeight === ${height}
-      && [...document.querySelectorAll('.race *')].every((each) => parseFloat(getComputedStyle(each).fontSize) >= ${typePx})`)
-  }
+  for (const screen of SCREENS) expect(await flawsAt(page, ['15/two-sites'], screen)).toEqual([])
 })
 
 test('the last stop of a race is there before its clusters have run, and they then show the same', async () => {
-  const page = await goTo('15')
+  const page = await goTo('15', { details: true })
   await shows(page, 'Choose an answer')
   // This script reads the page before any timer can fire. So the simulated clusters have not run yet, and the
   // text must be precomputed.

@@ -12,7 +12,7 @@ const ADDRESSES = CHAPTERS.flatMap((chapter) =>
 )
 
 test.each(SCREENS)(
-  'at $width x $height, nothing is too small, cut off, covered or beyond the edge',
+  'at $width x $height, nothing is too small, covered or beyond its edge, and there are at most twelve controls',
   async (screen) => {
     expect(await flawsAt(await open({ hash: '#1' }), ADDRESSES, screen)).toEqual([])
   },

@@ -10,50 +10,57 @@ const names = (page: Page, hash: string) => page.waitForFunction(`location.hash 
 
 test('a student follows chapter 7: the question, the stops, the violation, and only then the answer', async () => {
   const page = await goTo('7')
-  expect(await page.getByText('Ask the tail').filter({ visible: true }).count()).toBe(0)
+  expect(await page.getByLabel('slide').textContent()).not.toContain('Ask the tail')
   await page.getByRole('button', { name: 'B, and then A' }).click()
   await says(page, 'You predict (4)')
-  expect(await page.locator('.right, .wrong, .summary, .prose:visible').count()).toBe(0)
-  await page.locator('.scenario > button', { hasText: 'Answer the old clean value' }).click()
+  expect(await page.locator('.right, .wrong, .summary:visible, .prose:visible').count()).toBe(0)
+  await page.getByRole('button', { name: 'Next: The run' }).click()
   await says(page, 'x is A everywhere')
-  expect(await page.locator('.card.coordinator, .epoch:visible, .mark.d:visible').count()).toBe(0)
+  expect(await page.locator('.drawing').textContent()).not.toMatch(/coordinator|epoch|durable/)
   await page.keyboard.press('ArrowRight')
   await says(page, 'Client 1 writes x = B')
   await page.evaluate('window.catenary.runner.setSpeed(100)')
   await page.keyboard.press(' ')
   await says(page, 'n3 has committed B')
   expect(await page.evaluate('window.catenary.runner.playing')).toBe(false)
-  expect(await page.locator('.card.looked-at').getAttribute('data-node')).toBe('n3')
-  expect(await page.locator('.dot.looked-at').count()).toBeGreaterThan(0)
+  expect(await page.locator('.machine.looked-at').getAttribute('data-node')).toBe('n3')
+  expect(await page.locator('.letter.looked-at').count()).toBeGreaterThan(0)
   await page.keyboard.press('PageDown')
   await names(page, '#7/old-clean/4')
+  await page.getByRole('button', { name: 'Details' }).click()
+  expect(await page.locator('.drawing').textContent()).toContain('durable 2')
   await page.getByRole('button', { name: 'stop 6' }).click()
-  await page.getByText('Not linearizable', { exact: true }).waitFor()
-  expect(await page.locator('.operation.bad .what').allTextContents()).toEqual(['get x at n3', 'get x at n1'])
+  await page.getByText('✕ Not linearizable').waitFor()
+  expect(await page.locator('.client .is-bad').first().textContent()).toContain('get x at n3 → B')
   await page.keyboard.press('ArrowLeft')
   await page.getByText('Linearizable so far').waitFor()
   await page.getByRole('button', { name: 'Step', exact: true }).focus()
-  for (let i = 0; i < 50 && (await page.locator('.operation.bad').count()) === 0; i++)
+  for (let i = 0; i < 50 && (await page.locator('.client .is-bad').count()) === 0; i++)
     await page.keyboard.press('Enter')
   await page.getByRole('button', { name: 'Next: The answer' }).click()
   await says(page, 'You were right')
+  await page.getByText('Read chapter 7', { exact: true }).click()
   expect(await page.locator('.prose').isVisible()).toBe(true)
 })
 
 test('Step passes no action of the script, in a story and after the visitor has left it', async () => {
   for (const leaves of [false, true]) {
-    const page = await goTo('7/old-clean')
+    const page = await goTo('7/old-clean', { details: true })
     if (leaves) await act(page, { type: 'skew', node: 'n3', rate: 1 })
-    const answers = () => page.locator('[data-node=client-2] .answer').allTextContents()
+    const answers = () =>
+      page
+        .locator('[data-node=client-2] title', { hasText: '→' })
+        .allTextContents()
+        .then((all) => [...new Set(all)])
     for (let i = 0; i < 40 && (await answers()).length < 2; i++) await press(page, ...Array(5).fill('Step'))
-    expect(await answers()).toEqual(['B (version 2)', 'A (version 1)'])
+    expect(await answers()).toEqual(['get x at n3 → B (version 2)', 'get x at n1 → A (version 1)'])
     expect(await page.locator('.verdict').textContent()).toContain('Not linearizable')
   }
 })
 
 test('Space pauses a scenario that was clicked, and does not click it again', async () => {
   const page = await open({ hash: '#7' })
-  await page.locator('.scenario > button', { hasText: 'Run 1' }).click()
+  await page.getByRole('button', { name: 'Next: The run' }).click()
   await ready(page)
   await page.keyboard.press('ArrowRight')
   for (const _ of ['play', 'pause']) await page.keyboard.press(' ')
@@ -62,30 +69,30 @@ test('Space pauses a scenario that was clicked, and does not click it again', as
 
 test('the banner of a deliberate bug does not stay in the next chapter', async () => {
   const page = await goTo('7/old-clean')
-  expect(await page.locator('.mutant').count()).toBe(1)
-  await press(page, 'next chapter')
+  expect(await page.locator('.mutant').textContent()).toContain('Deliberate bug')
+  await page.getByLabel('chapter').selectOption('8')
   await names(page, '#8')
   expect(await page.locator('.mutant').count()).toBe(0)
 })
 
 test('Share names no file, opens beside the chapter, and does what is still to come', async () => {
-  const page = await goTo('7/old-clean/2')
+  const page = await goTo('7/old-clean/2', { details: true })
   await press(page, 'Step', 'Share')
   const link = await page.getByLabel('link to this run').inputValue()
   await press(page, 'close')
   expect.soft(link).toMatch(/^#run=/)
   const again = await open({ hash: link.slice(link.indexOf('#')) })
-  expect.soft(await again.locator('.chapter-number').allTextContents()).toEqual(['Chapter 7'])
+  expect.soft(await again.getByLabel('chapter').inputValue()).toBe('7')
   expect(await again.evaluate('window.catenary.runner.scriptLeft')).toBe(2)
-  await again.locator('.scenario.running', { hasText: 'Answer the old clean value' }).waitFor()
+  await again.getByRole('group', { name: 'Answer the old clean value' }).waitFor()
   await again.evaluate('window.catenary.runner.setSpeed(100); window.catenary.runner.play()')
-  await again.getByText('Not linearizable', { exact: true }).waitFor()
+  await again.getByText('✕ Not linearizable').waitFor()
   // Playback must pause at a violation, even in a run that has no predefined pauses (stops).
   expect(await again.evaluate('window.catenary.runner.playing')).toBe(false)
 })
 
 test('Share keeps the rest of the script after the visitor has left the story', async () => {
-  const page = await goTo('7/old-clean/2')
+  const page = await goTo('7/old-clean/2', { details: true })
   await act(page, { type: 'skew', node: 'n3', rate: 1 })
   await press(page, 'Share')
   const link = await page.getByLabel('link to this run').inputValue()
@@ -97,15 +104,15 @@ test('Share keeps the rest of the script after the visitor has left the story', 
 
 test('an embedded scene opens at its stop, has no bars, and does not lead away', async () => {
   const page = await open({ hash: '?embed#1/memory/99', width: 800, height: 450 })
-  await page.locator('.sentence.bad').waitFor()
+  await page.locator('.sentence.is-bad').waitFor()
   expect(await page.locator('.next').isDisabled()).toBe(true)
   await page.evaluate("location.hash = '#9/no-lease/4'")
   await says(page, 'Client 1 has written x = B')
-  expect(await page.locator('.top-bar, .guide, .time-bar, .lecture-strip, .tabs').count()).toBe(0)
-  expect(await page.locator('.card.coordinator').count()).toBe(3)
-  expect(await page.locator('.dot.raft, .dot.zookeeper').count()).toBe(0)
+  expect(await page.locator('.top-bar, .reading, .time-bar, .tabs').count()).toBe(0)
+  expect(await page.locator('.machine.coordinator').count()).toBe(3)
+  expect(await page.locator('.letter.is-lease').count()).toBe(0)
   await page.keyboard.press('PageUp')
-  await page.locator('.dot.raft, .dot.zookeeper').first().waitFor({ state: 'attached' })
+  await page.locator('.letter.is-lease').first().waitFor({ state: 'attached' })
 })
 
 /** Collects the end points of all diagonal lines that are drawn from now on. */
@@ -123,7 +130,7 @@ const WATCH_ARROWS = `{
 }`
 
 test('in the diagram of a picture, a reply leaves after its request has arrived', async () => {
-  const page = await goTo('13/stale/2')
+  const page = await goTo('13/stale/2', { details: true })
   await page.evaluate(WATCH_ARROWS)
   await page.keyboard.press('ArrowRight')
   await says(page, 'Bob reads at Z2')
@@ -132,7 +139,7 @@ test('in the diagram of a picture, a reply leaves after its request has arrived'
   await names(page, '#13/stale/3')
 })
 
-test('no label of the lock with a herd covers another', async () => {
+test('nothing of the lock with a herd covers anything else', async () => {
   const desk = { width: 1280, height: 800, textPx: 10, lecture: false }
   expect(await flawsAt(await goTo('13'), ['13/herd'], desk)).toEqual([])
 })

@@ -23,7 +23,7 @@ export function renderOperationHistoryPictures(bars: readonly OperationTimeBar[]
 function drawBars(bars: readonly OperationTimeBar[], verdict: OperationBarsVerdict | null): string {
   const rows = bars.map((bar, i) => {
     const { client, kind, value, from, to } = bar
-    const classes = `bar ${kind}${verdict?.culprits.includes(i) ? ' culprit' : ''}`
+    const classes = `span is-${verdict?.culprits.includes(i) ? 'bad' : kind}`
     const style = `margin-left:${cssPercent(from / TIME_AXIS_END)};width:${cssPercent((to - from) / TIME_AXIS_END)}`
     const at = verdict?.points.find(({ index }) => index === i)?.at
     const point =

@@ -1,16 +1,22 @@
 /** The figures of the essay that play told runs. */
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useMemo, useState } from 'preact/hooks'
 import {
   advancePlaybackTime,
   lastPauseIndexAtTime,
   type RecordedTutorialRun,
   recordTutorialRun,
 } from '../../board/guided-run.ts'
-import { INITIAL_ESSAY_FIGURE_STATE, viewToEssayFigureState } from '../../essay/picture.ts'
+import type { Layers } from '../../drawing/cluster-picture.ts'
+import { essayPicture, FIRST_CLUSTER, withoutPreparation } from '../../essay/picture.ts'
 import { type EssayScenario, OPENING_FIGURE_SCENARIO } from '../../essay/runs.ts'
-import { ChainDrawing, type IntroducedConcepts } from './chain-drawing.tsx'
+import { Figure } from '../figure/figure.tsx'
+import {
+  prefersReducedMotion,
+  useAnimationFrames,
+  useIsNearViewport,
+  yieldToBrowser,
+} from '../parts/use-frames.ts'
 import { ChoiceButtons } from './choices.tsx'
-import { prefersReducedMotion, useAnimationFrames, useIsNearViewport, yieldToBrowser } from './use-frames.ts'
 
 /** The speed of playback. A message of 20 ms travels for 0.8 s. */
 const SPEED = 1 / 40
@@ -44,37 +50,23 @@ function useRun(
   return found
 }
 
-function Scene(props: {
-  shown: ReturnType<typeof useRun>
-  nowMs: number
-  introduced: IntroducedConcepts
-  look?: boolean
-}) {
-  const { shown, nowMs, introduced, look = false } = props
-  if (shown === null)
-    return (
-      <ChainDrawing
-        picture={INITIAL_ESSAY_FIGURE_STATE}
-        nowMs={0}
-        introduced={introduced}
-        look={[]}
-        label="Every server holds A."
-      />
-    )
-  const { board, stops } = shown.run
-  board.seek(board.history.spanMs)
-  const end = board.view
-  board.seek(nowMs)
-  const stop = stops[lastPauseIndexAtTime(stops, nowMs)]
-  return (
-    <ChainDrawing
-      picture={viewToEssayFigureState(board.view, { end, fromMs: shown.trial.fromMs })}
-      nowMs={nowMs}
-      introduced={introduced}
-      look={look && stop?.atMs === nowMs ? stop.look : []}
-      label={stop?.say ?? ''}
-    />
+function Scene(props: { shown: ReturnType<typeof useRun>; nowMs: number; layers: Layers; look?: boolean }) {
+  const { shown, nowMs, layers, look = false } = props
+  const { board, stops = [] } = shown?.run ?? {}
+  const fromMs = shown?.trial.fromMs ?? 0
+  const alike = useMemo(
+    () => stops.map(({ view }) => essayPicture(withoutPreparation(view, fromMs), { nowMs, layers })),
+    [shown],
   )
+  board?.seek(nowMs)
+  const stop = stops[lastPauseIndexAtTime(stops, nowMs)]
+  const picture = essayPicture(board === undefined ? FIRST_CLUSTER : withoutPreparation(board.view, fromMs), {
+    nowMs,
+    layers,
+    look: look && stop?.atMs === nowMs ? stop.look : [],
+    culprits: board?.verdict.culprits ?? [],
+  })
+  return <Figure picture={picture} alike={alike} label={stop?.say ?? 'Every server holds A.'} isNarrow />
 }
 
 /** Plays one write and one dirty read again and again. With reduced motion, it stands at the dirty read. */
@@ -93,7 +85,7 @@ export function OpeningFigure() {
   })
   return (
     <figure class="opening" ref={element}>
-      <Scene shown={shown} nowMs={nowMs} introduced={{ dirty: true }} />
+      <Scene shown={shown} nowMs={nowMs} layers={{ dirty: true }} />
       <button type="button" class="quiet pause" onClick={() => setPlaying(!isPlaying)}>
         {isPlaying ? 'Pause' : 'Play'}
       </button>
@@ -113,10 +105,10 @@ interface Playback {
 /** A figure with one button for each trial. A trial plays by itself, and rests at each of its sentences. */
 export function InteractiveChainFigure({
   trials,
-  introduced = {},
+  layers = {},
 }: {
   trials: readonly EssayScenario[]
-  introduced?: IntroducedConcepts
+  layers?: Layers
 }) {
   const { element, isInSight } = useIsNearViewport(AHEAD_PX)
   const [playback, setPlayback] = useState<Playback>({
@@ -143,7 +135,7 @@ export function InteractiveChainFigure({
       setPlayback({ ...playback, ms, restedMs: lastPauseIndexAtTime(stops, ms) === index ? Infinity : 0 })
     }
   })
-  const verdict = /^(Wrong|Right):/.exec(stop?.say ?? '')?.[1]?.toLowerCase() ?? 'plain'
+  const verdict = stop?.say.startsWith('Wrong:') ? 'bad' : stop?.say.startsWith('Right:') ? 'good' : 'plain'
   return (
     <figure ref={element}>
       <ChoiceButtons
@@ -153,17 +145,21 @@ export function InteractiveChainFigure({
           setPlayback({ chosen, ms: null, restedMs: 0, isPlaying: !prefersReducedMotion() })
         }
       />
-      <Scene shown={shown} nowMs={nowMs} introduced={introduced} look />
+      <Scene shown={shown} nowMs={nowMs} layers={layers} look />
       <figcaption class={`is-${verdict} ${stop?.atMs === nowMs ? '' : 'is-past'}`} aria-live="polite">
         {chosen === null ? 'Press a button above.' : stop?.say}
       </figcaption>
-      <div class="steps" style={{ '--rested': isPlaying && restMs > 0 ? Math.min(1, restedMs / restMs) : 0 }}>
+      <div
+        class="pills steps"
+        style={{ '--rested': isPlaying && restMs > 0 ? Math.min(1, restedMs / restMs) : 0 }}
+      >
         {chosen !== null && <span>{isPlaying ? 'Playing step' : 'Step'}</span>}
         {chosen !== null &&
           stops.map(({ atMs }, i) => (
             <button
               key={atMs}
               type="button"
+              class="round"
               aria-label={`step ${i + 1}`}
               aria-pressed={i === index}
               onClick={() => setPlayback({ chosen, ms: atMs, restedMs: 0, isPlaying: false })}

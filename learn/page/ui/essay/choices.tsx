@@ -7,7 +7,7 @@ interface ChoicesProps {
 /** The things that a reader can try in a figure. Pressing a button again plays it again. */
 export function ChoiceButtons({ choices, chosen, onChoose }: ChoicesProps) {
   return (
-    <div class="trials">
+    <div class="pills trials">
       {choices.map(({ title }, i) => (
         <button key={title} type="button" aria-pressed={i === chosen} onClick={() => onChoose(i)}>
           <span aria-hidden="true">▸</span> {title}

@@ -1,6 +1,6 @@
 /** The first screen, and below it the essay "CRAQ in five minutes". */
 import type { ComponentChildren } from 'preact'
-import { useLayoutEffect } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { CRAQ_VERSUS_RAFT_RACE_CHOICES, TAIL_BOTTLENECK_RACE_CHOICES } from '../../essay/races.ts'
 import {
   CLEAN_AND_DIRTY_SCENARIOS,
@@ -9,6 +9,11 @@ import {
   PLAIN_CHAIN_REPLICATION_SCENARIOS,
   REMOVED_MEMBER_LEASE_SCENARIOS,
 } from '../../essay/runs.ts'
+import { openChapter } from '../guide/open-scenario.ts'
+import { memo } from '../parts/memo.tsx'
+import { useIsNearViewport } from '../parts/use-frames.ts'
+import { usePageStore, useRedrawOnPageChange } from '../run/page.ts'
+import { TouchFigure } from '../touch/touch-figure.tsx'
 import { InteractiveChainFigure, OpeningFigure } from './chain-figure.tsx'
 import { WorkloadComparisonFigure } from './load-figure.tsx'
 import './essay.css'
@@ -23,7 +28,7 @@ const word = (tone: string) => (props: { readonly children: ComponentChildren })
 const [Write, Read, Ack, Query] = [word('write'), word('read'), word('ack'), word('query')]
 const [Clean, Dirty, Lease] = [word('clean'), word('dirty'), word('lease')]
 
-export function CraqIntroEssay() {
+export const CraqIntroEssay = memo(() => {
   useLayoutEffect(() => {
     if (location.hash === `#${ESSAY_URL_FRAGMENT}`)
       document.getElementById(ESSAY_URL_FRAGMENT)?.scrollIntoView()
@@ -53,16 +58,17 @@ export function CraqIntroEssay() {
         <Reads />
         <Failures />
         <Quorum />
+        <Touch />
         <Questions />
       </main>
     </div>
   )
-}
+})
 
 const Elsewhere = () => (
   <nav>
     <a href="#1">The course</a>
-    <a href="#board">The full board</a>
+    <a href="#board">The board</a>
     <a href="#15/healthy">The race</a>
   </nav>
 )
@@ -113,7 +119,7 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one first <Query>asks the tail</Query> which of its values is committed, and
         answers with that one.
       </p>
-      <InteractiveChainFigure trials={CLEAN_AND_DIRTY_SCENARIOS} introduced={{ dirty: true }} />
+      <InteractiveChainFigure trials={CLEAN_AND_DIRTY_SCENARIOS} layers={{ dirty: true }} />
       <p>
         If writes are rare, values are clean most of the time. So three servers answer three times as many
         reads.
@@ -130,7 +136,7 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one and the <Clean>clean</Clean> one. Try both: each goes wrong when a different
         link is slow.
       </p>
-      <InteractiveChainFigure trials={INCORRECT_READ_SCENARIOS} introduced={{ dirty: true }} />
+      <InteractiveChainFigure trials={INCORRECT_READ_SCENARIOS} layers={{ dirty: true }} />
       <p>
         In both cases the head holds the same two values. It cannot see whether B is still on its way or
         already committed. The tail always knows, because a value is committed when it arrives there.
@@ -148,10 +154,7 @@ const Failures = () => (
         the <em>coordinator</em>, watches the servers. It removes a silent one, and tells the others about the
         shorter chain. No committed value is lost, because every server had it.
       </p>
-      <InteractiveChainFigure
-        trials={DEAD_MEMBER_SCENARIOS}
-        introduced={{ dirty: true, coordinator: true }}
-      />
+      <InteractiveChainFigure trials={DEAD_MEMBER_SCENARIOS} layers={{ dirty: true, coordinators: 'one' }} />
     </section>
     <section>
       <h2>A server only seems dead</h2>
@@ -162,11 +165,12 @@ const Failures = () => (
       <p>
         The cure is a <Lease>lease</Lease>: the permission to answer reads for a short time. A server has to
         renew it with the coordinator again and again. The coordinator waits until the lease has ended before
-        it removes a server.
+        it removes a server. Each of the two measures that time on its own clock. The clocks need not show the
+        same time, but they must run at nearly the same speed.
       </p>
       <InteractiveChainFigure
         trials={REMOVED_MEMBER_LEASE_SCENARIOS}
-        introduced={{ dirty: true, coordinator: true, lease: true }}
+        layers={{ dirty: true, coordinators: 'one', leases: true }}
       />
     </section>
   </>
@@ -178,9 +182,10 @@ const Quorum = () => (
     <p>
       Many replicated stores use a <em>quorum</em> instead, for example by a set of rules (a protocol) called
       Raft. One server, the <em>leader</em>, sends each <Write>write</Write> to its <em>followers</em>, and
-      waits only for a majority: two servers of three, itself included. That is safe, because any two
-      majorities share a server. Usually the leader also answers all <Read>reads</Read>. Both protocols get
-      the same requests here. Guess the winner first.
+      waits only for a majority: two servers of three, itself included. Any two majorities share a server, but
+      that alone is not enough: Raft also lets only a server become the leader that has every committed write.
+      Usually the leader also answers all <Read>reads</Read>. Both protocols get the same requests here. Guess
+      the winner first.
     </p>
     <WorkloadComparisonFigure loads={CRAQ_VERSUS_RAFT_RACE_CHOICES} />
     <p>
@@ -190,6 +195,30 @@ const Quorum = () => (
     </p>
   </section>
 )
+
+function Touch() {
+  const page = usePageStore()
+  const { element, isInSight } = useIsNearViewport(500)
+  const [isStarted, setStarted] = useState(false)
+  useRedrawOnPageChange(page)
+  useEffect(() => {
+    if (isInSight && !isStarted) void openChapter(page, null).then(() => setStarted(true))
+  }, [isInSight])
+  return (
+    <section>
+      <h2>Your turn</h2>
+      <p>
+        This chain is no recording. <Write>Write</Write> a value, <Read>read</Read> at any server, hold a
+        message back, or kill a server. A checker says at once whether all that the clients saw is
+        linearizable. The quorum here is ABD, a protocol without a leader, in which a read asks a majority,
+        too.
+      </p>
+      <figure class="touchable" ref={element}>
+        {isStarted ? <TouchFigure isNarrow /> : <p class="loading">The servers start…</p>}
+      </figure>
+    </section>
+  )
+}
 
 const QUESTIONS = [
   [
@@ -217,7 +246,7 @@ const Questions = () => (
     ))}
     <p>
       The course goes on to power cuts, new servers, and how the coordinator survives its own failures. The
-      full board shows every message of a cluster, and lets you drop any of them.
+      board can show every message and every log of the chain above, and lets you go back in time.
     </p>
     <Elsewhere />
     <p class="aside">

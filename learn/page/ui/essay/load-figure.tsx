@@ -1,23 +1,25 @@
 /** The figures of the essay that put one or two protocols under load. */
 import { useEffect, useState } from 'preact/hooks'
+import { racePicture } from '../../drawing/race-picture.ts'
 import { ESSAY_RACE_TIME_RANGE_MS, type EssayRaceChoice } from '../../essay/races.ts'
-import { RACE_PROTOCOLS } from '../../race/conditions.ts'
+import { type ProtocolRaceSettings, RACE_PROTOCOLS, type RaceProtocolName } from '../../race/conditions.ts'
 import { ProtocolRunSimulator } from '../../race/lane.ts'
+import { protocolStatisticsAtTime, replicaBusyFractionsAtTime } from '../../race/record.ts'
+import { Figure } from '../figure/figure.tsx'
 import {
-  type ProtocolRunRecord,
-  protocolStatisticsAtTime,
-  replicaBusyFractionsAtTime,
-} from '../../race/record.ts'
+  prefersReducedMotion,
+  useAnimationFrames,
+  useIsNearViewport,
+  yieldToBrowser,
+} from '../parts/use-frames.ts'
 import { ChoiceButtons } from './choices.tsx'
-import { prefersReducedMotion, useAnimationFrames, useIsNearViewport, yieldToBrowser } from './use-frames.ts'
 
 /** The speed of playback. A message of 10 ms travels for a tenth of a second. */
 const SPEED = 1 / 10
 /** A server's bar shows how busy it was during this time. */
 const BUSY_WINDOW_MS = 150
-/** The median is computed again after this much virtual time, so that it stays readable. */
+/** The numbers are computed again after this much virtual time, so that they stay readable. */
 const MEDIAN_EVERY_MS = 25
-const ROLES = { head: ['head', 'middle', 'tail'], leader: ['leader', 'follower', 'follower'] } as const
 
 /** Simulates the part of a race that the essay shows. Returns null until that is done. */
 function useLanes(load: EssayRaceChoice | undefined): readonly ProtocolRunSimulator[] | null {
@@ -71,11 +73,10 @@ export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly E
         }
       />
       {conditions?.protocols.map((protocol, i) => (
-        <LaneDrawing
+        <Lane
           key={protocol}
-          title={RACE_PROTOCOLS[protocol].title.replace(/,.*/, '')}
-          roles={ROLES[RACE_PROTOCOLS[protocol].first === 'head' ? 'head' : 'leader']}
-          slow={conditions.slowness > 1}
+          protocol={protocol}
+          conditions={conditions}
           lane={lanes?.[i] ?? null}
           shows={shows ?? 'read'}
           nowMs={nowMs}
@@ -88,87 +89,42 @@ export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly E
   )
 }
 
-interface LaneDrawingProps {
-  readonly title: string
-  readonly roles: readonly string[]
-  /** Whether the second server is slow. */
-  readonly slow: boolean
+interface LaneProps {
+  readonly protocol: RaceProtocolName
+  readonly conditions: ProtocolRaceSettings
+  /** Null until the race has been simulated. */
   readonly lane: ProtocolRunSimulator | null
   readonly shows: EssayRaceChoice['shows']
   readonly nowMs: number
 }
 
-/** Returns the place of a process of the record. The first three are servers, and the others are clients. */
-const pointOf = (index: number) => (index < 3 ? { x: 44 + 136 * index, y: 62 } : { x: 180, y: 132 })
+const MEMBERS = [0, 1, 2]
 
-function LaneDrawing({ title, roles, slow, lane, shows, nowMs }: LaneDrawingProps) {
+function Lane({ protocol, conditions, lane, shows, nowMs }: LaneProps) {
+  const title = RACE_PROTOCOLS[protocol].title.replace(/,.*/, '')
   const flying = nowMs < ESSAY_RACE_TIME_RANGE_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
-  const median =
-    lane && protocolStatisticsAtTime(lane.record, nowMs - (nowMs % MEDIAN_EVERY_MS))[shows].median
+  const steadyMs = nowMs - (nowMs % MEDIAN_EVERY_MS)
+  const median = lane && protocolStatisticsAtTime(lane.record, steadyMs)[shows].median
   const result =
     median === null || nowMs === ESSAY_RACE_TIME_RANGE_MS.from
       ? ''
       : `a ${shows} takes ${Math.round(median)} ms`
-  const wires =
-    roles[0] === 'head' ? 'M84 62Q112 84 140 62M220 62Q248 84 276 62' : 'M84 62H140M44 36Q180 4 316 36'
-  return (
-    <svg class="drawing is-lane" viewBox="0 0 360 152" role="img" aria-label={`${title}: ${result}`}>
-      <text class="heading" x="4" y="12">
-        {title}
-      </text>
-      <text class="heading is-result" x="356" y="12">
-        {result}
-      </text>
-      <path class="wire" d={wires} />
-      {flying.map(({ from, to, purpose, sentMs, arrivesMs }) => {
-        const [a, b] = [pointOf(from), pointOf(to)]
-        const share = (nowMs - sentMs) / (arrivesMs - sentMs)
-        const lift = from < 3 && to < 3 && Math.abs(from - to) === 2 ? 168 * share * (1 - share) : 0
-        return (
-          <circle
-            key={`${from} ${to} ${sentMs}`}
-            class={`speck is-${purpose}`}
-            cx={a.x + (b.x - a.x) * share}
-            cy={a.y + (b.y - a.y) * share - lift}
-            r={purpose === 'other' ? 2.5 : 4.5}
-          />
-        )
-      })}
-      {roles.map((role, i) => {
-        const busy = lane === null ? 0 : busyShare(lane.record, { replica: i, nowMs })
-        return (
-          <g key={pointOf(i).x} transform={`translate(${pointOf(i).x} 36)`}>
-            <rect class="box" x="-40" width="80" height="56" rx="10" />
-            <text class={`name ${slow && i === 1 ? 'is-dead' : ''}`} y="14">
-              {slow && i === 1 ? 'slow' : role}
-            </text>
-            <rect class="meter" x="-30" y="26" width="60" height="7" rx="3" />
-            <rect
-              class={`busy-bar ${busy > 0.9 ? 'is-full' : ''}`}
-              x="-30"
-              y="26"
-              width={60 * busy}
-              height="7"
-              rx="3"
-            />
-            <text class="note" y="44">
-              {Math.round(busy * 20) * 5} % busy
-            </text>
-          </g>
-        )
-      })}
-      <g transform="translate(180 134)">
-        <rect class="box" x="-40" y="-14" width="80" height="28" rx="14" />
-        <text class="name">{shows === 'read' ? 'readers' : 'writers'}</text>
-      </g>
-    </svg>
+  const busy = MEMBERS.map((replica) =>
+    lane === null
+      ? { read: 0, write: 0, other: 0 }
+      : replicaBusyFractionsAtTime(lane.record, { replica, nowMs: steadyMs }, BUSY_WINDOW_MS),
   )
-}
-
-function busyShare(
-  record: ProtocolRunRecord,
-  at: { readonly replica: number; readonly nowMs: number },
-): number {
-  const { read, write, other } = replicaBusyFractionsAtTime(record, at, BUSY_WINDOW_MS)
-  return Math.min(1, read + write + other)
+  const clients = shows === 'read' ? 'readers' : 'writers'
+  return (
+    <>
+      <p class="lane-title">
+        <b>{title}</b> <b>{result}</b>
+      </p>
+      <Figure
+        picture={racePicture({ protocol, conditions, nowMs, members: MEMBERS, flying, busy, clients })}
+        label={title}
+        isNarrow={false}
+      />
+    </>
+  )
 }

@@ -7,7 +7,7 @@ export function ChainSelector({ configs }: { readonly configs: readonly ChainCon
   if (configs.length < 2) return null
   const shown = page.state.chain ?? configs[0]?.chain
   return (
-    <div class="chains">
+    <div class="pills">
       {configs.map(({ chain }) => (
         <button key={chain} type="button" aria-pressed={chain === shown} onClick={() => page.set({ chain })}>
           chain {chain}

@@ -1,9 +1,7 @@
 import type { VisitorAction } from '../../board/action.ts'
 import type { MessageView } from '../../board/view.ts'
 import { usePageStore } from '../run/page.ts'
-import type { FigureLayout, Point } from './geometry.ts'
 
-const WIDTH = 280
 const FIELDS_MAX = 14
 const OTHERS_MAX = 8
 
@@ -13,22 +11,14 @@ const OTHERS_MAX = 8
  */
 export function MessageInspector(props: {
   readonly message: MessageView
-  /** All messages with the same sender and receiver, including this one. Some may be hidden behind it. */
-  readonly others: readonly MessageView[]
-  readonly at: Point
-  readonly layout: FigureLayout
+  /** All messages in flight. Those on the same way may be hidden behind this one. */
+  readonly all: readonly MessageView[]
   readonly pinned: boolean
 }) {
-  const { message, others, at, layout, pinned } = props
-  const left = Math.max(4, Math.min(layout.width - WIDTH - 4, at.x - WIDTH / 2))
-  const below = at.y < layout.height * 0.55
-  const anchor = below ? { top: `${at.y + 26}px` } : { bottom: `${layout.height - at.y + 30}px` }
+  const { message, all, pinned } = props
+  const others = all.filter(({ from, to, routine }) => from === message.from && to === message.to && !routine)
   return (
-    <aside
-      class={`inspector ${pinned ? 'pinned' : ''}`}
-      style={{ left: `${left}px`, width: `${WIDTH}px`, ...anchor }}
-      aria-label={`message ${message.id}`}
-    >
+    <>
       <p class="inspector-title">
         <b>{message.label}</b>
         <span>
@@ -60,7 +50,7 @@ export function MessageInspector(props: {
         <p class="hint">Click it, or press Enter, to stop, delay or drop it.</p>
       )}
       {pinned && <Others messages={others.filter(({ id }) => id !== message.id)} />}
-    </aside>
+    </>
   )
 }
 

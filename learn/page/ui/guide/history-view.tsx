@@ -12,11 +12,12 @@ import {
 import type { DraggableHistoryScenario } from '../../chapters/chapter.ts'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page.ts'
+import { ScenarioNotes } from './chapter-text.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 import '../style/bars.css'
 
 const BARS_MAX = 9
-const VALUES = ['0', '1', '2', '3']
+const VALUES = ['A', 'B', 'C', 'D']
 const GRIPS = [
   ['from', 'the call of '],
   ['whole', ''],
@@ -44,64 +45,82 @@ export function DraggableHistoryView({ scenario }: { readonly scenario: Draggabl
     const letter = kind === 'read' ? 'R' : 'W'
     let number = 1
     while (bars.some(({ client }) => client === `${letter}${number}`)) number++
-    change([...bars, { client: `${letter}${number}`, kind, value: 1, from: 17, to: 23 }])
+    change([...bars, { client: `${letter}${number}`, kind, value: 'A', from: 17, to: 23 }])
   }
   return (
     <section class="bars" aria-label="a history">
-      <NarrationBar at={isAsked ? 1 : 0} count={2} onGo={(picture) => page.set({ picture })} />
+      <div class="scene">
+        <HistoryBars bars={bars} verdict={verdict} {...(page.state.details && { onChange: change })} />
+      </div>
+      <NarrationBar
+        at={isAsked ? 1 : 0}
+        count={2}
+        onGo={(picture) => page.set({ picture })}
+        tone={verdict === null ? 'plain' : verdict.isLinearizable ? 'good' : 'bad'}
+        details="Change the history"
+      >
+        <Verdict verdict={verdict} />
+      </NarrationBar>
+      {page.state.details && (
+        <div class="details">
+          <p class="pills">
+            <span class="hint">Drag a bar, or one of its ends.</span>
+            {(['read', 'write'] as const).map((kind) => (
+              <button key={kind} type="button" disabled={bars.length === BARS_MAX} onClick={() => add(kind)}>
+                Add a {kind}
+              </button>
+            ))}
+            <button type="button" disabled={bars === scenario.bars} onClick={() => setBars(scenario.bars)}>
+              Undo all changes
+            </button>
+          </p>
+          <ScenarioNotes />
+        </div>
+      )}
+    </section>
+  )
+}
+
+interface HistoryBarsProps {
+  readonly bars: readonly OperationTimeBar[]
+  readonly verdict: OperationBarsVerdict | null
+  /** Without it, the bars cannot be changed. */
+  readonly onChange?: (bars: readonly OperationTimeBar[]) => void
+}
+
+export function HistoryBars({ bars, verdict, onChange }: HistoryBarsProps) {
+  return (
+    <div class="history">
       <div class="bars-rows">
         {bars.map((bar, index) => (
           <Row
             key={index}
             bar={bar}
             isCulprit={verdict?.culprits.includes(index) ?? false}
-            onChange={(next) => change(bars.with(index, next))}
-            onRemove={bars.length > 1 ? () => change(bars.toSpliced(index, 1)) : null}
+            onChange={onChange && ((next) => onChange(bars.with(index, next)))}
+            onRemove={bars.length > 1 ? () => onChange?.(bars.toSpliced(index, 1)) : null}
           />
         ))}
         <Order points={verdict?.points ?? []} rows={bars.length} />
       </div>
-      <div class="bars-axis" aria-hidden="true">
-        {[0, 4, 8, 12, 16, 20, 24].map((time) => (
-          <span key={time}>{time}</span>
-        ))}
-      </div>
-      <Verdict verdict={verdict} />
-      <p class="bars-tools">
-        <button type="button" class="primary" disabled={isAsked} onClick={ask}>
-          Ask the checker
-        </button>
-        {(['read', 'write'] as const).map((kind) => (
-          <button key={kind} type="button" disabled={bars.length === BARS_MAX} onClick={() => add(kind)}>
-            Add a {kind}
-          </button>
-        ))}
-        <button type="button" disabled={bars === scenario.bars} onClick={() => setBars(scenario.bars)}>
-          Undo all changes
-        </button>
-      </p>
-    </section>
+      <p class="bars-axis">time →</p>
+    </div>
   )
 }
 
 function Verdict({ verdict }: { readonly verdict: OperationBarsVerdict | null }) {
+  if (verdict === null) return <>Is this history linearizable? Decide first. Next asks the checker.</>
   return (
-    <p class="bars-verdict" role="status" data-linearizable={verdict?.isLinearizable}>
-      {verdict === null ? (
-        'Is this history linearizable? Decide first. Then ask the checker, or drag a bar or one of its ends.'
-      ) : (
-        <>
-          <b>{verdict.isLinearizable ? '✓ Linearizable' : '✕ Not linearizable'}</b>: {verdict.why}.
-        </>
-      )}
-    </p>
+    <>
+      <b>{verdict.isLinearizable ? '✓ Linearizable' : '✕ Not linearizable'}</b>: {verdict.why}.
+    </>
   )
 }
 
 interface RowProps {
   readonly bar: OperationTimeBar
   readonly isCulprit: boolean
-  readonly onChange: (bar: OperationTimeBar) => void
+  readonly onChange: ((bar: OperationTimeBar) => void) | undefined
   readonly onRemove: (() => void) | null
 }
 
@@ -113,7 +132,7 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
     const by = KEY_STEPS[event.key]
     if (by === undefined) return
     event.preventDefault()
-    onChange(dragOperationBar(bar, grip, by))
+    onChange?.(dragOperationBar(bar, grip, by))
   }
   return (
     <div class="bars-row">
@@ -121,54 +140,58 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
         <span>
           {bar.client} <i>{bar.kind}s</i>
         </span>
-        <Select
-          name={`the value of ${name}`}
-          value={String(bar.value)}
-          options={VALUES}
-          onChange={(value) => onChange({ ...bar, value: Number(value) })}
-        />
+        {onChange && (
+          <Select
+            name={`the value of ${name}`}
+            value={bar.value}
+            options={VALUES}
+            onChange={(value) => onChange({ ...bar, value })}
+          />
+        )}
       </span>
       <div class="bars-line" ref={line}>
         <div
-          class="bars-bar"
-          data-kind={bar.kind}
-          data-culprit={isCulprit}
+          class={`bars-bar is-${isCulprit ? 'bad' : bar.kind}`}
           style={{ left: percent(bar.from), width: percent(bar.to - bar.from) }}
         >
-          {GRIPS.map(([grip, part]) => (
-            <span
-              key={grip}
-              role="slider"
-              tabIndex={0}
-              data-grip={grip}
-              aria-label={part + name}
-              aria-valuemax={TIME_AXIS_END}
-              aria-valuenow={grip === 'to' ? bar.to : bar.from}
-              onKeyDown={(event) => onKey(event, grip)}
-              onPointerDown={(event) => {
-                event.currentTarget.setPointerCapture(event.pointerId)
-                held.current = { bar, x: event.clientX }
-              }}
-              onPointerMove={(event) => {
-                if (line.current === null || !event.currentTarget.hasPointerCapture(event.pointerId)) return
-                const by = ((event.clientX - held.current.x) / line.current.clientWidth) * TIME_AXIS_END
-                onChange(dragOperationBar(held.current.bar, grip, by))
-              }}
-            >
-              {grip === 'whole' && formatOperationBarLabel(bar)}
-            </span>
-          ))}
+          {onChange === undefined && formatOperationBarLabel(bar)}
+          {onChange &&
+            GRIPS.map(([grip, part]) => (
+              <span
+                key={grip}
+                role="slider"
+                tabIndex={0}
+                data-grip={grip}
+                aria-label={part + name}
+                aria-valuemax={TIME_AXIS_END}
+                aria-valuenow={grip === 'to' ? bar.to : bar.from}
+                onKeyDown={(event) => onKey(event, grip)}
+                onPointerDown={(event) => {
+                  event.currentTarget.setPointerCapture(event.pointerId)
+                  held.current = { bar, x: event.clientX }
+                }}
+                onPointerMove={(event) => {
+                  if (line.current === null || !event.currentTarget.hasPointerCapture(event.pointerId)) return
+                  const by = ((event.clientX - held.current.x) / line.current.clientWidth) * TIME_AXIS_END
+                  onChange?.(dragOperationBar(held.current.bar, grip, by))
+                }}
+              >
+                {grip === 'whole' && formatOperationBarLabel(bar)}
+              </span>
+            ))}
         </div>
       </div>
-      <button
-        type="button"
-        class="quiet"
-        aria-label={`remove ${name}`}
-        disabled={onRemove === null}
-        onClick={() => onRemove?.()}
-      >
-        ✕
-      </button>
+      {onChange && (
+        <button
+          type="button"
+          class="quiet"
+          aria-label={`remove ${name}`}
+          disabled={onRemove === null}
+          onClick={() => onRemove?.()}
+        >
+          ✕
+        </button>
+      )}
     </div>
   )
 }

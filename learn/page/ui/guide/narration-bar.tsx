@@ -1,6 +1,8 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect } from 'preact/hooks'
 import { type ChapterSlide, type GuidePosition, slideTitle } from '../../chapters/position.ts'
+import type { Tone } from '../../drawing/picture.ts'
+import { prefersReducedMotion } from '../parts/use-frames.ts'
 import { usePageStore } from '../run/page.ts'
 import { currentGuidePosition, openGuidePosition, slidePositionAdjacentToCurrent } from './open-scenario.ts'
 
@@ -19,7 +21,9 @@ interface StopBarProps {
   readonly playing?: boolean
   /** Plays or pauses. Without it, there is no such button. */
   readonly onPlay?: () => void
-  readonly tone?: 'plain' | 'good' | 'bad'
+  readonly tone?: Tone
+  /** The title of the button that shows all details and controls. Without it, there is no such button. */
+  readonly details?: string
   /** The sentence that explains the current step of the scenario. */
   readonly children?: ComponentChildren
 }
@@ -34,8 +38,6 @@ const NUMBERED_MAX = 8
  */
 const PREPARE_AFTER_MS = 150
 
-const CALM = matchMedia('(prefers-reduced-motion: reduce)')
-
 const nameOf = ({ chapter, slide }: GuidePosition): string =>
   slide === 'question' ? `Chapter ${chapter.number}` : slideTitle(slide)
 
@@ -45,7 +47,18 @@ const nameOf = ({ chapter, slide }: GuidePosition): string =>
  * if the run is playing already, or if the reader prefers reduced motion.
  */
 export function NarrationBar(props: StopBarProps) {
-  const { at = 0, count = 1, onGo, onAdvance, onSkip, playing, onPlay, tone = 'plain', children } = props
+  const {
+    at = 0,
+    count = 1,
+    onGo,
+    onAdvance,
+    onSkip,
+    playing,
+    onPlay,
+    tone = 'plain',
+    details,
+    children,
+  } = props
   const page = usePageStore()
   const [before, after] = [slidePositionAdjacentToCurrent(page, -1), slidePositionAdjacentToCurrent(page, 1)]
   const isLast = at >= count - 1
@@ -53,7 +66,7 @@ export function NarrationBar(props: StopBarProps) {
     const to = by > 0 ? Math.floor(at) + 1 : Math.ceil(at) - 1
     const slide = by > 0 ? after : before
     if (by > 0 && onSkip?.()) return
-    if (by > 0 && to < count && onAdvance !== undefined && !playing && !CALM.matches) onAdvance()
+    if (by > 0 && to < count && onAdvance !== undefined && !playing && !prefersReducedMotion()) onAdvance()
     else if (to >= 0 && to < count) onGo?.(to)
     else if (slide !== null) void openGuidePosition(page, slide)
   }
@@ -68,11 +81,11 @@ export function NarrationBar(props: StopBarProps) {
   return (
     <section class="stop-bar" aria-label="the story">
       {children !== undefined && (
-        <p class={`sentence ${tone}`} aria-live="polite">
+        <p class={`sentence is-${tone}`} aria-live="polite">
           {children}
         </p>
       )}
-      <div class="stop-buttons">
+      <div class="pills stop-buttons">
         <button
           type="button"
           aria-label="back"
@@ -82,10 +95,10 @@ export function NarrationBar(props: StopBarProps) {
         >
           ‹ Back
         </button>
-        {onPlay !== undefined && (
-          <button type="button" title="play or pause (Space)" onClick={onPlay}>
-            {playing ? 'Pause' : 'Play'}
-          </button>
+        {count > 1 && (
+          <span class="position">
+            {Math.floor(at) + 1} of {count}
+          </span>
         )}
         <button
           type="button"
@@ -99,9 +112,36 @@ export function NarrationBar(props: StopBarProps) {
             : 'Next'}{' '}
           ›
         </button>
-        {onGo !== undefined && count > 1 && <Stops at={Math.floor(at)} count={count} onGo={onGo} />}
+        {details !== undefined && <DetailsButton title={details} />}
       </div>
+      {page.state.details && details !== undefined && (
+        <div class="pills stops">
+          {onPlay !== undefined && (
+            <button type="button" title="play or pause (Space)" onClick={onPlay}>
+              {playing ? 'Pause' : 'Play'}
+            </button>
+          )}
+          {onGo !== undefined && count > 1 && <Stops at={Math.floor(at)} count={count} onGo={onGo} />}
+        </div>
+      )}
     </section>
+  )
+}
+
+/** The one button behind which the timeline, the inspector, the forms and all other controls are. */
+export function DetailsButton({ title }: { readonly title: string }) {
+  const page = usePageStore()
+  const { details, embed } = page.state
+  if (embed) return null
+  return (
+    <button
+      type="button"
+      class="quiet"
+      aria-expanded={details}
+      onClick={() => page.set({ details: !details })}
+    >
+      {title} <span aria-hidden="true">{details ? '▴' : '▾'}</span>
+    </button>
   )
 }
 
@@ -110,41 +150,36 @@ function usePrepared(next: ChapterSlide | undefined): void {
   const { runner } = usePageStore()
   useEffect(() => {
     if (typeof next !== 'object' || next.kind !== 'board') return
-    const timer = setTimeout(() => runner.prepare(next), PREPARE_AFTER_MS)
+    const timer = setTimeout(() => void runner.prepare(next), PREPARE_AFTER_MS)
     return () => clearTimeout(timer)
   }, [next])
 }
 
 function Stops({ at, count, onGo }: Required<Pick<StopBarProps, 'at' | 'count' | 'onGo'>>) {
-  const said = `${at + 1} of ${count}`
-  return (
-    <span class="stops">
-      {count > NUMBERED_MAX ? (
-        <input
-          type="range"
-          min="0"
-          max={count - 1}
-          value={at}
-          aria-label="picture"
-          aria-valuetext={said}
-          onInput={(event) => onGo(Number(event.currentTarget.value))}
-        />
-      ) : (
-        Array.from({ length: count }, (_, i) => (
-          <button
-            key={i}
-            type="button"
-            aria-label={`stop ${i + 1}`}
-            aria-pressed={i === at}
-            onClick={() => onGo(i)}
-          >
-            {i + 1}
-          </button>
-        ))
-      )}
-      <span class="hint">{said}</span>
-    </span>
-  )
+  if (count > NUMBERED_MAX)
+    return (
+      <input
+        type="range"
+        min="0"
+        max={count - 1}
+        value={at}
+        aria-label="picture"
+        aria-valuetext={`${at + 1} of ${count}`}
+        onInput={(event) => onGo(Number(event.currentTarget.value))}
+      />
+    )
+  return Array.from({ length: count }, (_, i) => (
+    <button
+      key={i}
+      type="button"
+      class="round"
+      aria-label={`stop ${i + 1}`}
+      aria-pressed={i === at}
+      onClick={() => onGo(i)}
+    >
+      {i + 1}
+    </button>
+  ))
 }
 
 /** The bar with the sentence and the step buttons, for a scenario that runs in the simulated cluster. */
@@ -155,10 +190,9 @@ export function SimulationNarrationBar() {
   const position = currentGuidePosition(page)
   if (position === null || board === null) return null
   const onGo = (to: number) => void openGuidePosition(page, { ...position, stop: to })
-  const onPlay = () => runner.toggle()
   if (told === null)
     return (
-      <NarrationBar playing={playing} onPlay={onPlay}>
+      <NarrationBar details="Details">
         This run has left the story, so it has no stops. The checker still watches it.{' '}
         <button type="button" class="link" onClick={() => onGo(0)}>
           Begin the story again
@@ -174,7 +208,7 @@ export function SimulationNarrationBar() {
       onGo={onGo}
       onAdvance={() => runner.play()}
       playing={playing}
-      onPlay={onPlay}
+      details="Details"
     >
       <span class={isAtStop ? '' : 'passed'}>{told.stops[stop]?.say}</span>
     </NarrationBar>

@@ -1,12 +1,13 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
 import { adjacentSlidePosition, type GuidePosition } from '../../chapters/position.ts'
+import { CHAIN_VARIANTS, startOf } from '../../touch/start.ts'
 import type { PageStore } from '../run/page.ts'
 
 export const findChapter = (id: string | null): Chapter | null =>
   CHAPTERS.find((chapter) => chapter.id === id) ?? null
 
-/** Returns the displayed position in the guide, or null on the welcome page and in the visitor's own run. */
+/** Returns the displayed position in the guide, or null on the board. */
 export function currentGuidePosition({ state, runner }: PageStore): GuidePosition | null {
   const chapter = findChapter(state.chapter)
   const slide = state.quiz ?? chapter?.scenarios.find((each) => each === state.scenario)
@@ -19,12 +20,12 @@ export function currentGuidePosition({ state, runner }: PageStore): GuidePositio
   }
 }
 
-/** Opens a chapter at its quiz question. With null, it opens the welcome page with a new run. */
+/** Opens a chapter at its quiz question. With null, it opens the board with a new run. */
 export function openChapter(page: PageStore, id: string | null): Promise<void> {
   const chapter = findChapter(id)
   if (chapter !== null) return openGuidePosition(page, { chapter, slide: 'question', stop: 0 })
   page.set({ chapter: null, scenario: null, quiz: null, pinned: null, chain: null })
-  return page.runner.load({ options: {} })
+  return page.runner.load(startOf(CHAIN_VARIANTS.correct))
 }
 
 export async function openGuidePosition(

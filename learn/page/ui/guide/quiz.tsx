@@ -1,9 +1,22 @@
-import type { Chapter } from '../../chapters/chapter.ts'
+import { useEffect, useMemo, useState } from 'preact/hooks'
+import type { RecordedTutorialRun } from '../../board/guided-run.ts'
+import { checkBarsLinearizable } from '../../chapters/bars.ts'
+import type { Chapter, ProtocolRaceScenario, SimulatedClusterScenario } from '../../chapters/chapter.ts'
+import { layersOfChapter, picturesOfStops } from '../../drawing/chapter-layers.ts'
+import { clusterPicture } from '../../drawing/cluster-picture.ts'
+import { framePicture } from '../../drawing/frame-picture.ts'
+import { racePicture } from '../../drawing/race-picture.ts'
+import { FIRST_CLUSTER } from '../../essay/picture.ts'
+import { RACE_PROTOCOLS } from '../../race/conditions.ts'
+import { Figure } from '../figure/figure.tsx'
+import { stillsOf } from '../race/race-player.ts'
 import { usePageStore } from '../run/page.ts'
+import { HistoryBars } from './history-view.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 
 /** A chapter's quiz. Before the run it asks for a prediction, and after the run it shows the answer. */
-export function Quiz({ chapter: { id, question } }: { readonly chapter: Chapter }) {
+export function Quiz({ chapter }: { readonly chapter: Chapter }) {
+  const { id, number, title, question } = chapter
   const page = usePageStore()
   const { predictions, quiz } = page.state
   const chosen = predictions[id]
@@ -11,37 +24,113 @@ export function Quiz({ chapter: { id, question } }: { readonly chapter: Chapter 
   const markOf = (i: number) => (i === question.answer ? 'right' : i === chosen ? 'wrong' : '')
   return (
     <div class="quiz">
-      <fieldset class="question" disabled={isAnswer}>
-        <legend>{isAnswer ? 'The answer' : 'Predict, before you see the run'}</legend>
-        <p>{question.text}</p>
-        {question.choices.map((choice, i) => (
-          <button
-            key={choice}
-            type="button"
-            class={isAnswer ? markOf(i) : ''}
-            aria-pressed={chosen === i}
-            onClick={() => page.set({ predictions: { ...predictions, [id]: i } })}
-          >
-            <b>{labelOf(i)}</b> {choice}
-          </button>
-        ))}
-      </fieldset>
-      {isAnswer ? (
-        <NarrationBar tone="good">
-          <b>
-            {chosen === question.answer ? 'You were right: it' : 'The answer'} is {labelOf(question.answer)}.
-          </b>{' '}
-          {question.because}
-        </NarrationBar>
-      ) : (
-        <NarrationBar>
-          {chosen === undefined ? 'Choose an answer.' : `You predict ${labelOf(chosen)}.`} The run will show
-          whether it is right.
-        </NarrationBar>
-      )}
+      <h2>
+        <small>Chapter {number}</small> {title}
+      </h2>
+      <div class="scene">
+        <Preview key={id} chapter={chapter} isAnswer={isAnswer} />
+      </div>
+      <div>
+        <fieldset
+          class="question"
+          disabled={isAnswer}
+          aria-label={isAnswer ? 'the answer' : 'your prediction'}
+        >
+          <p>{question.text}</p>
+          {question.choices.map((choice, i) => (
+            <button
+              key={choice}
+              type="button"
+              class={isAnswer ? markOf(i) : ''}
+              aria-pressed={chosen === i}
+              onClick={() => page.set({ predictions: { ...predictions, [id]: i } })}
+            >
+              <b>{labelOf(i)}</b> {choice}
+            </button>
+          ))}
+        </fieldset>
+        {isAnswer ? (
+          <NarrationBar tone="good">
+            <b>
+              {chosen === question.answer ? 'You were right: it' : 'The answer'} is {labelOf(question.answer)}
+              .
+            </b>{' '}
+            {question.because}
+          </NarrationBar>
+        ) : (
+          <NarrationBar tone="soft">
+            {chosen === undefined ? 'Choose an answer.' : `You predict ${labelOf(chosen)}.`} The run will show
+            whether it is right.
+          </NarrationBar>
+        )}
+      </div>
     </div>
   )
 }
 
 /** Choices have numbers, because letters are the values in the runs. */
 const labelOf = (choice: number): string => `(${choice + 1})`
+
+const LABEL = 'The situation of the question'
+
+/** Shows the situation of the question, and with the answer, how its run ends. */
+function Preview({ chapter, isAnswer }: { readonly chapter: Chapter; readonly isAnswer: boolean }) {
+  const { scenarios, question } = chapter
+  const index = Math.max(
+    0,
+    scenarios.findIndex(({ id }) => id === question.shownBy),
+  )
+  const scenario = scenarios[index]
+  const frames = useMemo(() => (scenario?.kind === 'stage' ? scenario.frames() : []), [scenario])
+  const at = isAnswer ? -1 : (question.picturedAt ?? 0)
+  const frame = frames.at(at)
+  if (frame !== undefined) return <Figure picture={framePicture(frame)} label={LABEL} isNarrow />
+  if (scenario?.kind === 'board') return <RunPreview scenario={scenario} number={chapter.number} at={at} />
+  if (scenario?.kind === 'race') return <RacePreview scenario={scenario} at={at} />
+  return scenarios.slice(0, index + 1).map(
+    (each) =>
+      each.kind === 'history' && (
+        <div key={each.id} class="bars">
+          <h3>{each.title}</h3>
+          <HistoryBars bars={each.bars} verdict={isAnswer ? checkBarsLinearizable(each.bars) : null} />
+        </div>
+      ),
+  )
+}
+
+function RunPreview(props: {
+  readonly scenario: SimulatedClusterScenario
+  readonly number: number
+  readonly at: number
+}) {
+  const { scenario, number, at } = props
+  const { runner } = usePageStore()
+  const [run, setRun] = useState<RecordedTutorialRun | null>(null)
+  useEffect(() => void runner.prepare(scenario).then(setRun), [scenario])
+  const layers = layersOfChapter(number)
+  const picture =
+    (run && picturesOfStops(run, layers).at(at)) ?? clusterPicture(FIRST_CLUSTER, { nowMs: 0, layers })
+  // The placeholder keeps the room for the picture, so that nothing moves when the run has been recorded.
+  return (
+    <div class="preview" aria-busy={run === null}>
+      <Figure key={run === null} picture={picture} label={LABEL} isNarrow />
+    </div>
+  )
+}
+
+function RacePreview({ scenario, at }: { readonly scenario: ProtocolRaceScenario; readonly at: number }) {
+  const nowMs = scenario.stops.at(at)?.atMs ?? 0
+  const lanes = stillsOf(scenario).filter(
+    ({ protocol, recordedMs }) => recordedMs === nowMs && (protocol === 'craq' || protocol === 'raft-lease'),
+  )
+  return lanes.map((lane) => (
+    <div key={lane.protocol} class="preview is-half">
+      <h3>{RACE_PROTOCOLS[lane.protocol].title}</h3>
+      <Figure
+        picture={racePicture({ ...lane, ...lane.viewAt(nowMs), nowMs })}
+        label={LABEL}
+        isNarrow={false}
+      />
+    </div>
+  ))
+}

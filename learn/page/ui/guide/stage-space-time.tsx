@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
-import type { DisplayedMessagePlane, SpaceTimeArrowView } from '../../board/view.ts'
+import type { SpaceTimeArrowView } from '../../board/view.ts'
 import { assignCausalRoundsToMessages, type SlideshowFrame, type SlideshowNode } from '../../stage/frame.ts'
 import {
   diagramHeightPx,
@@ -80,10 +80,10 @@ const rowOf = ({ id, state }: SlideshowNode): SpaceTimeProcessRow => ({
 })
 
 function arrowsOf(frames: readonly SlideshowFrame[]): readonly SpaceTimeArrowView[] {
-  return frames.flatMap(({ arrows, nodes }, step) => {
+  return frames.flatMap(({ arrows }, step) => {
     const rounds = assignCausalRoundsToMessages(arrows)
     const flight = FLIGHT / (Math.max(0, ...rounds) + 1)
-    return arrows.map(({ from, to, label, outcome }, i): SpaceTimeArrowView => {
+    return arrows.map(({ from, to, label, tone, outcome }, i): SpaceTimeArrowView => {
       const isLost = outcome === 'lost'
       const sentMs = step + (rounds[i] ?? 0) * flight
       return {
@@ -92,7 +92,8 @@ function arrowsOf(frames: readonly SlideshowFrame[]): readonly SpaceTimeArrowVie
         to,
         label,
         kind: label,
-        plane: planeOf(nodes, from, to),
+        plane: 'chain',
+        tone,
         sentMs,
         receivedMs: sentMs + flight,
         lost: isLost,
@@ -100,13 +101,4 @@ function arrowsOf(frames: readonly SlideshowFrame[]): readonly SpaceTimeArrowVie
       }
     })
   })
-}
-
-/** Chooses the colour of an arrow from the roles of its sender and receiver. */
-function planeOf(nodes: readonly SlideshowNode[], ...ends: readonly string[]): DisplayedMessagePlane {
-  const roles = nodes
-    .filter(({ id }) => ends.includes(id))
-    .map(({ role, term }) => (term === null ? role : 'raft'))
-  if (roles.includes('client')) return 'client'
-  return roles.includes('raft') ? 'raft' : 'chain'
 }

@@ -18,10 +18,8 @@ import type {
   ReplicaRole,
   ReplicaView,
   ServerView,
-  SimulatedClusterView,
 } from '../../board/view.ts'
-
-type LiveBoard = Pick<SimulatedClusterView, 'servers' | 'coordinators' | 'clients' | 'configs' | 'links'>
+import type { DrawnCluster } from '../../drawing/cluster-picture.ts'
 
 /** The number of log entries that a server's card has room for. */
 const SLOTS_MAX = 9
@@ -36,13 +34,14 @@ const ROLES: Readonly<Record<string, ReplicaRole>> = {
   joining: 'joining',
   'tail, not serving yet': 'tail',
   'member, not serving yet': 'middle',
+  member: 'member',
   none: 'outside',
 }
 const RAFT_ROLES: readonly RaftRole[] = ['leader', 'follower', 'candidate', 'pre-candidate']
 
 interface LiveMoment {
   /**
-   * The time at which the cluster's status arrived. It uses the same clock as the animated rings that show
+   * The time at which the cluster's status arrived. It uses the same clock as the bars that show
    * the remaining time of each lease.
    */
   readonly atMs: number
@@ -55,7 +54,7 @@ export function liveSnapshotToClusterView(
   snapshot: LiveClusterSnapshot,
   chain: string | null,
   moment: LiveMoment,
-): LiveBoard {
+): DrawnCluster {
   const configs = snapshot.chains.map((each): ChainConfigView => each)
   const drawn = configs.find((each) => each.chain === chain) ?? configs[0] ?? null
   const here = new Set(
@@ -76,6 +75,7 @@ export function liveSnapshotToClusterView(
     clients: [],
     configs,
     links: [],
+    messages: [],
   }
 }
 

@@ -7,24 +7,16 @@ import type {
   LiveClusterSnapshot,
   LiveRatesAndLatencies,
 } from '../../../live/snapshot.ts'
-import { CardSubcomponentsContext } from '../figure/card-parts.ts'
+import { ALL_LAYERS, clusterPicture } from '../../drawing/cluster-picture.ts'
 import { ChainSelector } from '../figure/chain-choice.tsx'
-import { ClusterFigure } from '../figure/figure.tsx'
-import type { ExtraRowHeightFunction } from '../figure/geometry.ts'
+import { Figure } from '../figure/figure.tsx'
 import { Tabs } from '../parts/tabs.tsx'
-import { type AnimationClock, AnimationClockContext, usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 import { TimeSeriesChart } from './chart.tsx'
-import { computeLinkTraffic, replicaCounterRatePerSecond } from './flow.ts'
-import { LinkTrafficLayer } from './flow-layer.tsx'
 import { HealthPage } from './health-page.tsx'
 import './live.css'
 import { liveSnapshotToClusterView } from './live-board.ts'
-import {
-  KillOrRestartButton,
-  LIVE_CARD_SUBCOMPONENTS,
-  type LiveCardData,
-  LiveCardDataContext,
-} from './live-cards.tsx'
+import { killOrRestart, type LiveFacts, withLiveFacts } from './live-picture.ts'
 import {
   killOrRestartProcess,
   type LiveStreamState,
@@ -89,26 +81,8 @@ function Alone() {
   )
 }
 
-/**
- * Returns the extra height of a real process's card, which also shows request rates, an address and a button.
- * These need more lines in a narrow card.
- */
-const TALLER: ExtraRowHeightFunction = (row, width) => {
-  if (row === 0) return width < WIDE ? 90 : 68
-  return width < NARROW ? 138 : width < WIDE ? 70 : 40
-}
-const NARROW = 120
-const WIDE = 185
+/** The figure is redrawn this often, so that each lease keeps running down between two polls. */
 const EVERY_MS = 100
-
-/** A clock that uses real time, so that the display of each lease keeps counting down between two polls. */
-const WALL_CLOCK: AnimationClock = {
-  onPaint: (painter) => {
-    painter(Date.now())
-    const timer = setInterval(() => painter(Date.now()), EVERY_MS)
-    return () => clearInterval(timer)
-  },
-}
 
 function LiveFigure({
   state,
@@ -126,22 +100,21 @@ function LiveFigure({
     () => liveSnapshotToClusterView(snapshot, chain?.chain ?? null, { atMs: cameMs, leaseLengthMs }),
     [snapshot, chain?.chain, cameMs, leaseLengthMs],
   )
-  const cardData: LiveCardData = {
+  const [nowMs, setNowMs] = useState(Date.now)
+  useEffect(() => {
+    const timer = setInterval(() => setNowMs(Date.now()), EVERY_MS)
+    return () => clearInterval(timer)
+  }, [])
+  const facts: LiveFacts = {
     snapshot,
+    before,
+    chain,
     controls,
-    versionQueries: (server) =>
-      chain === null
-        ? null
-        : replicaCounterRatePerSecond(
-            before,
-            snapshot,
-            { server, chain },
-            ({ versionQueries }) => versionQueries,
-          ),
     act: (process, what) => void killOrRestartProcess(controls?.token ?? '', process, what).then(setProblem),
   }
+  const picture = clusterPicture(view, { nowMs, layers: ALL_LAYERS, chain: chain?.chain ?? null })
   return (
-    <LiveCardDataContext.Provider value={cardData}>
+    <>
       {problem !== null && (
         <p class="notice" role="alert">
           {problem}
@@ -150,44 +123,44 @@ function LiveFigure({
       {controls?.busy != null && <p class="live-busy">No buttons yet: {controls.busy}.</p>}
       <ChainSelector configs={view.configs} />
       {chain !== null && <ChainLine chain={chain} />}
-      <CardSubcomponentsContext.Provider value={LIVE_CARD_SUBCOMPONENTS}>
-        <AnimationClockContext.Provider value={WALL_CLOCK}>
-          <ClusterFigure
-            view={view}
-            chain={chain?.chain ?? null}
-            taller={TALLER}
-            over={(layout) =>
-              chain !== null && (
-                <LinkTrafficLayer flows={computeLinkTraffic(before, snapshot, chain)} layout={layout} />
-              )
-            }
-          />
-        </AnimationClockContext.Provider>
-      </CardSubcomponentsContext.Provider>
-      {snapshot.unidentified.length > 0 && <Unidentified unidentified={snapshot.unidentified} />}
-    </LiveCardDataContext.Provider>
+      <Figure picture={withLiveFacts(picture, facts)} label="The processes of the cluster" />
+      {snapshot.unidentified.length > 0 && <Unidentified facts={facts} />}
+    </>
   )
 }
 
 function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly chain: LiveChainConfig }) {
   return (
     <p class="live-busy">
-      Chain <b>{chain}</b> <span class="epoch">epoch {epoch}</span> {members.length} members, the head at the
-      left; on the links: entries down and commits up, a second
+      Chain <b>{chain}</b> is in epoch {epoch} and has {members.length} members. A link shows the entries (→)
+      and the commits (←) of each second
       {joining !== null && <span class="live-joining">; {joining} is joining</span>}
     </p>
   )
 }
 
 /** Lists the processes that have never answered. Their kind is unknown, so the figure cannot draw them. */
-function Unidentified({ unidentified }: { readonly unidentified: LiveClusterSnapshot['unidentified'] }) {
+function Unidentified({ facts }: { readonly facts: LiveFacts }) {
   return (
     <ul class="live-unidentified" aria-label="processes that have not answered yet">
-      {unidentified.map(({ name, address, error }) => (
-        <li key={address}>
-          <b>{name}</b> has not answered yet: {error} <KillOrRestartButton name={name} />
-        </li>
-      ))}
+      {facts.snapshot.unidentified.map(({ name, address, error }) => {
+        const control = killOrRestart(name, facts)
+        return (
+          <li key={address}>
+            <b>{name}</b> has not answered yet: {error}{' '}
+            {control !== null && (
+              <button
+                type="button"
+                aria-label={control.label}
+                disabled={control.isDisabled}
+                onClick={control.press}
+              >
+                {control.what}
+              </button>
+            )}
+          </li>
+        )
+      })}
     </ul>
   )
 }
@@ -196,7 +169,7 @@ function Charts({ points }: { readonly points: readonly RatesAndLatenciesSample[
   const { times, rates, latencies } = useMemo(() => {
     const line = (label: string, rate: keyof LiveRatesAndLatencies) => ({
       label,
-      colour: rate.startsWith('read') ? '--clean' : '--dirty',
+      colour: rate.startsWith('read') ? '--good' : '--dirty',
       dashed: rate.includes('P99'),
       values: points.map((point) => point.rates?.[rate] ?? null),
     })

@@ -28,6 +28,8 @@ const NUMBERS: readonly (readonly [NumberName, string, number, number, number])[
 const READS: readonly (readonly [InteractiveSimulationOptions['replication'], string])[] = [
   ['craq', 'at any replica (CRAQ)'],
   ['chain', 'only at the tail (chain replication)'],
+  ['abd', 'at a quorum (ABD)'],
+  ['abd-no-write-back', 'at a quorum, without write-back'],
 ]
 const DURABILITIES: readonly (readonly [InteractiveSimulationOptions['durability'], string])[] = [
   ['sync', 'sync: a write waits for the disks'],
@@ -45,7 +47,15 @@ export function NewSimulationDialog({ onClose }: { readonly onClose: () => void 
   const mutant = options.mutant === null ? null : getMutantDemoScenario(options.mutant)
   const start = (event: Event) => {
     event.preventDefault()
-    page.set({ dialog: null, scenario: null, quiz: null, pinned: null, chain: null, client: 'client-1' })
+    page.set({
+      dialog: null,
+      chapter: null,
+      scenario: null,
+      quiz: null,
+      pinned: null,
+      chain: null,
+      client: 'client-1',
+    })
     void page.runner.load({ options })
   }
   return (

@@ -8,7 +8,7 @@ const KEYS: readonly (readonly [string, string])[] = [
   ['[ and ]', 'slower and faster'],
   ['r, d, e', 'run to the next reconfiguration, dirty read, election'],
   ['f', 'full screen, for a lecture'],
-  ['g', 'hide or show the guide'],
+  ['i', 'show or hide the details'],
   ['Tab, then Enter', 'select the next message or process; keep a message selected'],
   ['Escape', 'end the selection, or close what is open'],
   ['?', 'this list'],

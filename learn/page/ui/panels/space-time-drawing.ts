@@ -1,12 +1,9 @@
 /**
  * Draws the space-time diagram on a canvas. DOM elements would be too slow for thousands of arrows per frame.
  */
-import type {
-  ClientOperationView,
-  DisplayedMessagePlane,
-  SpaceTimeArrowView,
-  TimelineMarkView,
-} from '../../board/view.ts'
+
+import type { ClientOperationView, SpaceTimeArrowView, TimelineMarkView } from '../../board/view.ts'
+import type { Tone } from '../../drawing/picture.ts'
 
 export interface TimeSpan {
   readonly fromMs: number
@@ -49,7 +46,7 @@ export function timeAtCanvasX(x: number, width: number, { fromMs, toMs }: TimeSp
 }
 
 export type DiagramColours = Readonly<
-  Record<'ink' | 'soft' | 'line' | 'bad' | 'good' | 'paper' | DisplayedMessagePlane, string>
+  Record<'ink' | 'soft' | 'line' | 'bad' | 'good' | 'paper', string> & Partial<Record<Tone, string>>
 >
 
 export function readDiagramColours(element: Element): DiagramColours {
@@ -62,10 +59,11 @@ export function readDiagramColours(element: Element): DiagramColours {
     bad: colour('bad'),
     good: colour('clean'),
     paper: colour('paper'),
-    chain: colour('chain'),
-    client: colour('client'),
-    raft: colour('raft'),
-    zookeeper: colour('zookeeper'),
+    write: colour('dirty'),
+    read: colour('good'),
+    ack: colour('clean'),
+    query: colour('query'),
+    lease: colour('lease'),
   }
 }
 
@@ -164,7 +162,7 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, picture, paint }:
     const [startX, endX] = [x(arrow.sentMs), x(until)]
     const tipY = startY + (endY - startY) * (arrow.lost ? 0.5 : share)
     context.globalAlpha = arrow.routine ? 0.3 : 0.85
-    context.strokeStyle = arrow.lost ? paint.bad : paint[arrow.plane]
+    context.strokeStyle = arrow.lost ? paint.bad : (paint[arrow.tone] ?? paint.soft)
     context.fillStyle = context.strokeStyle
     context.lineWidth = 1.3
     context.setLineDash(arrow.lost ? [3, 3] : [])

@@ -5,7 +5,6 @@ import {
   type SimulationCheckerVerdict,
   type SpaceTimeArrowView,
 } from '../../board/view.ts'
-import { filterViewForTutorial } from '../figure/tutorial-filter.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
 import { useElementWidth } from '../parts/use-width.ts'
 import { useAnimationPainter, usePageStore } from '../run/page.ts'
@@ -132,7 +131,7 @@ function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & Shown) {
         {
           width,
           height,
-          rows: rowsOf(filterViewForTutorial(page, board.view)),
+          rows: rowsOf(board.view).filter(({ name }) => names.includes(name)),
           arrows,
           marks,
           span,

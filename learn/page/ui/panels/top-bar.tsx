@@ -1,9 +1,9 @@
-import { useState } from 'preact/hooks'
-import { type DemonstratedMutantName, getMutantDemoScenario } from '../../board/mutants.ts'
+import { CHAPTERS } from '../../chapters/chapters.ts'
+import { type ChapterSlide, chapterSlides, type GuidePosition, slideTitle } from '../../chapters/position.ts'
+import { currentGuidePosition, openGuidePosition } from '../guide/open-scenario.ts'
 import { memo } from '../parts/memo.tsx'
-import { Menu, MenuItem } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
-import { type PageState, type Theme, usePageStore } from '../run/page.ts'
+import { type PageState, type PageStore, type Theme, usePageStore } from '../run/page.ts'
 import { setTheme } from '../run/theme.ts'
 
 const THEMES: Readonly<Record<Theme, readonly [Theme, string]>> = {
@@ -12,86 +12,44 @@ const THEMES: Readonly<Record<Theme, readonly [Theme, string]>> = {
   dark: ['system', '☾'],
 }
 
-/** The menu of faults that affect the whole cluster, or the link between any two processes. */
-function FaultsMenu({ names }: { readonly names: readonly string[] }) {
-  const { runner } = usePageStore()
-  const [from, setFrom] = useState(names[0] ?? '')
-  const [to, setTo] = useState(names[1] ?? '')
-  const cut = (both: boolean) => void runner.act({ type: 'cut', from, to, both })
-  return (
-    <Menu label="Faults" name="faults of everybody">
-      <MenuItem danger onChoose={() => void runner.act({ type: 'blackout' })}>
-        Power cut of everything
-      </MenuItem>
-      <MenuItem onChoose={() => void runner.act({ type: 'heal-all' })}>Repair every link</MenuItem>
-      <MenuItem onChoose={() => void runner.act({ type: 'add-server' })}>Add a server</MenuItem>
-      <MenuItem onChoose={() => void runner.act({ type: 'move-slot', key: 'x' })}>
-        Move the slot of x to another chain
-      </MenuItem>
-      <fieldset class="link-faults">
-        <legend>A link</legend>
-        <Select name="one end" value={from} options={names} onChange={setFrom} />{' '}
-        <Select name="other end" value={to} options={names} onChange={setTo} />
-        <div class="choices">
-          <MenuItem onChoose={() => cut(true)}>Cut both ways</MenuItem>
-          <MenuItem onChoose={() => cut(false)}>Cut one way</MenuItem>
-          <MenuItem onChoose={() => void runner.act({ type: 'slow-link', from, to, factor: 10 })}>
-            Slow ×10
-          </MenuItem>
-          <MenuItem onChoose={() => void runner.act({ type: 'heal', from, to, both: true })}>Heal</MenuItem>
-        </div>
-      </fieldset>
-      <p class="hint">Click the name of a process for faults of this process.</p>
-    </Menu>
-  )
-}
+/** The address and the title of each part of the page. */
+const CONTENTS = [
+  ...CHAPTERS.map(({ number, title }) => [String(number), `${number}. ${title}`] as const),
+  ['zookeeper-in-depth', 'ZooKeeper in depth'],
+  ['board', 'The board'],
+  ['live', 'A real cluster'],
+] as const
 
-interface TopBarProps {
-  readonly state: PageState
-  /** The names of all processes, separated by spaces. Empty if there is no run. */
-  readonly names: string
-  readonly mutant: DemonstratedMutantName | null
-}
-
-export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
+export const TopBar = memo(({ state }: { readonly state: PageState }) => {
   const page = usePageStore()
-  const { theme, lecture, guideOpen, route } = state
+  const { theme, lecture, route } = state
   const [next, sign] = THEMES[theme]
-  const onBoard = route.type === 'board'
+  const position = route.type === 'board' ? currentGuidePosition(page) : null
   return (
     <header class="top-bar">
       <h1>
-        <svg viewBox="0 0 32 20" aria-hidden="true">
-          <path d="M2 3Q16 33 30 3" />
-        </svg>
-        <a href="#five-minutes" title="CRAQ in five minutes">
-          Catenary
+        <a href="#five-minutes" aria-label="Catenary" title="CRAQ in five minutes">
+          <svg viewBox="0 0 32 20" aria-hidden="true">
+            <path d="M2 3Q16 33 30 3" />
+          </svg>
+          <span>Catenary</span>
         </a>
       </h1>
-      {onBoard && <BoardButtons guideOpen={guideOpen} names={names} />}
-      <button
-        type="button"
-        aria-pressed={!onBoard}
-        onClick={() => {
-          location.hash = onBoard ? 'live' : 'board'
-        }}
-      >
-        Real cluster
-      </button>
-      {mutant !== null && (
-        <p class="mutant" title={getMutantDemoScenario(mutant).tryThis}>
-          Deliberate bug: {getMutantDemoScenario(mutant).bug}
-        </p>
-      )}
+      <Select
+        name="chapter"
+        value={String(position?.chapter.number ?? route.type)}
+        options={CONTENTS}
+        onChange={(address) => location.assign(`#${address}`)}
+      />
+      {position !== null && <SlideChoice position={position} />}
       <span class="spring" />
       <button
         type="button"
-        class="for-desks"
+        class="quiet for-desks"
         title="full screen, for a lecture (f)"
-        aria-pressed={lecture}
         onClick={() => setLectureMode(page, !lecture)}
       >
-        Lecture
+        {lecture ? 'End the lecture' : 'Lecture'}
       </button>
       <button
         type="button"
@@ -102,54 +60,32 @@ export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
       >
         {sign}
       </button>
-      <button
-        type="button"
-        class="quiet for-desks"
-        aria-label="keys"
-        title="keys (?)"
-        onClick={() => page.set({ dialog: 'keys' })}
-      >
-        ?
-      </button>
     </header>
   )
 })
 
-/** The buttons that only a simulated run has. */
-function BoardButtons({ guideOpen, names }: { readonly guideOpen: boolean; readonly names: string }) {
+function SlideChoice({ position: { chapter, slide } }: { readonly position: GuidePosition }) {
   const page = usePageStore()
+  const { predictions, revealed, lecture } = page.state
+  const isRevealed = revealed.has(chapter.id)
+  const slides = chapterSlides(chapter).filter((each) => each !== 'answer' || isRevealed || lecture)
+  // The title of a run may give the answer away, so the runs are only numbered until the reader has chosen.
+  const isAsking = slide === 'question' && predictions[chapter.id] === undefined && !isRevealed
+  const titleOf = (each: ChapterSlide) =>
+    isAsking && typeof each !== 'string' ? `Run ${chapter.scenarios.indexOf(each) + 1}` : slideTitle(each)
   return (
-    <>
-      <button
-        type="button"
-        aria-pressed={guideOpen}
-        title="hide or show the guide (g)"
-        onClick={() => page.set({ guideOpen: !guideOpen })}
-      >
-        Guide
-      </button>
-      <button
-        type="button"
-        title="another seed, other options, or a rule left out"
-        onClick={() => page.set({ dialog: 'setup' })}
-      >
-        New run
-      </button>
-      {names !== '' && <FaultsMenu names={names.split(' ')} />}
-      <button
-        type="button"
-        title="a link that replays exactly this"
-        onClick={() => page.set({ dialog: 'share' })}
-      >
-        Share
-      </button>
-    </>
+    <Select
+      name="slide"
+      value={String(slides.indexOf(slide))}
+      options={slides.map((each, i) => [String(i), titleOf(each)] as const)}
+      onChange={(i) => void openGuidePosition(page, { chapter, slide: slides[Number(i)] ?? slide, stop: 0 })}
+    />
   )
 }
 
 /** Switches lecture mode on or off. It uses large text, and full screen if the browser allows it. */
-export function setLectureMode(page: ReturnType<typeof usePageStore>, lecture: boolean): void {
-  page.set({ lecture, guideOpen: !lecture })
+export function setLectureMode(page: PageStore, lecture: boolean): void {
+  page.set({ lecture })
   if (lecture) void document.documentElement.requestFullscreen?.().catch(() => undefined)
   else if (document.fullscreenElement !== null) void document.exitFullscreen()
 }

@@ -1,47 +1,20 @@
 import type { ComponentChildren } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 
 interface MenuProps {
   readonly label: ComponentChildren
   /** The name of the menu for screen readers. */
   readonly name: string
-  readonly class?: string
   readonly children: ComponentChildren
 }
 
-/** A button that opens a small panel. Escape, a click elsewhere, or a choice in it closes it. */
-export function Menu({ label, name, class: kind = '', children }: MenuProps) {
+/** A button that opens a small panel. */
+export function Menu({ label, name, children }: MenuProps) {
   const [open, setOpen] = useState(false)
-  const root = useRef<HTMLDivElement>(null)
-  const button = useRef<HTMLButtonElement>(null)
-  useEffect(() => {
-    if (!open) return
-    const onPointer = (event: Event) => {
-      if (!root.current?.contains(event.target as Node)) setOpen(false)
-    }
-    const onKey = (event: KeyboardEvent) => {
-      if (event.key !== 'Escape') return
-      setOpen(false)
-      button.current?.focus()
-    }
-    document.addEventListener('pointerdown', onPointer)
-    document.addEventListener('keydown', onKey)
-    return () => {
-      document.removeEventListener('pointerdown', onPointer)
-      document.removeEventListener('keydown', onKey)
-    }
-  }, [open])
-  const onChoice = (event: Event) => {
-    if ((event.target as HTMLElement).closest('[data-closes]') !== null) {
-      setOpen(false)
-      button.current?.focus()
-    }
-  }
   return (
-    <div class={`menu ${kind}`} ref={root}>
+    <div class="menu">
       <button
         type="button"
-        ref={button}
         aria-expanded={open}
         aria-label={name}
         title={name}
@@ -49,13 +22,45 @@ export function Menu({ label, name, class: kind = '', children }: MenuProps) {
       >
         {label}
       </button>
-      {open && (
-        // biome-ignore lint/a11y/noStaticElementInteractions: only watches for the buttons in it
-        // biome-ignore lint/a11y/useKeyWithClickEvents: a button's key press is a click
-        <div class="menu-panel" onClick={onChoice}>
-          {children}
-        </div>
-      )}
+      {open && <MenuPanel onClose={() => setOpen(false)}>{children}</MenuPanel>}
+    </div>
+  )
+}
+
+/** The panel of a menu. It takes the focus. Escape, a click elsewhere, or a choice in it closes it. */
+export function MenuPanel({
+  onClose,
+  children,
+}: {
+  readonly onClose: () => void
+  readonly children: ComponentChildren
+}) {
+  const root = useRef<HTMLDivElement>(null)
+  useLayoutEffect(() => {
+    const opener = document.activeElement as HTMLElement | null
+    root.current?.querySelector('button')?.focus({ preventScroll: true })
+    const listening = new AbortController()
+    const close = () => {
+      onClose()
+      opener?.focus({ preventScroll: true })
+    }
+    const onPointer = ({ target }: Event) => {
+      if (
+        ![root.current, opener].some(
+          (element) => element !== document.body && element?.contains(target as Node),
+        )
+      )
+        onClose()
+    }
+    const onClick = ({ target }: Event) => (target as Element).closest('[data-closes]') !== null && close()
+    document.addEventListener('pointerdown', onPointer, listening)
+    document.addEventListener('keydown', ({ key }) => key === 'Escape' && close(), listening)
+    root.current?.addEventListener('click', onClick, listening)
+    return () => listening.abort()
+  }, [])
+  return (
+    <div class="menu-panel" ref={root}>
+      {children}
     </div>
   )
 }

@@ -1,14 +1,15 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
-import { RACE_PROTOCOLS, replicaCountInMajoritySite, replicaIndexAtPosition } from '../../race/conditions.ts'
-import {
-  MESSAGE_PURPOSES,
-  type ProtocolPanelDataSource,
-  type ProtocolPanelView,
-  type ProtocolRunLatencies,
-  type ProtocolRunStatistics,
+import { racePicture } from '../../drawing/race-picture.ts'
+import { RACE_PROTOCOLS } from '../../race/conditions.ts'
+import type {
+  ProtocolPanelDataSource,
+  ProtocolPanelView,
+  ProtocolRunLatencies,
+  ProtocolRunStatistics,
 } from '../../race/record.ts'
-import { useAnimationPainter } from '../run/page.ts'
-import { drawLatencyMarks, drawMessagesInFlight } from './track-drawing.ts'
+import { Figure } from '../figure/figure.tsx'
+import { useShownTime } from '../run/page.ts'
+import { drawLatencyMarks } from './latency-chart.ts'
 import { useCanvasSurface } from './use-canvas-surface.ts'
 
 interface Moment {
@@ -39,15 +40,8 @@ const [TIE_FACTOR, TIE_MS] = [1.15, 7]
 /** Displays one protocol: its replicas and clients, a chart of all answers so far, and the statistics. */
 export function ProtocolPanel(props: LaneCardProps) {
   const { lane, nowMs, view, isLookedAt } = props
-  const { conditions } = lane
   const { title } = RACE_PROTOCOLS[lane.protocol]
-  const [messages, answers] = [useCanvasSurface(), useCanvasSurface()]
-  useAnimationPainter(
-    (atMs) => {
-      if (messages.sheet !== null) drawMessagesInFlight(messages.sheet, lane, atMs)
-    },
-    [messages.sheet, lane],
-  )
+  const answers = useCanvasSurface()
   const chart = useMemo(() => ({ drawnMs: Infinity }), [answers.sheet, lane])
   useLayoutEffect(() => {
     const drawnMs = chart.drawnMs <= nowMs ? chart.drawnMs : null
@@ -57,26 +51,7 @@ export function ProtocolPanel(props: LaneCardProps) {
   return (
     <section class={`lane ${isLookedAt ? 'lane-looked-at' : ''}`} aria-label={title}>
       <h3>{title}</h3>
-      <div class={`lane-track ${conditions.replicas > 4 ? 'lane-crowded' : ''}`}>
-        {conditions.distanceMs > 0 && (
-          <span
-            class="lane-site"
-            style={{ '--from': `${(100 * replicaCountInMajoritySite(conditions)) / conditions.replicas}%` }}
-          >
-            site B
-          </span>
-        )}
-        <div class="lane-replicas">
-          {view.busy.map((busy, replica) => (
-            <ReplicaBox key={replica} lane={lane} nowMs={nowMs} view={view} replica={replica} busy={busy} />
-          ))}
-        </div>
-        <div class="lane-clients">
-          <ClientBox name="A" last={view.clients[0] ?? null} />
-          <ClientBox name="B" last={view.clients[1] ?? null} />
-        </div>
-        <canvas ref={messages.canvas} role="img" aria-label="messages on their way" />
-      </div>
+      <Track lane={lane} view={view} />
       <div class="lane-answers">
         <canvas ref={answers.canvas} role="img" aria-label="the time that each answer took" />
       </div>
@@ -85,69 +60,18 @@ export function ProtocolPanel(props: LaneCardProps) {
   )
 }
 
-function roleOf({ lane, nowMs, view: { members } }: Moment, replica: number): string {
-  const { conditions } = lane
-  const { crash, slow, slowness } = conditions
-  const { first } = RACE_PROTOCOLS[lane.protocol]
-  if (crash !== null && crash.atMs <= nowMs && replicaIndexAtPosition(crash.position, conditions) === replica)
-    return 'dead'
-  if (first !== null && members[0] === replica) return first
-  if (first === 'head' && members.at(-1) === replica) return 'tail'
-  if (members.length > 0 && !members.includes(replica)) return 'out'
-  if (slowness > 1 && replicaIndexAtPosition(slow, conditions) === replica) return 'slow'
-  if (conditions.replicas > 3) return ''
-  return first === null ? 'member' : { head: 'middle', leader: 'follower', primary: 'backup' }[first]
-}
-
-/** Draws a replica as a box, which is filled in proportion to its load in the last second. */
-function ReplicaBox(
-  props: Moment & { readonly replica: number; readonly busy: ProtocolPanelView['busy'][number] },
-) {
-  const { lane, replica, busy } = props
-  const { conditions } = lane
-  const role = roleOf(props, replica)
-  const percent = (share: number) => `${Math.round(100 * share)}%`
-  const total = busy.read + busy.write + busy.other
-  const isSlow = conditions.slowness > 1 && replicaIndexAtPosition(conditions.slow, conditions) === replica
+/** The machines and the messages between them. Only this part is redrawn in every frame. */
+function Track({ lane, view }: Omit<Moment, 'nowMs'>) {
+  const nowMs = useShownTime()
+  const { protocol, conditions } = lane
+  const picture = racePicture({ ...view, ...lane.trafficAt(nowMs), protocol, conditions, nowMs })
   return (
-    <div
-      class="lane-replica"
-      data-role={role}
-      data-slow={isSlow}
-      data-full={total > 0.95}
-      title={`This replica spends ${percent(busy.read)} of its time on reads, ${percent(busy.write)} on writes and ${percent(busy.other)} on other messages.`}
-    >
-      {MESSAGE_PURPOSES.map((purpose) => (
-        <i key={purpose} data-purpose={purpose} style={{ height: percent(busy[purpose]) }} />
-      ))}
-      <b>
-        {role === 'dead' ? (
-          '✕'
-        ) : (
-          <>
-            {Math.round(100 * total)}
-            <span>%</span>
-          </>
-        )}
-      </b>
-      <em>{role}</em>
-    </div>
-  )
-}
-
-function ClientBox({
-  name,
-  last,
-}: {
-  readonly name: string
-  readonly last: ProtocolPanelView['clients'][number]
-}) {
-  if (last === null) return <span>client {name}</span>
-  if (last === 'waits') return <span>{name} waits</span>
-  return (
-    <span data-purpose={last.kind} title={`The newest answer that client ${name} has got`}>
-      {last.kind} <b>{last.tookMs}</b> ms
-    </span>
+    <Figure
+      key={JSON.stringify(conditions)}
+      picture={picture}
+      label="the replicas and the clients"
+      isNarrow
+    />
   )
 }
 
@@ -173,7 +97,7 @@ function FigureTable({ lane, view: { figures }, field }: LaneCardProps) {
         </tr>
         {(['read', 'write'] as const).map((kind) => (
           <tr key={kind}>
-            <th scope="row" data-purpose={kind}>
+            <th scope="row" class={`word is-${kind}`}>
               {kind === 'read' ? '●' : '■'} {kind}
             </th>
             {columns.map(([column]) => cell(kind, column))}

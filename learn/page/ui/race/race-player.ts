@@ -21,6 +21,9 @@ const STILLS = import.meta.glob<string>('../../race/stills/*', {
   eager: true,
 })
 
+export const stillsOf = (scenario: ProtocolRaceScenario): readonly ProtocolPanelDataSource[] =>
+  decodePrecomputedProtocolPanels(scenario, STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '')
+
 /** The first write and the first read are played so slowly that the eye can follow each message. */
 const OPENING_SPEED = 1 / 50
 /**
@@ -76,10 +79,7 @@ export class ProtocolRacePlayer implements AnimationClock {
   constructor(page: PageStore, scenario: ProtocolRaceScenario, redraw: () => void) {
     this.#page = page
     this.#scenario = scenario
-    this.#stills = decodePrecomputedProtocolPanels(
-      scenario,
-      STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '',
-    )
+    this.#stills = stillsOf(scenario)
     this.#redraw = redraw
     this.conditions = scenario.conditions
   }

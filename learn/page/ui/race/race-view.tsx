@@ -1,6 +1,7 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { ProtocolRaceScenario } from '../../chapters/chapter.ts'
 import { LOAD_START_MS, RACE_MACHINE_AND_NETWORK_TIMINGS, raceDurationMs } from '../../race/conditions.ts'
+import { ScenarioNotes } from '../guide/chapter-text.tsx'
 import { NarrationBar } from '../guide/narration-bar.tsx'
 import { Select } from '../parts/select.tsx'
 import { AnimationClockContext, usePageStore } from '../run/page.ts'
@@ -27,23 +28,8 @@ export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRace
   const look = isAtStop ? (stops[stop]?.look ?? []) : []
   return (
     <div class="race">
-      <NarrationBar
-        at={isAtStop ? stop : stop + 0.5}
-        count={stops.length}
-        playing={player.playing}
-        onGo={(to) => player.goTo(stops[to]?.atMs ?? 0)}
-        onAdvance={() => player.advance()}
-        onPlay={() => player.toggle()}
-      >
-        <span class={isAtStop ? '' : 'passed'}>{stops[stop]?.text} </span>
-        {player.isChanged && (
-          <button type="button" class="link" onClick={() => page.set({ changes: '', picture: 0 })}>
-            Undo all changes
-          </button>
-        )}
-      </NarrationBar>
       <AnimationClockContext.Provider value={player}>
-        <div class="lanes" aria-busy={isWaiting}>
+        <div class="lanes" aria-busy={isWaiting} data-moves={player.playing}>
           {rows.map((row) => (
             <ProtocolPanel
               key={row.lane.protocol}
@@ -55,33 +41,54 @@ export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRace
           ))}
         </div>
       </AnimationClockContext.Provider>
-      <div class="race-time">
-        <span class="race-legend">
-          {isWaiting && !player.playing
-            ? 'The clusters are still running up to this moment. The results will follow.'
-            : 'A box shows how busy a replica is. Each dot is an answer. Green marks the best times.'}
-        </span>
-        <input
-          type="range"
-          aria-label="time"
-          max={raceDurationMs(player.conditions)}
-          value={nowMs}
-          onInput={(event) => player.goTo(event.currentTarget.valueAsNumber)}
-        />
-        <b>{Math.round(nowMs)} ms</b>
-        {nowMs < LOAD_START_MS ? (
-          <i>slow motion</i>
-        ) : (
-          <Select
-            name="speed"
-            value={String(player.speed)}
-            options={SPEEDS}
-            onChange={(speed) => player.setSpeed(Number(speed))}
-          />
+      <p class="race-legend">
+        {isWaiting && !player.playing
+          ? 'The clusters are still running up to this moment. The results will follow.'
+          : 'A bar shows how busy a replica is. Each dot of a chart is an answer. The best times are framed.'}
+      </p>
+      <NarrationBar
+        at={isAtStop ? stop : stop + 0.5}
+        count={stops.length}
+        playing={player.playing}
+        onGo={(to) => player.goTo(stops[to]?.atMs ?? 0)}
+        onAdvance={() => player.advance()}
+        details="Change the race"
+        onPlay={() => player.toggle()}
+      >
+        <span class={isAtStop ? '' : 'passed'}>{stops[stop]?.text} </span>
+        {player.isChanged && (
+          <button type="button" class="link" onClick={() => page.set({ changes: '', picture: 0 })}>
+            Undo all changes
+          </button>
         )}
-      </div>
-      <ProtocolRaceControls player={player} conditions={player.conditions} />
-      <Rules />
+      </NarrationBar>
+      {page.state.details && (
+        <div class="details">
+          <div class="race-time">
+            <input
+              type="range"
+              aria-label="time"
+              max={raceDurationMs(player.conditions)}
+              value={nowMs}
+              onInput={(event) => player.goTo(event.currentTarget.valueAsNumber)}
+            />
+            <b>{Math.round(nowMs)} ms</b>
+            {nowMs < LOAD_START_MS ? (
+              <i>slow motion</i>
+            ) : (
+              <Select
+                name="speed"
+                value={String(player.speed)}
+                options={SPEEDS}
+                onChange={(speed) => player.setSpeed(Number(speed))}
+              />
+            )}
+          </div>
+          <ProtocolRaceControls player={player} conditions={player.conditions} />
+          <Rules />
+          <ScenarioNotes />
+        </div>
+      )}
     </div>
   )
 }
@@ -95,11 +102,11 @@ function Rules() {
       {RACE_MACHINE_AND_NETWORK_TIMINGS.syncMs} ms. A replica works for{' '}
       {RACE_MACHINE_AND_NETWORK_TIMINGS.messageMs} ms on each message that it sends or receives, and for{' '}
       {RACE_MACHINE_AND_NETWORK_TIMINGS.kilobyteMs} ms on each 1000 bytes of values in it. So these values
-      cost as much as very large ones do on real machines. Reads are blue. Writes, and all values between
+      cost as much as very large ones do on real machines. Reads are green. Writes, and all values between
       replicas, are orange. Acknowledgements, heartbeats and queries between replicas are grey. The two ovals
       are the clients A and B, each with its latest answer. Half of the requests took at most the median, and
       99 % took at most p99. A request without an answer counts once it has waited longer than any answer
-      took. Green marks the best time, and those close to it.
+      took. The best time is framed, and so are those close to it.
     </p>
   )
 }

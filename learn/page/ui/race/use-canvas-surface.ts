@@ -1,6 +1,6 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { usePageStore } from '../run/page.ts'
-import type { CanvasSurface } from './track-drawing.ts'
+import type { CanvasSurface } from './latency-chart.ts'
 
 /** Keeps a canvas sharp at any size. `sheet` is a new object after each change of size or colours. */
 export function useCanvasSurface() {
@@ -29,7 +29,7 @@ function sheetOf(canvas: HTMLCanvasElement): CanvasSurface | null {
   pen.scale(devicePixelRatio, devicePixelRatio)
   pen.font = `${em}px ${style.fontFamily}`
   const colours = {
-    read: colour('--clean'),
+    read: colour('--good'),
     write: colour('--dirty'),
     other: colour('--soft'),
     line: colour('--line-strong'),

@@ -5,11 +5,12 @@ import { encodeRunRecordingForUrl } from '../../board/share-link.ts'
 import type { ChapterScenario } from '../../chapters/chapter.ts'
 import { formatGuideUrlFragment, parseGuideUrlFragment } from '../../chapters/position.ts'
 import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../stage/trace.ts'
+import { CHAIN_VARIANTS, startOf } from '../../touch/start.ts'
 import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
 import { currentGuidePosition, findChapter, openChapter, openGuidePosition } from '../guide/open-scenario.ts'
 import { type PageStore, showsSimulatedCluster } from './page.ts'
 
-const FIRST_RUN = { options: {} }
+const FIRST_RUN = startOf(CHAIN_VARIANTS.correct)
 /** Browsers limit how often a page may change its address. */
 const WRITE_EVERY_MS = 350
 
@@ -52,8 +53,9 @@ export function shareableUrlFragment(page: PageStore): string {
     return formatGuideUrlFragment(position)
   if (!showsSimulatedCluster(state) || recording === null) return location.hash.slice(1)
   const run = encodeRunRecordingForUrl(recording)
-  if (run === encodeRunRecordingForUrl({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 }))
-    return 'board'
+  const actions = FIRST_RUN.actions.map((action) => ({ ...action, after: 0 }))
+  const options = { ...DEFAULT_BOARD_OPTIONS, ...FIRST_RUN.options }
+  if (run === encodeRunRecordingForUrl({ ...FIRST_RUN, options, actions })) return 'board'
   return [
     `run=${run}`,
     ...(state.chapter === null ? [] : [`chapter=${state.chapter}`]),
@@ -70,7 +72,9 @@ async function openAddress(page: PageStore, said: string): Promise<void> {
   const hash = said || (isLive ? 'live' : '')
   const wasLive = page.state.route.type === 'live'
   const isEssay = (hash === '' && !page.state.embed) || hash === ESSAY_URL_FRAGMENT
-  page.set({ route: { type: isEssay ? 'essay' : hash === 'live' ? 'live' : 'board' } })
+  page.set({
+    route: { type: isEssay ? 'essay' : hash === 'live' || hash === 'zookeeper-in-depth' ? hash : 'board' },
+  })
   if (page.state.route.type !== 'board') return page.runner.pause()
   if (hash.startsWith('trace=')) return openTrace(page, hash.slice(6))
   const wanted = new URLSearchParams(hash)
@@ -82,7 +86,7 @@ async function openAddress(page: PageStore, said: string): Promise<void> {
   }
   if (hash === '' || hash === 'board') {
     // When the visitor returns from the real cluster, the simulated run continues where it was.
-    if (!wasLive || page.runner.board === null) await openChapter(page, null)
+    if (!wasLive || page.runner.board === null || page.state.chapter !== null) await openChapter(page, null)
     return
   }
   // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
@@ -103,7 +107,7 @@ async function refuse(page: PageStore, reason: string): Promise<void> {
 async function openRun(page: PageStore, text: string, scenario: ChapterScenario | null): Promise<void> {
   const recording = InteractiveSimulation.fromLink(text)
   if ('error' in recording) return refuse(page, recording.error)
-  page.set({ scenario, quiz: null, pinned: null, chain: null })
+  page.set({ scenario, quiz: null, pinned: null, chain: null, details: true })
   const { options, untilMs, actions } = recording
   const isDone = ({ atMs }: TimedVisitorAction) => atMs <= untilMs
   const script = actions.filter((action) => !isDone(action))
@@ -120,5 +124,5 @@ async function openTrace(page: PageStore, text: string): Promise<void> {
   const { title, failure } = trace
   const said = { id: text, title, watch: [], outcome: failure, expect: null }
   const scenario = { kind: 'stage', ...said, frames: () => frames } as const
-  page.set({ pinned: null, chain: null, quiz: null, picture: 0, scenario })
+  page.set({ pinned: null, chain: null, quiz: null, picture: 0, scenario, chapter: null, details: true })
 }

@@ -1,4 +1,5 @@
-import { openAdjacentChapter } from '../guide/chapter-navigation.tsx'
+import { CHAPTERS } from '../../chapters/chapters.ts'
+import { openChapter } from '../guide/open-scenario.ts'
 import { JUMP_TO_EVENT_CHOICES, jumpToNextEvent, PLAYBACK_SPEEDS } from '../panels/time-bar.tsx'
 import { setLectureMode } from '../panels/top-bar.tsx'
 import { type PageStore, showsSimulatedCluster } from './page.ts'
@@ -33,9 +34,10 @@ function press(page: PageStore, key: string): boolean {
   if (by !== undefined && player !== null) player.move(by)
   else if (key === ' ' && player?.toggle) player.toggle()
   else if (state.embed) return false
-  else if (by !== undefined && state.lecture && state.scenario === null) openAdjacentChapter(page, by)
+  else if (by === 1 && state.lecture && state.chapter === null)
+    void openChapter(page, CHAPTERS[0]?.id ?? null)
   else if (key === 'f') setLectureMode(page, !state.lecture)
-  else if (key === 'g') page.set({ guideOpen: !state.guideOpen })
+  else if (key === 'i') page.set({ details: !state.details })
   else if (key === '?') page.set({ dialog: 'keys' })
   else if (key === 'Escape') page.set({ pinned: null })
   else return false
@@ -66,13 +68,7 @@ export function listenForShortcuts(page: PageStore): () => void {
     if (event.ctrlKey || event.metaKey || event.altKey || page.state.route.type !== 'board') return
     const target = event.target as HTMLElement
     if (event.defaultPrevented || target.closest(TYPED_IN) !== null) return
-    if (target === clicked || !needs(target, event.key)) {
-      if (press(page, event.key)) event.preventDefault()
-    } else if (target.matches('svg [role=button]')) {
-      // The browser does not press a button that is a part of a drawing.
-      event.preventDefault()
-      target.dispatchEvent(new MouseEvent('click', { bubbles: true }))
-    }
+    if ((target === clicked || !needs(target, event.key)) && press(page, event.key)) event.preventDefault()
   }
   const listening = new AbortController()
   const { signal } = listening

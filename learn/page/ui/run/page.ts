@@ -3,7 +3,7 @@ import { useContext, useLayoutEffect, useState } from 'preact/hooks'
 import type { ChapterScenario } from '../../chapters/chapter.ts'
 import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
 
-export type Route = { readonly type: 'essay' | 'board' | 'live' }
+export type Route = { readonly type: 'essay' | 'board' | 'live' | 'zookeeper-in-depth' }
 
 export type Theme = 'system' | 'light' | 'dark'
 export type EffectiveTheme = 'light' | 'dark'
@@ -20,8 +20,9 @@ export interface PageState {
   readonly lecture: boolean
   /** If true, the page shows one scene without toolbars, for slides and other sites (`?embed`). */
   readonly embed: boolean
-  readonly guideOpen: boolean
-  /** The id of the open chapter, or null on the welcome page. */
+  /** Whether the reader has asked for all details and controls. */
+  readonly details: boolean
+  /** The id of the open chapter, or null on the board. */
   readonly chapter: string | null
   readonly scenario: ChapterScenario | null
   /**
@@ -54,7 +55,7 @@ const FIRST: PageState = {
   shade: 'light',
   lecture: false,
   embed: false,
-  guideOpen: true,
+  details: false,
   chapter: null,
   scenario: null,
   picture: 0,
@@ -102,7 +103,7 @@ export class PageStore {
 export const PageStoreContext = createContext(new PageStore())
 export const usePageStore = (): PageStore => useContext(PageStoreContext)
 
-/** Redraws the page when anything has changed. Only the root component uses it. */
+/** Redraws the page when anything has changed. Only the roots of the page use it. */
 export function useRedrawOnPageChange(page: PageStore): void {
   const [, again] = useState(0)
   useLayoutEffect(() => page.onChange(() => again((count) => count + 1)), [page])
@@ -122,4 +123,11 @@ export function useAnimationPainter(painter: AnimationPainter, depends: readonly
   const { runner } = usePageStore()
   const clock = useContext(AnimationClockContext) ?? runner
   useLayoutEffect(() => clock.onPaint(painter), [clock, ...depends])
+}
+
+/** Returns the time of the clock, and redraws the component whenever that time moves. */
+export function useShownTime(): number {
+  const [nowMs, setNowMs] = useState(0)
+  useAnimationPainter(setNowMs, [])
+  return nowMs
 }

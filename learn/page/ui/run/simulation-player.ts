@@ -10,6 +10,7 @@ import {
 import type { InteractiveSimulationOptions } from '../../board/options.ts'
 import type { RunRecording } from '../../board/share-link.ts'
 import type { SimulatedClusterView, SimulationTimeline } from '../../board/view.ts'
+import { createPacer, type Pacer } from '../../touch/pace.ts'
 
 /**
  * The real time that the simulation may use in each animation frame. The rest of the frame's 16 ms is left
@@ -30,6 +31,8 @@ const FRAME_MAX_MS = 100
 const TOLD_SPEED = 0.05
 /** The number of cached recordings: the displayed run, the previous one and the next one. */
 const RECORDED_MAX = 3
+/** A pacer is asked again after this much virtual time, so that no message passes unseen. */
+const PACED_CHUNK_MS = 4
 const JUMP_MAX_MS = 60_000
 const JUMP_CHUNK_MS = 500
 
@@ -73,6 +76,10 @@ export class SimulationPlayer {
   speed = 0.1
   /** The moment that is shown. */
   nowMs = 0
+  /** Whether the visitor has stopped the time of a run that otherwise follows each touch. */
+  isPaused = false
+  /** Chooses the speed in place of `speed`, while playback follows the visitor's touches. */
+  #pacer: Pacer | null = null
   #script: TimedVisitorAction[] = []
   #queue: Promise<void> = Promise.resolve()
   #loads = 0
@@ -146,9 +153,9 @@ export class SimulationPlayer {
   }
 
   /** Records a guided run in the background, so that it is ready when the reader opens it. */
-  prepare(plot: TutorialRunScript): void {
+  prepare(plot: TutorialRunScript): Promise<RecordedTutorialRun | null> {
     // If the recording fails, `loadTold` reports the reason.
-    this.#record(plot).catch(() => {})
+    return this.#record(plot).catch(() => null)
   }
 
   #record(plot: TutorialRunScript): Promise<RecordedTutorialRun> {
@@ -183,6 +190,8 @@ export class SimulationPlayer {
 
   #load(open: () => Promise<void>): Promise<void> {
     this.playing = false
+    this.isPaused = false
+    this.error = null
     this.#loads++
     this.#tell(true)
     return this.#do(open).finally(() => {
@@ -193,8 +202,32 @@ export class SimulationPlayer {
 
   /** Plays until the scenario's next pause point, or until the next violation of a rule. */
   play(): void {
+    this.#pacer = null
+    this.#start()
+  }
+
+  /** Plays at a speed that suits what happens, until nothing more is due. */
+  follow(): void {
+    this.#pacer ??= createPacer()
+    this.#start()
+  }
+
+  /** Performs an action, and plays what follows from it. To hold a message does not end a pause. */
+  async touch(action: VisitorAction): Promise<void> {
+    await this.act(action)
+    if (!(this.isPaused && action.type === 'message' && action.do === 'hold')) this.follow()
+  }
+
+  /** Pauses until the visitor goes on. */
+  hold(): void {
+    this.isPaused = true
+    this.pause()
+  }
+
+  #start(): void {
     if (this.playing || this.board === null) return
     this.playing = true
+    this.isPaused = false
     this.#lastFrame = performance.now()
     requestAnimationFrame(this.#frame)
     this.#tell(true)
@@ -212,6 +245,7 @@ export class SimulationPlayer {
 
   setSpeed(speed: number): void {
     this.speed = speed
+    this.#pacer = null
     this.#tell(true)
   }
 
@@ -320,6 +354,7 @@ export class SimulationPlayer {
       this.playing = !this.isAtStop
       return
     }
+    if (this.#pacer !== null && board.isLive) return this.#advanceAtPace(board, this.#pacer, realMs)
     const ms = realMs * speed
     if (!board.isLive) return this.#seek(board, this.nowMs + ms)
     const end = performance.now() + BUDGET_MS
@@ -331,6 +366,17 @@ export class SimulationPlayer {
       left -= chunk
       this.#actScript(board)
       if (performance.now() > end) break
+    }
+    this.nowMs = this.history.spanMs
+  }
+
+  async #advanceAtPace(board: InteractiveSimulation, pacer: Pacer, realMs: number): Promise<void> {
+    const end = performance.now() + BUDGET_MS
+    for (let leftMs = realMs; leftMs > 0.01 && this.playing && performance.now() <= end; ) {
+      const speed = pacer(board)
+      if (speed === 0) this.playing = false
+      else await board.runFor(Math.min(leftMs * speed, PACED_CHUNK_MS))
+      leftMs -= PACED_CHUNK_MS / speed
     }
     this.nowMs = this.history.spanMs
   }

@@ -1,7 +1,17 @@
 /** Lab 4 on the board: the logs of a leader and a follower, and the message between them. */
+
 import { LOG_BACKTRACKING_TEST_CASES } from '../../../grade/grade-backup.ts'
 import type { StudentChosenEvent } from '../../../grade/run-record.ts'
 import type { LogBacktrackingLabState } from '../../../grade/student-board.ts'
+import {
+  boldText,
+  type Item,
+  type Machine,
+  type Message,
+  plainText,
+  toneOfTerm,
+} from '../../drawing/picture.ts'
+import { Figure } from '../figure/figure.tsx'
 
 interface Props {
   readonly state: LogBacktrackingLabState
@@ -22,40 +32,47 @@ export function LogBacktrackingLabView({ state: { moment, steps, possible }, mak
       </div>
     )
   const { leader, nextIndex, waiting } = moment
+  const machines = (['leader', 'follower'] as const).map((name): Machine => {
+    const entries = moment[name].map(({ term, command }, i): Item => {
+      const agrees = leader[i]?.term === term && leader[i]?.command === command
+      return {
+        type: 'entry',
+        text: String(term),
+        tone: toneOfTerm(term),
+        mark: agrees ? 'committed' : 'open',
+        hint: `${i + 1}: term ${term}`,
+      }
+    })
+    return {
+      name,
+      kind: 'server',
+      label: `replica ${name}`,
+      isLookedAt: steps.at(-1)?.move?.at === name,
+      rows: [
+        [boldText(name), ...(name === 'leader' ? [plainText(`nextIndex ${nextIndex}`)] : [])],
+        entries.length > 0 ? entries : [plainText('empty log')],
+      ],
+    }
+  })
+  const messages: Message[] = (waiting === null ? [] : [waiting.move]).map((move) => ({
+    ...{ id: 0, from: move.from, to: move.at, share: 0.85 },
+    ...(move.at === 'follower' ? { tone: 'write', sign: '›' } : { tone: 'ack', sign: '‹' }),
+    control: { label: 'the waiting message', press: () => make(move) },
+  }))
+  const links = [{ from: 'leader', to: 'follower', shape: 'wire' }] as const
   return (
     <>
       <p class="hint">
-        An entry is orange if it differs from the leader’s. A message waits below its receiver until you click
-        it, or until Next delivers it.
+        An entry shows its term, and is dashed if it differs from the leader’s. A message waits until you
+        press it, or until Next delivers it.
       </p>
-      <div class="replicas">
-        {(['leader', 'follower'] as const).map((name) => (
-          <section key={name} class="replica" aria-label={`replica ${name}`}>
-            <div class={`box ${steps.at(-1)?.move?.at === name ? 'acted' : ''}`}>
-              <h3>
-                {name} {name === 'leader' && <small>nextIndex {nextIndex}</small>}
-              </h3>
-              <p class="hint">Log</p>
-              <ol class="chips" aria-label="log">
-                {moment[name].map(({ term, command }, i) => (
-                  <li
-                    key={i}
-                    class={leader[i]?.term === term && leader[i]?.command === command ? '' : 'is-dirty'}
-                  >
-                    {i + 1}: term {term}
-                  </li>
-                ))}
-              </ol>
-            </div>
-            {waiting?.move.at === name && (
-              <div class="inbox">
-                <button type="button" onClick={() => make(waiting.move)}>
-                  <b>↑ Deliver from the {waiting.move.from}</b> <code>{waiting.text}</code>
-                </button>
-              </div>
-            )}
-          </section>
-        ))}
+      <Figure picture={{ layout: 'tree', machines, links, messages }} label="The leader and its follower" />
+      <div class="inbox">
+        {waiting !== null && (
+          <button type="button" onClick={() => make(waiting.move)}>
+            <b>Deliver from the {waiting.move.from}</b> <code>{waiting.text}</code>
+          </button>
+        )}
       </div>
     </>
   )

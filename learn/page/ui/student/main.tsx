@@ -1,12 +1,13 @@
 /** The page of `catenary lab board`: a student's replicas, their grade, and the steps of one run. */
 import { render } from 'preact'
-import { describeGraderRequest } from '../../../grade/clients.ts'
 import type { Grade } from '../../../grade/grade.ts'
-import type { ChainLabState, LabPageState } from '../../../grade/student-board.ts'
+import type { LabPageState } from '../../../grade/student-board.ts'
+import '../../drawing/drawing.css'
 import '../style/base.css'
+import '../style/figure.css'
 import { LogBacktrackingLabView } from './backup-boxes.tsx'
+import { ChainLabView } from './chain-view.tsx'
 import { StudentLabController } from './lab-player.ts'
-import { StudentReplicaCard } from './replica-box.tsx'
 import './student.css'
 
 const player = new StudentLabController(() =>
@@ -97,7 +98,7 @@ function Run({ state }: { readonly state: LabPageState }) {
         </button>
       </p>
       {'nodes' in state ? (
-        <Chain state={state} />
+        <ChainLabView state={state} make={(move) => player.make(move)} />
       ) : (
         <LogBacktrackingLabView state={state} make={(move) => player.make(move)} />
       )}
@@ -115,35 +116,6 @@ function Run({ state }: { readonly state: LabPageState }) {
         ))}
       </div>
       <Steps steps={state.steps} />
-    </>
-  )
-}
-
-function Chain({ state }: { readonly state: ChainLabState }) {
-  return (
-    <>
-      <p class="hint">
-        Send a request with a button in a box. A message waits below its receiver until you click it, or until
-        Next delivers it.
-      </p>
-      <div class="replicas">
-        {state.nodes.map((node) => (
-          <StudentReplicaCard key={node.name} node={node} state={state} make={(move) => player.make(move)} />
-        ))}
-      </div>
-      <ul class="chips" aria-label="requests">
-        {state.requests.map((request) => {
-          const answered = request.put === null ? `got ${request.value ?? 'nothing'}` : 'got ok'
-          const outcome = { answered, open: 'waits', refused: 'was refused', lost: 'got no answer' }[
-            request.state
-          ]
-          return (
-            <li key={request.id}>
-              {request.client}: {describeGraderRequest(request)} <b>{outcome}</b>
-            </li>
-          )
-        })}
-      </ul>
     </>
   )
 }

@@ -24,7 +24,10 @@ const histories = LINEARIZABILITY_CHAPTER.scenarios
 
 describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   if (scenario.kind !== 'history') throw new Error('not a history')
-  const operations = barsToCheckerOperations(scenario.bars)
+  // The files have the lecture's numbers where the page has letters.
+  const operations = JSON.parse(JSON.stringify(barsToCheckerOperations(scenario.bars)), (name, value) =>
+    name === 'value' ? 'CAB'.indexOf(value) : value,
+  )
 
   test('is the one in docs/examples', () => {
     const example = parseHistoryInAnyFormat(readFileSync(join(EXAMPLES, file), 'utf8'))
@@ -52,7 +55,7 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
 
 /**
  * Returns whether example history 1 or 2 is linearizable after a visitor has dragged one operation (the read
- * that returns 1) along the time axis.
+ * that returns A) along the time axis.
  */
 function isRightAfter(number: 1 | 2, { by }: { by: number }) {
   const scenario = LINEARIZABILITY_CHAPTER.scenarios[number - 1]
@@ -75,6 +78,6 @@ test.each([
   ['to', -99, 4, 7],
   ['to', 99, 4, 24],
 ] as const)('a bar from 4 to 10, dragged at "%s" by %d, lasts from %d to %d', (grip, by, from, to) => {
-  const bar: OperationTimeBar = { client: 'R1', kind: 'read', value: 1, from: 4, to: 10 }
+  const bar: OperationTimeBar = { client: 'R1', kind: 'read', value: 'A', from: 4, to: 10 }
   expect(dragOperationBar(bar, grip, by)).toEqual({ ...bar, from, to })
 })

@@ -8,8 +8,15 @@ const termsOf = (slots: readonly SlideshowLogEntry[]) => `[${slots.map(({ text }
 
 /** Lists what is true in a picture, such as `S2 leader 1`, `S2 [1 1]` or `S2>S1 heartbeat`. */
 const factsOf = ({ nodes, arrows, operations }: SlideshowFrame): readonly string[] => [
-  ...nodes.flatMap(({ id, role, term, slots, dropped, notes }) =>
-    [`${role} ${term}`, termsOf(slots), `drops ${termsOf(dropped)}`, ...notes].map((fact) => `${id} ${fact}`),
+  ...nodes.flatMap(({ id, role, term, slots, dropped, notes, timer, values }) =>
+    [
+      `${role} ${term}`,
+      termsOf(slots),
+      `drops ${termsOf(dropped)}`,
+      `timer ${timer?.elapsed} of ${timer?.timeout}`,
+      ...values.map(({ value, note }) => `x = ${value}, ${note}`),
+      ...notes,
+    ].map((fact) => `${id} ${fact}`),
   ),
   ...arrows.flatMap(({ from, to, label, fields, outcome }) =>
     outcome === 'lost' ? [`${from}>${to} lost`] : [label, ...fields].map((fact) => `${from}>${to} ${fact}`),
@@ -44,12 +51,12 @@ const BEFORE_THE_RESTART: readonly Stop[] = [
 ]
 
 const BEFORE_THE_ANSWER: readonly Stop[] = [
-  ['a number above the highest', 'Ann>A put x = old; B>A tag 0; A x = old, tag 1'],
-  ['as soon as a quorum', 'A>B store old; A>C store old; B>A stored; Ann put x = old'],
-  ['Only A has', 'A>B lost; A>C lost; A x = new, tag 2; B x = old, tag 1; C x = old, tag 1'],
-  ['here A and B', 'Ann put x = new waits; Bob>A get x; A>B your tag?; 2 messages'],
+  ['a number above the highest', 'Ann>n1 put x = A; n2>n1 tag 0; n1 x = A, tag 1'],
+  ['as soon as a quorum', 'n1>n2 store A; n1>n3 store A; n2>n1 stored; Ann put x = A'],
+  ['Only n1 has', 'n1>n2 lost; n1>n3 lost; n1 x = B, tag 2; n2 x = A, tag 1; n3 x = A, tag 1'],
+  ['here n1 and n2', 'Ann put x = B waits; Bob>n1 get x; n1>n2 your tag?; 2 messages'],
 ]
-const SECOND_READ: Stop = ['B and C, without A', 'Bob>B get x; B>C your tag?; 2 messages']
+const SECOND_READ: Stop = ['n2 and n3, without n1', 'Bob>n2 get x; n2>n3 your tag?; 2 messages']
 
 const STOPS: Readonly<Record<string, readonly Stop[]>> = {
   'first-election': [
@@ -57,7 +64,7 @@ const STOPS: Readonly<Record<string, readonly Stop[]>> = {
     ['S2 runs out first', 'S1 timer 12 of 15; S1>S2 I would; S3>S2 I would; S2 candidate 1'],
     ['S2 the leader', 'S2 voted for S2 in term 1; S1>S2 yes; S3>S2 yes; S2 leader 1'],
     ['an empty entry', 'S2 [1]; S1>S2 have 1; S3>S2 have 1; S2 commit 1'],
-    ['back to 0', 'S2>S1 heartbeat; S2>S3 heartbeat; S1 timer 0 of 15; S3 timer 0 of 18'],
+    ['starts the timers again', 'S2>S1 heartbeat; S2>S3 heartbeat; S1 timer 0 of 15; S3 timer 0 of 18'],
     ['the leader commits it', 'S2 [1 1]; S1>S2 have 2; 4 messages; S2 commit 2; S1 commit 1; S3 commit 1'],
     ['timers run on', 'S2 down 1; 0 messages; S1 timer 14 of 15; S3 timer 14 of 18; S1 commit 2'],
     ['leader of term 2', 'S3 voted for S1 in term 2; S1 leader 2; S1 [1 1 2]; S1 commit 2'],
@@ -116,17 +123,17 @@ const STOPS: Readonly<Record<string, readonly Stop[]>> = {
   ],
   'no-write-back': [
     ...BEFORE_THE_ANSWER,
-    ['at once', 'B>A tag 1; Bob get x → new; 2 messages; B x = old, tag 1; C x = old, tag 1'],
+    ['at once', 'n2>n1 tag 1; Bob get x → B; 2 messages; n2 x = A, tag 1; n3 x = A, tag 1'],
     SECOND_READ,
-    ['stale', 'C>B tag 1; B>Bob old; Bob get x → old'],
-    ['says: not linearizable', 'Ann put x = new waits'],
+    ['stale', 'n3>n2 tag 1; n2>Bob x = A; Bob get x → A'],
+    ['says: not linearizable', 'Ann put x = B waits'],
   ],
   'write-back': [
     ...BEFORE_THE_ANSWER,
-    ['writes the new value back', 'B>A tag 1; A>B store new; A>C store new; B>A stored; Bob get x → new'],
+    ['writes B back', 'n2>n1 tag 1; n1>n2 store B; n1>n3 store B; n2>n1 stored; Bob get x → B'],
     SECOND_READ,
-    ['gets it again', 'B x = new, tag 2; C x = new, tag 2; B>Bob new'],
-    ['says: linearizable', 'Ann put x = new waits'],
+    ['gets it again', 'n2 x = B, tag 2; n3 x = B, tag 2; n2>Bob x = B'],
+    ['says: linearizable', 'Ann put x = B waits'],
   ],
 }
 

@@ -54,7 +54,7 @@ describe.each(stages)('$name', ({ frames, expect: expected }) => {
     for (const frame of all) {
       expect(frame.nodes.map(({ id }) => id)).toEqual(ids)
       expect(frame.caption).not.toBe('')
-      // The page has room for the labels of at most eight arrows.
+      // The page has room for the words of at most eight messages.
       expect(frame.arrows.length, frame.caption).toBeLessThanOrEqual(8)
       for (const { from, to } of frame.arrows) {
         expect(ids).toContain(from)
@@ -184,9 +184,9 @@ describe('znodes', () => {
   test('a stale read, a member that is behind, and sync', () => {
     const frames = staleReadsScene()
     const read = frames.flatMap(({ arrows }) =>
-      arrows.filter(({ to, label }) => to === 'Bob' && /^\d$/.test(label)).map(({ label }) => label),
+      arrows.filter(({ to, label }) => to === 'Bob' && /^[A-Z]$/.test(label)).map(({ label }) => label),
     )
-    expect(read).toEqual(['1', '2'])
+    expect(read).toEqual(['A', 'B'])
     expect(captions(frames)).toContain('Z2 serves her only when it has applied that change')
   })
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { ZOOKEEPER_CHAPTER } from '../../../../learn/page/chapters/13-zookeeper.ts'
-import type { SlideshowFrame } from '../../../../learn/page/stage/frame.ts'
+import type { SlideshowFrame, SlideshowNode } from '../../../../learn/page/stage/frame.ts'
 import { znodeCounterScene } from '../../../../learn/page/znode-stage/counter.ts'
-import { lockWithHerdEffectScene } from '../../../../learn/page/znode-stage/locks.ts'
+import { crashedLockHolderScene, lockWithHerdEffectScene } from '../../../../learn/page/znode-stage/locks.ts'
 import { watchAfterReconnectScene } from '../../../../learn/page/znode-stage/moved-watch.ts'
 import {
   ScriptedEnsemble,
@@ -13,9 +13,20 @@ import {
 const received = (frames: readonly SlideshowFrame[], id: string) =>
   frames.map(({ arrows }) => arrows.flatMap(({ to, label }) => (to === id ? [label] : [])))
 
-/** Lists, for each stop, the nodes that have this note. */
-const noted = (frames: readonly SlideshowFrame[], note: string) =>
-  frames.map(({ nodes }) => nodes.flatMap(({ id, notes }) => (notes.includes(note) ? [id] : [])).join(' '))
+const factsOf = ({ notes, znodes = [] }: SlideshowNode) => [
+  ...notes,
+  ...znodes.flatMap(({ path, value, watchers, owner }) => [
+    `${path} = ${value}`,
+    `${owner} owns ${path}`,
+    ...watchers.map((name) => `${name} watches ${path}`),
+  ]),
+]
+
+/** Lists, for each stop, the nodes that show this fact. */
+const noted = (frames: readonly SlideshowFrame[], fact: string) =>
+  frames.map(({ nodes }) =>
+    nodes.flatMap((node) => (factsOf(node).includes(fact) ? [node.id] : [])).join(' '),
+  )
 
 test.each(ZOOKEEPER_CHAPTER.scenarios)('$id has five to eight stops', (scenario) => {
   const stops = scenario.kind === 'stage' ? scenario.frames().length : 0
@@ -43,8 +54,8 @@ test('of two writes with one version, the second is refused, and its repetition 
 test('a watch is lost with its connection, and reports the missed change when it is set again', () => {
   const frames = watchAfterReconnectScene()
   expect(noted(frames, 'Bob watches /x')).toEqual(['Z2', '', '', '', '', 'Z1'])
-  expect(noted(frames, '/x = new').indexOf('Z1 Z2')).toBe(2)
-  expect(received(frames, 'Bob')).toEqual([['old'], [], [], [], ['watch: /x changed', 'ok'], ['new']])
+  expect(noted(frames, '/x = B').indexOf('Z1 Z2')).toBe(2)
+  expect(received(frames, 'Bob')).toEqual([['A'], [], [], [], ['watch: /x changed', 'ok'], ['B']])
 })
 
 test('in the herd, all waiting clients wake up, and one of them gets the lock', () => {
@@ -56,6 +67,15 @@ test('in the herd, all waiting clients wake up, and one of them gets the lock', 
       .flat()
       .filter((label) => label === 'exists /lock, watch'),
   ).toHaveLength(3 + 2 + 1)
+})
+
+test('the lock of a dead holder ends with its session, and its half-done work stays', () => {
+  const frames = crashedLockHolderScene()
+  expect(noted(frames, 'Ann owns /lock')).toEqual(['Z1', 'Z1', 'Z1', '', ''])
+  expect(received(frames, 'Bob').slice(3)).toEqual([
+    ['watch: /lock deleted'],
+    ['created /lock', 'new', 'old'],
+  ])
 })
 
 function withX(): ScriptedEnsemble {

@@ -51,7 +51,7 @@ test('the exported site has a picture without scripts for each stop, and all its
   for (const { id, number, scenarios } of chapters) {
     const html = read(`${id}.html`)
     expect(html).toContain(`<h1>${number} `)
-    const pictures = html.match(/<figure><div class="(row|history|lanes)"[^>]*><(div|span) /g) ?? []
+    const pictures = html.match(/<figure><(svg class="drawing|div class="history|div class="lanes)/g) ?? []
     expect(pictures.length, id).toBe(scenarios.reduce((sum, each) => sum + stopCountOf(each), 0))
     expect(html).not.toMatch(/NaN|undefined|Infinity/)
   }
@@ -65,14 +65,19 @@ test('the exported site has a picture without scripts for each stop, and all its
     }
   }
   const oldClean = read('07-old-clean-value.html')
-  expect(oldClean).toMatch(/n3 has committed (\w).*"value dirty">\1<.*looked-at"><b>n3.*"value clean">\1</)
-  expect(oldClean).toMatch(/"message left[^>]*><span class="spoken">n2 to n1: <\/span>ack/)
+  expect(oldClean).toMatch(
+    /n3 has committed (\w).*"value is-dirty".*?<text>\1<.*looked-at[^>]*data-node="n3".*"value is-clean".*?<text>\1</,
+  )
+  expect(oldClean).toMatch(/"letter is-ack looked-at".*?<title>ack 2, n2 to n1/)
+  expect(read('site.css')).toMatch(/prefers-color-scheme: dark.*\.drawing .box/s)
   expect(/<figure>.*/.exec(oldClean)?.[0]).not.toContain('Not linearizable')
   expect(oldClean).toContain('✕ Not linearizable')
   expect(read('01-one-server.html')).toContain('<li>The power fails.')
-  expect(read('12-raft.html')).toMatch(/<figure>.*"slot committed"/)
-  expect(read('14-linearizability.html')).toMatch(/"bar read culprit".*✕ Not linearizable/)
-  expect(read('15-chain-or-quorum.html')).toMatch(/<b>CRAQ<\/b><div class="loads">.*?read: <b>\d+ ms/)
+  expect(read('12-raft.html')).toMatch(/<figure>.*"timer".*"entry committed is-term-1"/)
+  expect(read('14-linearizability.html')).toMatch(/"span is-bad".*✕ Not linearizable/)
+  expect(read('15-chain-or-quorum.html')).toMatch(
+    /<b>CRAQ<\/b><svg class="drawing is-race".*?read: <b>\d+ ms/,
+  )
   expect(read('../index.html').includes('<a href="guide/index.html">')).toBe(true)
 })
 

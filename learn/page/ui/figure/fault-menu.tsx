@@ -1,37 +1,11 @@
 import { useState } from 'preact/hooks'
 import type { VisitorAction } from '../../board/action.ts'
-import type { ProcessState, ProcessView } from '../../board/view.ts'
-import { Menu, MenuItem } from '../parts/menu.tsx'
+import type { ProcessView } from '../../board/view.ts'
+import { MenuItem, MenuPanel } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page.ts'
 
-export type ProcessCardKind = 'server' | 'coordinator'
-
 const SLOW_MS = 50
-
-const STATES: Readonly<Record<ProcessState, string>> = {
-  up: '',
-  paused: 'paused',
-  crashed: 'crashed',
-  silent: 'does not answer',
-}
-
-/**
- * Shortens `coordinator-1` to `Z1`, as in the chapter on ZooKeeper. `c1` is the name of a chain. The
- * coordinator of a node shows that node's name.
- */
-export const abbreviateIfCoordinatorName = (name: string): string =>
-  name.replace('coordinator-', 'Z').replace('coordinator ', '')
-
-/** Says in words what is wrong with a process. */
-export function ProcessFaultNote({ node }: { readonly node: ProcessView }) {
-  const notes = [
-    STATES[node.state],
-    node.slowMs > 0 ? `slow: ${node.slowMs} ms each` : '',
-    node.clockRate !== 1 ? `clock ×${node.clockRate}` : '',
-  ].filter((note) => note !== '')
-  return notes.length === 0 ? null : <span class="fault"> {notes.join(', ')}</span>
-}
 
 function CutLink({ name, act }: { readonly name: string; readonly act: (action: VisitorAction) => void }) {
   const { view } = usePageStore().runner
@@ -59,26 +33,19 @@ function CutLink({ name, act }: { readonly name: string; readonly act: (action: 
   )
 }
 
-interface NodeMenuProps {
+interface FaultMenuProps {
   readonly node: ProcessView
-  readonly kind: ProcessCardKind
+  readonly isServer: boolean
+  readonly onClose: () => void
 }
 
 /** The menu of faults that the visitor can inject into one process, and of their repairs. */
-export function FaultInjectionMenu({ node, kind }: NodeMenuProps) {
+export function FaultMenu({ node, isServer, onClose }: FaultMenuProps) {
   const { runner } = usePageStore()
   const { name, state, slowMs, clockRate } = node
   const act = (action: VisitorAction) => void runner.act(action)
   return (
-    <Menu
-      label={
-        <>
-          {abbreviateIfCoordinatorName(name)} <i aria-hidden="true">▾</i>
-        </>
-      }
-      name={`${name}: faults`}
-      class="node-menu"
-    >
+    <MenuPanel onClose={onClose}>
       {state === 'crashed' && (
         <MenuItem onChoose={() => act({ type: 'restart', node: name })}>Restart</MenuItem>
       )}
@@ -106,13 +73,13 @@ export function FaultInjectionMenu({ node, kind }: NodeMenuProps) {
         Cut off from everybody
       </MenuItem>
       <MenuItem onChoose={() => act({ type: 'rejoin', node: name })}>Connect again</MenuItem>
-      {kind === 'server' && state === 'up' && (
+      {isServer && state === 'up' && (
         <>
           <MenuItem onChoose={() => act({ type: 'drain', node: name })}>Remove from the chain</MenuItem>
           <MenuItem onChoose={() => act({ type: 'undrain', node: name })}>Add to the chain again</MenuItem>
         </>
       )}
       <CutLink name={name} act={act} />
-    </Menu>
+    </MenuPanel>
   )
 }

@@ -1,0 +1,29 @@
+/** Says which details the pictures of each chapter show. */
+import type { RecordedTutorialRun } from '../board/guided-run.ts'
+import { highlightsCoordinators } from '../board/stop.ts'
+import { clusterPicture, type Layers } from './cluster-picture.ts'
+import type { Picture } from './picture.ts'
+
+/** A chapter shows a detail only if its sentences speak of it. The reader can ask for all the others. */
+const DETAILS: Readonly<Record<number, Layers>> = {
+  3: { versions: true },
+  6: { versions: true },
+  7: { versions: true },
+  8: { coordinators: 'all', epochs: true },
+  9: { coordinators: 'all', epochs: true, leases: true },
+  10: { coordinators: 'all', epochs: true },
+  11: { disks: true },
+}
+
+export const layersOfChapter = (number: number): Layers => ({ names: true, dirty: true, ...DETAILS[number] })
+
+export const picturesOfStops = ({ stops }: RecordedTutorialRun, layers: Layers): Picture[] =>
+  stops.map((stop) =>
+    clusterPicture(stop.view, {
+      nowMs: stop.atMs,
+      layers,
+      look: stop.look,
+      culprits: stop.verdict.culprits,
+      showsCoordinatorMessages: highlightsCoordinators(stop),
+    }),
+  )

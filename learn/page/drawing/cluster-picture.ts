@@ -1,0 +1,426 @@
+/** Makes the picture of a simulated or real cluster. */
+import {
+  type ChainConfigView,
+  type ClientOperationView,
+  type ClientView,
+  type CoordinatorView,
+  isCoordinatorMessage,
+  type KeyView,
+  type MessageView,
+  type ProcessView,
+  type ReplicaView,
+  remainingLeaseFraction,
+  type ServerView,
+  type SimulatedClusterView,
+} from '../board/view.ts'
+import {
+  boldText,
+  type Item,
+  type Link,
+  type Machine,
+  type Message,
+  type Picture,
+  plainText,
+  type Row,
+  rowIfAny,
+  toneOfTerm,
+} from './picture.ts'
+
+/** The details that a picture shows. A text switches each one on when it has introduced it. */
+export interface Layers {
+  /** Without names, a server shows only its role. */
+  readonly names?: boolean
+  /** Without this, a server shows only its newest value. */
+  readonly dirty?: boolean
+  readonly versions?: boolean
+  readonly epochs?: boolean
+  readonly leases?: boolean
+  /** The positions `last`, `durable` and `commit`. */
+  readonly disks?: boolean
+  /** `one`: a single box stands for all coordinators. */
+  readonly coordinators?: 'one' | 'all'
+  /** The logs, all messages with their labels, and the clients' operations in full. */
+  readonly logs?: boolean
+}
+
+export const ALL_LAYERS: Layers = {
+  names: true,
+  dirty: true,
+  versions: true,
+  epochs: true,
+  leases: true,
+  disks: true,
+  coordinators: 'all',
+  logs: true,
+}
+
+export type DrawnCluster = Pick<
+  SimulatedClusterView,
+  'servers' | 'coordinators' | 'clients' | 'configs' | 'links' | 'messages'
+>
+
+export interface ClusterPictureOptions {
+  readonly nowMs: number
+  readonly layers: Layers
+  /** The chain to draw. Default: all of them if they share no server, and otherwise the first. */
+  readonly chain?: string | null
+  /** The processes (`n1`), directions (`n2>n1`) or `coordinators` to highlight. */
+  readonly look?: readonly string[]
+  /** The ids of the operations that contradict each other. */
+  readonly culprits?: readonly number[]
+  /** Whether the messages of the coordinators are drawn, and whether heartbeats are. */
+  readonly showsCoordinatorMessages?: boolean
+  readonly showsRoutine?: boolean
+  /** Titles for the clients, in place of their names. */
+  readonly titles?: Readonly<Record<string, string>>
+}
+
+interface Context extends ClusterPictureOptions {
+  readonly configs: readonly ChainConfigView[]
+  /** Whether keys other than x exist, so that each value needs its key. */
+  readonly namesKeys: boolean
+}
+
+const ENTRIES_MAX = 6
+const OPERATIONS_MAX = 3
+/** With more messages than this, their labels would only flicker. */
+const LABELS_MAX = 24
+
+const membersAndJoiner = ({ members, joining }: ChainConfigView): readonly string[] => [
+  ...members.map(({ server }) => server),
+  ...(joining === null ? [] : [joining]),
+]
+
+/** Whether there are several chains that share no server, so that they can be drawn side by side. */
+export function areChainsDisjoint(configs: readonly ChainConfigView[]): boolean {
+  const names = configs.flatMap(membersAndJoiner)
+  return configs.length > 1 && new Set(names).size === names.length
+}
+
+export function clusterPicture(view: DrawnCluster, options: ClusterPictureOptions): Picture {
+  const { layers, chain = null, look = [] } = options
+  const chosen = view.configs.filter((config) => config.chain === (chain ?? view.configs[0]?.chain))
+  const configs = chain === null && areChainsDisjoint(view.configs) ? view.configs : chosen
+  const keys = view.servers.flatMap(({ replicas }) => replicas.flatMap((replica) => replica.keys))
+  const context = { ...options, configs, namesKeys: layers.logs || keys.some(({ key }) => key !== 'x') }
+  const machines = [
+    ...coordinatorsOf(view.coordinators, layers),
+    ...inChainOrder(view.servers, configs).map((server) => serverOf(server, context)),
+    ...view.clients.map((client) => clientOf(client, context)),
+  ].map((machine) => ({
+    ...machine,
+    rows: [...machine.rows, ...coordinatorFaultRowsOf(machine.name, view, layers)],
+    isLookedAt:
+      look.includes(machine.name) || (machine.kind === 'coordinator' && look.includes('coordinators')),
+  }))
+  const messages = messagesOf(view.messages, context)
+  const trails = messages.flatMap(({ from, to, tone, sign, isLookedAt }): Link[] =>
+    isLookedAt || (sign !== '' && (tone === 'query' || tone === 'read'))
+      ? [{ from, to, tone, shape: 'trail' }]
+      : [],
+  )
+  const links = [...linksOf(view, context), ...trails]
+  return { layout: 'chain', isDetailed: layers.logs === true, machines, links, messages }
+}
+
+/** Sorts the members from head to tail. All other servers keep their places. */
+function inChainOrder(servers: readonly ServerView[], configs: readonly ChainConfigView[]): ServerView[] {
+  const members = configs
+    .flatMap(membersAndJoiner)
+    .flatMap((name) => servers.find((each) => each.name === name) ?? [])
+  const rest = [...members]
+  return servers.map((server) => (members.includes(server) ? (rest.shift() ?? server) : server))
+}
+
+const ROLE_WORDS: Readonly<Record<string, string>> = { only: 'head + tail', outside: 'spare' }
+const STATE_WORDS = { up: '', paused: 'paused', crashed: 'dead', silent: 'does not answer' }
+
+function faultsOf({ state, slowMs, clockRate }: ProcessView): Row[] {
+  return rowIfAny([
+    state === 'paused' && boldText('paused', 'bad'),
+    slowMs > 0 && boldText('slow', 'bad'),
+    clockRate !== 1 && boldText(`clock ×${clockRate}`, 'bad'),
+  ])
+}
+
+const isGone = ({ state }: ProcessView): boolean => state === 'crashed' || state === 'silent'
+
+function serverOf(server: ServerView, context: Context): Machine {
+  const { layers, configs, nowMs } = context
+  const { name, state, lease, mayGetLease } = server
+  const own = configs.find((config) => membersAndJoiner(config).includes(name))
+  const config = own ?? configs[0]
+  const replica = server.replicas.find(({ chain }) => chain === config?.chain || config === undefined)
+  const role = isGone(server)
+    ? STATE_WORDS[state]
+    : (ROLE_WORDS[replica?.role ?? 'outside'] ?? replica?.role ?? '')
+  const isRemoved = own === undefined && config !== undefined && !['spare', 'removed', 'dead'].includes(role)
+  const left = remainingLeaseFraction(lease, nowMs)
+  const hint =
+    left > 0 ? `lease: ${Math.round(100 * left)} % left` : mayGetLease ? 'idle: needs no lease' : 'no lease'
+  const title = isGone(server)
+    ? boldText(role, 'bad')
+    : plainText(configs.length > 1 && own ? `${role} of ${own.chain}` : role)
+  const hasLease = layers.leases && !isGone(server) && replica?.role !== 'member'
+  return {
+    name,
+    kind: 'server',
+    label: `server ${name}, ${role}`,
+    isOut: isGone(server) || own === undefined,
+    rows: [
+      layers.names ? [boldText(name), title] : [title],
+      ...(replica === undefined ? [] : replica.keys.map((key) => valuesOf(key, context))),
+      ...(hasLease ? [[{ type: 'bar', parts: [{ share: left, tone: 'lease' }], hint } as const]] : []),
+      ...(replica === undefined || isGone(server) ? [] : detailsOf(replica, config?.epoch ?? 0, layers)),
+      ...(isRemoved && !isGone(server) ? [[boldText('removed', 'bad')]] : []),
+      ...faultsOf(server),
+    ],
+  }
+}
+
+/** The oldest version is at the left. */
+function valuesOf({ key, versions, slot }: KeyView, { layers, namesKeys }: Context): Row {
+  const values = (layers.dirty ? versions.toReversed() : versions.slice(0, 1)).map(
+    ({ version, value, state }): Item => ({
+      type: 'value',
+      text: value ?? '∅',
+      tone: layers.dirty && state !== 'tagged' ? state : 'plain',
+      hint: state === 'tagged' ? `tag ${version}` : `version ${version}, ${state}`,
+      ...(layers.versions && { note: `v${version}` }),
+    }),
+  )
+  return [
+    ...(namesKeys ? [boldText(key, 'soft')] : []),
+    ...values,
+    ...(slot ? [plainText(slot, 'write')] : []),
+  ]
+}
+
+function detailsOf(replica: ReplicaView, newestEpoch: number, layers: Layers): Row[] {
+  const { role, epoch, log, last, durable, commit, waitingReads, serving, leaving } = replica
+  const entries = log.slice(-ENTRIES_MAX).map(
+    ({ seq, text, state, epoch }): Item => ({
+      type: 'entry',
+      text: String(seq).slice(-3),
+      tone: state,
+      mark: state === 'clean' ? 'committed' : 'open',
+      hint: `${seq}: ${text} (${state}, epoch ${epoch})`,
+    }),
+  )
+  const isMember = role !== 'outside' && role !== 'removed' && role !== 'joining'
+  const positions = Object.entries({ last, durable, commit }).map(([name, seq]) =>
+    plainText(`${name} ${seq}`),
+  )
+  const waits = `${waitingReads} ${waitingReads === 1 ? 'read waits' : 'reads wait'}`
+  return [
+    ...rowIfAny([
+      layers.epochs === true &&
+        epoch > 0 &&
+        plainText(`epoch ${epoch}`, epoch < newestEpoch ? 'bad' : 'soft'),
+    ]),
+    ...rowIfAny(layers.logs ? entries : []),
+    ...rowIfAny(layers.disks && role !== 'member' ? positions : []),
+    ...rowIfAny([
+      layers.names === true && isMember && !serving && plainText('not serving', 'write'),
+      leaving && plainText('leaving', 'write'),
+      layers.versions === true && waitingReads > 0 && plainText(waits, 'query'),
+    ]),
+  ]
+}
+
+/** Shortens `coordinator-1` to `Z1`, as in the chapter on ZooKeeper. That of a node shows the node's name. */
+export const shortName = (name: string): string =>
+  name.replace('coordinator-', 'Z').replace('coordinator ', '')
+
+function coordinatorsOf(all: readonly CoordinatorView[], { coordinators, logs }: Layers): Machine[] {
+  if (coordinators === undefined) return []
+  if (coordinators === 'one')
+    return all.slice(0, 1).map(({ name }) => ({
+      name,
+      kind: 'coordinator',
+      label: 'coordinator',
+      rows: [[plainText('coordinator')]],
+    }))
+  return all.map((coordinator) => {
+    const { name, state, raft, manages } = coordinator
+    const role = isGone(coordinator) ? STATE_WORDS[state] : logs ? (raft?.role ?? '') : 'coordinator'
+    const title = isGone(coordinator) ? boldText(role, 'bad') : plainText(role)
+    const manager = boldText('manager', 'lease')
+    return {
+      name,
+      kind: 'coordinator',
+      label: `${name}, ${role}`,
+      isOut: isGone(coordinator),
+      rows: [
+        [boldText(shortName(name)), manages && !logs ? manager : title],
+        ...rowIfAny([manages && logs === true && manager]),
+        ...(logs ? raftRowsOf(coordinator) : []),
+        ...faultsOf(coordinator),
+      ],
+    }
+  })
+}
+
+function raftRowsOf({ raft }: CoordinatorView): Row[] {
+  if (raft === null) return []
+  const { role, term, votes, votedFor, commit, log } = raft
+  const vote = votedFor === null ? 'has not voted' : `voted for ${shortName(votedFor)}`
+  const entries = log.slice(-ENTRIES_MAX).map(
+    ({ index, term, text, committed }): Item => ({
+      type: 'entry',
+      text: String(term),
+      tone: toneOfTerm(term),
+      mark: committed ? 'committed' : 'open',
+      hint: `${index}: ${text} (term ${term}, ${committed ? 'committed' : 'not committed'})`,
+    }),
+  )
+  return [
+    [plainText(`term ${term}`, toneOfTerm(term)), plainText(`commit ${commit}`)],
+    ...rowIfAny(entries),
+    [plainText(role.endsWith('candidate') ? `votes: ${votes.map(shortName).join(', ') || 'none'}` : vote)],
+  ]
+}
+
+function clientOf(client: ClientView, context: Context): Machine {
+  const { layers, culprits = [], titles } = context
+  const { name, operations } = client
+  const title = titles?.[name] ?? name.replace('-', ' ')
+  const shown = operations.filter(
+    ({ id }, i) => i >= operations.length - OPERATIONS_MAX || culprits.includes(id),
+  )
+  const itemOf = (operation: ClientOperationView, text: string): Item => {
+    const tone = operation.state === 'ok' ? 'plain' : 'soft'
+    const hint = `${operationInFull(operation)}${operation.checked ? '' : ' (weak: not checked)'}`
+    return { ...(culprits.includes(operation.id) ? boldText(text, 'bad') : plainText(text, tone)), hint }
+  }
+  const rows = shown.map((operation) => [
+    itemOf(operation, layers.logs ? operationInFull(operation) : operationInWords(operation, context)),
+  ])
+  return {
+    name,
+    kind: 'client',
+    label: title,
+    isOut: isGone(client),
+    rows: [[plainText(title)], ...rows, ...faultsOf(client)],
+  }
+}
+
+const operationInFull = ({ text, state, answer }: ClientOperationView): string =>
+  state === 'open' ? `${text} …` : `${text} ${{ ok: '→', failed: '✕', unknown: '?' }[state]} ${answer}`
+
+/** Says what a put or a get has done, such as `wrote B` or `got A at n1`. */
+export function operationInWords(
+  operation: ClientOperationView,
+  { layers, namesKeys = false }: { readonly layers: Layers; readonly namesKeys?: boolean },
+): string {
+  const { text, key, state, answer } = operation
+  const keyed = (value: string) => (namesKeys ? `${key} = ${value}` : value)
+  const written = /^put [^=]*=(.*)$/.exec(text)?.[1]
+  if (written !== undefined) {
+    const what = keyed(written)
+    return {
+      open: `writes ${what}…`,
+      ok: `wrote ${what}`,
+      failed: `${what} is refused`,
+      unknown: `no answer for ${what}`,
+    }[state]
+  }
+  if (!text.startsWith('get ')) return operationInFull(operation)
+  const at = (layers.names && / at \S+/.exec(text)?.[0]) || ''
+  if (state === 'open') return `reads${namesKeys ? ` ${key}` : ''}${at}…`
+  if (state === 'ok') return `got ${keyed(answer?.replace(/ \(version.*/, '') ?? '')}${at}`
+  return at === '' || answer?.startsWith('no answer') ? `no answer${at}` : `refused${at}`
+}
+
+/** Returns the fault that all links between a process and the coordinators have, or null if they differ. */
+function commonFault(name: string, { links, coordinators }: DrawnCluster): 'cut' | 'slow' | null {
+  const faults = coordinators.map((coordinator) =>
+    links.find(
+      ({ from, to }) =>
+        [from, to].includes(name) && [from, to].includes(coordinator.name) && name !== coordinator.name,
+    ),
+  )
+  if (faults.length === 0 || faults.includes(undefined)) return null
+  return faults.every((fault) => fault?.cut) ? 'cut' : faults.some((fault) => fault?.cut) ? null : 'slow'
+}
+
+/** A line to each coordinator would cross the whole picture, so a common fault is written into the box. */
+function coordinatorFaultRowsOf(name: string, view: DrawnCluster, { coordinators }: Layers): Row[] {
+  const fault = coordinators === 'all' ? commonFault(name, view) : null
+  return rowIfAny([
+    fault !== null &&
+      plainText(`${fault === 'cut' ? 'no' : 'slow'} link to coordinators`, fault === 'cut' ? 'bad' : 'soft'),
+  ])
+}
+
+function linksOf(view: DrawnCluster, { configs, layers }: Context): Link[] {
+  const { links: faults, coordinators, servers } = view
+  const between = (a: string, b: string) =>
+    faults.filter(({ from, to }) => (from === a && to === b) || (from === b && to === a))
+  const withFaults = (link: Link): Link => {
+    const own = between(link.from, link.to)
+    const slow = Math.max(1, ...own.map((fault) => fault.slow))
+    const texts = slow === 1 ? [] : [layers.logs ? `slow ×${slow}` : 'slow']
+    return { ...link, isCut: own.some(({ cut }) => cut), texts }
+  }
+  const isQuorum = servers.some(({ replicas }) => replicas[0]?.role === 'member')
+  const wires = configs.flatMap((config) => {
+    const names = membersAndJoiner(config)
+    return names.flatMap((to, i) =>
+      names
+        .slice(isQuorum ? 0 : Math.max(0, i - 1), i)
+        .map((from): Link => ({ from, to, shape: to === config.joining ? 'trail' : 'wire' })),
+    )
+  })
+  const isCoordinator = (name: string) => coordinators.some((each) => each.name === name)
+  const others = faults.flatMap(({ from, to }, i): Link[] => {
+    const isDrawn = ({ from: a, to: b }: Pick<Link, 'from' | 'to'>) =>
+      (a === from && b === to) || (a === to && b === from)
+    const other = isCoordinator(from) ? to : isCoordinator(to) ? from : null
+    const isHidden = other !== null && (layers.coordinators === 'one' || commonFault(other, view) !== null)
+    return isHidden || wires.some(isDrawn) || faults.slice(0, i).some(isDrawn)
+      ? []
+      : [{ from, to, shape: 'trail', tone: 'soft' }]
+  })
+  const from = coordinators[0]?.name ?? ''
+  const renewals = configs
+    .flatMap(({ members }) => (layers.coordinators === 'one' && layers.leases ? members : []))
+    .filter(({ server }) => !between(from, server).some(({ cut }) => cut))
+    .filter(({ server }) => servers.some(({ name, state }) => name === server && state === 'up'))
+    .map(({ server }): Link => ({ from, to: server, shape: 'trail', tone: 'lease' }))
+  return [...renewals, ...[...wires, ...others].map(withFaults)]
+}
+
+/** Where a message waits that cannot move. Those behind a held one queue up nearer to the sender. */
+const WAITS_AT = { visitor: 0.62, behind: 0, cut: 0, connecting: 0 }
+
+function messagesOf(all: readonly MessageView[], context: Context): Message[] {
+  const { layers, nowMs, look = [], showsCoordinatorMessages, showsRoutine } = context
+  const isLookedAt = ({ from, to }: MessageView) => look.includes(`${from}>${to}`)
+  const shown = all.filter((message) => {
+    if (message.routine && !showsRoutine) return false
+    if (isCoordinatorMessage(message)) return showsCoordinatorMessages && layers.coordinators === 'all'
+    return layers.logs || message.tone !== 'other'
+  })
+  // The messages with a sign come first, so that a dot never covers one.
+  return shown
+    .toSorted((a, b) => Number(a.sign === '') - Number(b.sign === ''))
+    .map((message) => {
+      const { id, from, to, tone, sign, label, sentMs, dueMs, held, routine } = message
+      const travelled = dueMs === null || dueMs <= sentMs ? 1 : (nowMs - sentMs) / (dueMs - sentMs)
+      const hasLabel =
+        !routine && (layers.logs ? shown.length <= LABELS_MAX : isLookedAt(message) && layers.versions)
+      return {
+        id,
+        from,
+        to,
+        tone: routine ? 'other' : tone,
+        sign: routine ? '' : sign,
+        share: held === null ? Math.max(0, Math.min(1, travelled)) : WAITS_AT[held],
+        hint: `${label}, ${from} to ${to}${held === null ? '' : held === 'visitor' ? ', held' : `, ${held}`}`,
+        isHeld: held === 'visitor',
+        isLookedAt: isLookedAt(message),
+        ...(hasLabel && { label }),
+      }
+    })
+}

@@ -1,0 +1,192 @@
+/** Turns a picture into SVG. drawing.css gives its parts their colours. */
+import { MESSAGE_RADIUS, type PlacedMessage, placeMessages } from './labels.ts'
+import { type Box, type Layout, type Point, pointOnWay, wayBetween } from './layout.ts'
+import type { Control, Link, Picture } from './picture.ts'
+import { LINE_HEIGHT, type PlacedItem, VALUE_SIZE } from './rows.ts'
+
+/** Creates an element. The page passes Preact's `h`, and the exported guide a function that writes markup. */
+export type MakeElement<Node> = (
+  tag: string,
+  attributes: Record<string, unknown>,
+  ...children: (Node | string)[]
+) => Node
+
+/** @param label - what the picture shows, for screen readers. */
+export function drawPicture<Node>(
+  h: MakeElement<Node>,
+  picture: Picture,
+  layout: Layout,
+  label: string,
+): Node {
+  const viewBox = `0 0 ${round(layout.width)} ${round(layout.height)}`
+  return h(
+    'svg',
+    { class: `drawing is-${picture.layout}`, viewBox, role: 'group', 'aria-label': label },
+    h('g', { 'aria-hidden': 'true' }, ...picture.links.flatMap((link) => drawLink(h, link, layout))),
+    h('g', {}, ...[...layout.boxes.values()].map((box) => drawMachine(h, box, layout.isRing))),
+    h('g', { class: 'logs' }, ...layout.beside.map((item) => drawItem(h, item))),
+    h('g', { class: 'messages' }, ...placeMessages(picture.messages, layout).map((at) => drawMessage(h, at))),
+  )
+}
+
+const round = (value: number): number => Math.round(10 * value) / 10
+const movedTo = ({ x, y }: Point): string => `translate(${round(x)} ${round(y)})`
+const centred = (width: number, height: number) => ({
+  x: round(-width / 2),
+  y: round(-height / 2),
+  width: round(width),
+  height: round(height),
+})
+/** Joins the classes whose condition holds. */
+const classes = (...names: readonly (string | false | undefined)[]): string => names.filter(Boolean).join(' ')
+
+const tooltip = <Node>(h: MakeElement<Node>, hint: string | undefined): Node[] =>
+  hint === undefined ? [] : [h('title', {}, hint)]
+
+function attributesOf(control: Control | undefined): Record<string, unknown> {
+  if (control === undefined) return {}
+  const press = () => control.isDisabled || control.press()
+  const [enter, leave] = [() => control.point?.(true), () => control.point?.(false)]
+  return {
+    role: 'button',
+    tabindex: 0,
+    'aria-label': control.label,
+    'aria-pressed': control.isOn,
+    'aria-disabled': control.isDisabled,
+    onClick: press,
+    onKeyDown: (event: { readonly key: string; preventDefault(): void }) => {
+      if (event.key !== 'Enter' && event.key !== ' ') return
+      event.preventDefault()
+      press()
+    },
+    // Some browsers put every SVG element with a `focus` listener into the order of Tab, so only controls have one.
+    ...(control.point && { onPointerEnter: enter, onPointerLeave: leave, onFocus: enter, onBlur: leave }),
+  }
+}
+
+function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): Node {
+  const { name, kind, label, tone, isOut, isLookedAt, timer, control } = box.machine
+  const rx = isRound ? box.width / 2 : kind === 'server' ? 10 : Math.min(22, box.height / 2)
+  const ring = { r: box.width / 2 + 4, pathLength: 1, transform: 'rotate(-90)' }
+  return h(
+    'g',
+    {
+      key: name,
+      class: classes('machine', kind, isOut && 'is-out', isLookedAt && 'looked-at'),
+      style: `transform:translate(${round(box.x)}px,${round(box.y)}px)`,
+      role: 'group',
+      'aria-label': label,
+      'data-node': name,
+    },
+    h('rect', {
+      class: classes('box', tone && `is-tinted is-${tone}`),
+      ...centred(box.width, box.height),
+      rx,
+      ...attributesOf(control),
+    }),
+    ...(timer === undefined
+      ? []
+      : [h('circle', { class: 'timer', ...ring, 'stroke-dasharray': `${timer.toFixed(3)} 1` })]),
+    ...box.items.map((item) => drawItem(h, item)),
+  )
+}
+
+function drawItem<Node>(h: MakeElement<Node>, placed: PlacedItem): Node {
+  const { item, width, height, rise } = placed
+  const group = (name: string, attributes: Record<string, unknown>, ...children: Node[]) =>
+    h('g', { class: name, transform: movedTo(placed), ...attributes }, ...children, ...tooltip(h, item.hint))
+  switch (item.type) {
+    case 'text':
+      return group(classes(`is-${item.tone}`, item.isBold && 'bold'), {}, h('text', {}, item.text))
+    case 'value':
+      return group(
+        `value is-${item.tone}`,
+        {},
+        h('rect', { ...centred(width, VALUE_SIZE), rx: 6 }),
+        h('text', {}, item.text),
+        ...(item.note === undefined ? [] : [h('text', { class: 'note', y: 22 }, item.note)]),
+      )
+    case 'entry':
+      return group(
+        `entry ${item.mark} is-${item.tone}`,
+        {},
+        h('rect', { ...centred(width, height), rx: 4 }),
+        h('text', {}, item.text),
+      )
+    case 'bar': {
+      const whole = { ...centred(width, height - 1), rx: 3 }
+      // The longest part is drawn first, and each further one covers its beginning.
+      const parts = item.parts.map(({ tone }, i) => {
+        const share = item.parts.slice(0, i + 1).reduce((sum, part) => sum + part.share, 0)
+        return h('rect', { class: `part is-${tone}`, ...whole, width: round(width * Math.min(1, share)) })
+      })
+      return group('bar', {}, h('rect', whole), ...parts.reverse())
+    }
+    case 'button':
+      return group(
+        `button is-${item.tone}`,
+        attributesOf(item.control),
+        h('rect', { ...centred(width, height - 2), rx: 12 }),
+        h('text', {}, item.text),
+      )
+    case 'branch': {
+      const d = `M${round(width / 2 - 10)} ${round(-rise)}V0h11`
+      return group('branch', {}, ...(item.depth === 0 ? [] : [h('path', { d })]))
+    }
+  }
+}
+
+function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[] {
+  const [a, b] = [layout.boxes.get(link.from), layout.boxes.get(link.to)]
+  if (a === undefined || b === undefined) return []
+  const way = wayBetween(layout, a, b)
+  const [from, bend, to] = [way.from, way.bend, way.to].map(({ x, y }) => `${round(x)} ${round(y)}`)
+  const middle = pointOnWay(way, 0.5)
+  const degrees = (180 / Math.PI) * Math.atan2(way.to.y - way.bend.y, way.to.x - way.bend.x)
+  const mark = (d: string, transform: string) => h('path', { class: 'mark', d, transform })
+  return [
+    h(
+      'g',
+      { class: classes('link', link.shape, link.isCut ? 'is-cut is-bad' : link.tone && `is-${link.tone}`) },
+      h('path', { d: `M${from}Q${bend} ${to}` }),
+      ...(link.isCut ? [mark('M-5 -5L5 5M5 -5L-5 5', movedTo(middle))] : []),
+      ...(link.shape === 'arrow'
+        ? [mark('M-7 -4L-1 0L-7 4', `${movedTo(way.to)} rotate(${round(degrees)})`)]
+        : []),
+      ...(link.texts ?? []).map((text, i) =>
+        h('text', { x: round(middle.x), y: round(middle.y + 20 + i * LINE_HEIGHT) }, text),
+      ),
+    ),
+  ]
+}
+
+function drawMessage<Node>(h: MakeElement<Node>, at: PlacedMessage): Node {
+  const { id, tone, sign, hint, isHeld, isLookedAt, control } = at.message
+  const radius = sign === '' ? (tone === 'other' ? 3 : 4.5) : MESSAGE_RADIUS
+  const { x = 0, y = 0, lines = [] } = at.label ?? {}
+  const top = y - ((lines.length - 1) * LINE_HEIGHT) / 2
+  // A sign of several characters widens the circle.
+  const width = sign.length > 2 ? 8 + 8 * Math.min(sign.length, 4) : 2 * radius
+  return h(
+    'g',
+    {
+      key: id,
+      class: classes(
+        'letter',
+        `is-${tone}`,
+        isHeld && 'held',
+        isLookedAt && 'looked-at',
+        at.covers > 0 && 'several',
+      ),
+      transform: movedTo(at),
+      ...attributesOf(control),
+    },
+    ...(control || isHeld ? [h('circle', { class: 'reach', r: sign === '' ? 9 : 17 })] : []),
+    h('rect', { ...centred(width, 2 * radius), rx: radius }),
+    ...(sign === '' ? [] : [h('text', {}, sign.length > 4 ? `${sign.slice(0, 3)}…` : sign)]),
+    ...lines.map((line, i) =>
+      h('text', { class: 'label', x: round(x), y: round(top + i * LINE_HEIGHT) }, line),
+    ),
+    ...(control === undefined ? tooltip(h, hint) : []),
+  )
+}

@@ -1,0 +1,181 @@
+/** Makes the picture of one frame of a precomputed story, such as an election of Raft. */
+import {
+  assignCausalRoundsToMessages,
+  type SlideshowFrame,
+  type SlideshowLogEntry,
+  type SlideshowMessageArrow,
+  type SlideshowNode,
+  type SlideshowWave,
+  type SlideshowZnode,
+} from '../stage/frame.ts'
+import {
+  boldText,
+  type Item,
+  type Link,
+  type Machine,
+  type Message,
+  type Picture,
+  plainText,
+  type Row,
+  rowIfAny,
+  type Tone,
+  toneOfTerm,
+} from './picture.ts'
+
+/** Where a message rests when its frame has been played. */
+const RESTS_AT = 0.78
+const LOST_AT = 0.62
+
+/** Returns the steps in which a frame is played. Unless the frame has its own, each round of messages is one. */
+export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly SlideshowWave[] {
+  if (waves !== undefined) return waves
+  const rounds = assignCausalRoundsToMessages(arrows)
+  return Array.from({ length: Math.max(-1, ...rounds) + 1 }, (_, round) => ({
+    nodes,
+    arrows: arrows.filter((_, i) => rounds[i] === round),
+    ticks: {},
+  }))
+}
+
+/**
+ * @param played - how many of its waves have been played, also as a fraction. After the last one, the newest
+ * message of each direction rests on its way.
+ */
+export function framePicture(frame: SlideshowFrame, played = Infinity): Picture {
+  const wave = wavesOf(frame)[Math.floor(played)]
+  const share = played % 1
+  const nodes = wave?.nodes ?? frame.nodes
+  const arrows =
+    wave?.arrows ??
+    frame.arrows.filter(
+      (arrow) => arrow === frame.arrows.findLast(({ from, to }) => from === arrow.from && to === arrow.to),
+    )
+  const messages = arrows.map((arrow, i): Message => {
+    const { from, to, sign, outcome, label, fields } = arrow
+    const end = outcome === 'lost' ? LOST_AT : wave === undefined ? RESTS_AT : 1
+    const travelled = wave === undefined ? end : Math.min(end, share)
+    const isLost = outcome === 'lost' && travelled === end
+    const look = isLost ? ({ tone: 'bad', sign: '✕' } as const) : { tone: toneOf(arrow), sign }
+    return { id: i, from, to, ...look, share: travelled, hint: [label, ...fields].join('\n') }
+  })
+  const ways = messages.map(({ from, to, tone }): Link => ({ from, to, tone, shape: 'arrow' }))
+  const links = frame.links.map(({ from, to, isCut }): Link => ({ from, to, isCut, shape: 'wire' }))
+  const isLinked = ({ from, to }: Link) =>
+    links.some((link) => [link.from, link.to].sort().join() === [from, to].sort().join())
+  const isRing = nodes.some(({ term }) => term !== null)
+  return {
+    layout: isRing ? 'ring' : nodes.some(({ znodes }) => znodes !== undefined) ? 'tree' : 'chain',
+    machines: nodes.map((node) =>
+      isRing ? raftServerOf(node, share * (wave?.ticks[node.id] ?? 0)) : machineOf(node),
+    ),
+    links: [...links, ...ways.filter((way) => isRing || !isLinked(way))],
+    messages,
+  }
+}
+
+const toneOf = ({ tone, outcome }: SlideshowMessageArrow): Tone => (outcome === 'refused' ? 'bad' : tone)
+
+/** A message of a frame in words. Equal messages from or to several machines share one phrase. */
+export interface Phrase {
+  readonly who: string
+  readonly text: string
+  readonly tone: Tone
+}
+
+export function transcriptOf({ arrows }: SlideshowFrame): readonly Phrase[] {
+  const groups: {
+    readonly from: Set<string>
+    readonly to: Set<string>
+    readonly arrow: SlideshowMessageArrow
+  }[] = []
+  for (const arrow of arrows) {
+    const last = groups.at(-1)
+    const isOnly = (names: Set<string>, name: string) => names.size === 1 && names.has(name)
+    const isAlike = last?.arrow.label === arrow.label && last.arrow.outcome === arrow.outcome
+    if (isAlike && (isOnly(last.from, arrow.from) || isOnly(last.to, arrow.to))) {
+      last.from.add(arrow.from)
+      last.to.add(arrow.to)
+    } else groups.push({ from: new Set([arrow.from]), to: new Set([arrow.to]), arrow })
+  }
+  return groups.map(({ from, to, arrow }) => ({
+    who: `${[...from].join(', ')} → ${[...to].join(', ')}`,
+    text: arrow.outcome === 'lost' ? `${arrow.label} (lost)` : arrow.label,
+    tone: arrow.outcome === 'lost' ? 'bad' : toneOf(arrow),
+  }))
+}
+
+const ROOT: Item = { type: 'branch', depth: 0 }
+
+function machineOf({ id, role, state, values, notes, znodes }: SlideshowNode): Machine {
+  const kind = role === 'client' ? 'client' : role === 'manager' ? 'coordinator' : 'server'
+  const isDown = state === 'down'
+  const title = isDown ? boldText('dead', 'bad') : kind === 'server' && role !== id && plainText(role)
+  const stored = values.flatMap(({ place, value, isDirty, note }): Item[] => [
+    ...(place === undefined ? [] : [plainText(place)]),
+    { type: 'value', text: value ?? '∅', tone: isDirty ? 'dirty' : 'clean' },
+    ...(note === undefined ? [] : [plainText(note)]),
+  ])
+  const hasPlaces = values.some(({ place }) => place !== undefined)
+  return {
+    name: id,
+    kind,
+    label: `${id}, ${role}, ${state}`,
+    isOut: isDown || role === 'removed',
+    rows: [
+      ...rowIfAny([kind === 'server' ? boldText(id) : plainText(id), title]),
+      ...(hasPlaces ? values.map((_, i) => stored.slice(2 * i, 2 * i + 2)) : rowIfAny(stored)),
+      ...(znodes === undefined
+        ? notes.map((note) => [plainText(note, kind === 'client' ? 'plain' : 'soft')])
+        : [[ROOT, boldText('/'), ...notes.map((note) => plainText(note))], ...znodes.map(znodeRowOf)]),
+    ],
+  }
+}
+
+function znodeRowOf({ path, value, version, owner, watchers }: SlideshowZnode): Row {
+  const names = path.split('/')
+  return [
+    { type: 'branch', depth: names.length - 1 },
+    boldText(names.at(-1) ?? ''),
+    ...(value === null ? [plainText('(absent)')] : []),
+    ...(value ? [{ type: 'value', text: value, tone: 'clean' } as const] : []),
+    ...(version === null ? [] : [plainText(`version ${version}`)]),
+    ...(owner === null ? [] : [plainText(`${owner}’s session`, 'lease')]),
+    ...(watchers.length === 0
+      ? []
+      : [plainText(`${watchers.join(', ')} ${watchers.length === 1 ? 'watches' : 'watch'}`, 'query')]),
+  ]
+}
+
+/** @param ticks - the time that has passed since the state of `node`. */
+function raftServerOf(node: SlideshowNode, ticks: number): Machine {
+  const { id, role, state, term, slots, dropped, notes, timer } = node
+  const tone = toneOfTerm(term ?? 0)
+  const entryOf = ({ index, text, mark }: SlideshowLogEntry, isDropped = false): Item => ({
+    type: 'entry',
+    text,
+    tone: toneOfTerm(Number(text)),
+    mark: isDropped ? 'dropped' : mark,
+    hint: `index ${index}, ${isDropped ? 'deleted' : mark === 'open' ? 'not known to be committed' : mark}`,
+  })
+  const title =
+    state === 'down' ? boldText('dead', 'bad') : role === 'leader' ? boldText(role) : plainText(role)
+  const log = slots.length === 0 ? [plainText('empty log')] : slots.map((slot) => entryOf(slot))
+  const deleted =
+    dropped.length === 0 ? [] : [plainText(' deleted', 'bad'), ...dropped.map((slot) => entryOf(slot, true))]
+  return {
+    name: id,
+    kind: 'server',
+    label: `${id}, ${role}, term ${term}${timer === undefined ? '' : `, timer ${timer.elapsed} of ${timer.timeout}`}`,
+    isOut: state === 'down',
+    isLookedAt: role === 'leader',
+    ...(term !== 0 && { tone }),
+    ...(timer && { timer: Math.max(0, 1 - (timer.elapsed + ticks) / timer.timeout) }),
+    rows: [[boldText(id)], [title], [plainText(`term ${term}`, term === 0 ? 'soft' : tone)]],
+    beside: [
+      [boldText(id), ...log, ...deleted],
+      notes.map((note, i) =>
+        plainText(i < notes.length - 1 ? `${note},` : note, note.startsWith('stopped') ? 'bad' : 'soft'),
+      ),
+    ],
+  }
+}

@@ -1,0 +1,87 @@
+/** Places the messages of a picture on their ways, and their labels where they cover nothing. */
+import { areNeighbours, type Layout, type Point, pointOnWay, wayBetween } from './layout.ts'
+import type { Message } from './picture.ts'
+import { LINE_HEIGHT, textWidth, wrapText } from './rows.ts'
+
+export interface PlacedMessage extends Point {
+  readonly message: Message
+  /** The number of further messages that are at the same place, and are not drawn. */
+  covers: number
+  /** The lines of its label, and their centre relative to the message. Null if there is no room. */
+  label: (Point & { readonly lines: readonly string[] }) | null
+}
+
+interface Rect extends Point {
+  readonly width: number
+  readonly height: number
+}
+
+export const MESSAGE_RADIUS = 11
+const LABEL_WIDTH_MAX = 120
+const LABEL_LINES_MAX = 3
+
+/** A message from or to a machine that is not drawn is left out. */
+export function placeMessages(messages: readonly Message[], layout: Layout): readonly PlacedMessage[] {
+  const placed: PlacedMessage[] = []
+  for (const message of messages) {
+    const [from, to] = [layout.boxes.get(message.from), layout.boxes.get(message.to)]
+    if (from === undefined || to === undefined) continue
+    const way = wayBetween(layout, from, to)
+    // A message keeps clear of the boxes at both ends.
+    const length = Math.hypot(way.to.x - way.from.x, way.to.y - way.from.y)
+    const clear = message.sign === '' ? 0 : Math.min(0.3, MESSAGE_RADIUS / length)
+    const { x, y } = pointOnWay(way, clear + message.share * (1 - 2 * clear))
+    const front = placed.find(
+      (other) =>
+        other.message.from === message.from &&
+        other.message.to === message.to &&
+        other.message.sign.length >= Math.min(1, message.sign.length) &&
+        Math.hypot(other.x - x, other.y - y) < (other.message.sign === '' ? 4 : MESSAGE_RADIUS / 2),
+    )
+    if (front === undefined || message.control?.isOn) placed.push({ message, x, y, covers: 0, label: null })
+    else front.covers++
+  }
+  const size = 2 * MESSAGE_RADIUS - 2
+  const taken: Rect[] = [
+    ...layout.boxes.values(),
+    ...placed.map(({ x, y }) => ({ x, y, width: size, height: size })),
+  ]
+  for (const each of placed) each.label = findRoomForLabel(each, layout, taken)
+  return placed
+}
+
+/** Returns the first free place for a message's label, and adds it to `taken`. */
+function findRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): PlacedMessage['label'] {
+  const { message, covers } = at
+  const [from, to] = [layout.boxes.get(message.from), layout.boxes.get(message.to)]
+  if (message.label === undefined || from === undefined || to === undefined) return null
+  const isBetween = areNeighbours(from, to)
+  const widthMax = isBetween ? Math.abs(from.x - to.x) - from.width - 2 : LABEL_WIDTH_MAX
+  const text = covers === 0 ? message.label : `${message.label} +${covers}`
+  const lines = wrapText(text, widthMax).slice(0, LABEL_LINES_MAX)
+  const [width, height] = [Math.max(...lines.map((line) => textWidth(line))), LINE_HEIGHT * lines.length]
+  const [right, down] = [MESSAGE_RADIUS + 3 + width / 2, MESSAGE_RADIUS + 1 + height / 2]
+  const middle = (from.x + to.x) / 2 - at.x
+  const places = isBetween
+    ? [
+        [middle, -down],
+        [middle, down],
+      ]
+    : [
+        [right, 0],
+        [-right, 0],
+        [0, -down],
+        [0, down],
+      ]
+  for (const [x = 0, y = 0] of places) {
+    const rect = { x: at.x + x, y: at.y + y, width, height }
+    const isInside = rect.x >= width / 2 && rect.x <= layout.width - width / 2 && rect.y >= height / 2
+    if (!isInside || taken.some((other) => overlap(rect, other))) continue
+    taken.push(rect)
+    return { x, y, lines }
+  }
+  return null
+}
+
+const overlap = (a: Rect, b: Rect): boolean =>
+  Math.abs(a.x - b.x) < (a.width + b.width) / 2 && Math.abs(a.y - b.y) < (a.height + b.height) / 2

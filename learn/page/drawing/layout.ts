@@ -1,0 +1,258 @@
+/** Places the machines of a picture, and finds the ways between them. */
+import type { Machine, MachineKind, Picture } from './picture.ts'
+import { type PlacedItem, placeRows } from './rows.ts'
+
+export interface Point {
+  readonly x: number
+  readonly y: number
+}
+
+/** A quadratic Bézier curve. */
+export interface Way {
+  readonly from: Point
+  readonly bend: Point
+  readonly to: Point
+}
+
+export interface Box {
+  readonly machine: Machine
+  /** The centre of the box. */
+  readonly x: number
+  readonly y: number
+  readonly width: number
+  readonly height: number
+  /** Its position in its row of boxes, from 0. */
+  readonly column: number
+  /** Its content, relative to its centre. */
+  readonly items: readonly PlacedItem[]
+}
+
+/** The heights of the boxes of each kind, and of each server's lines in the table of logs. */
+export type Heights = Readonly<Record<MachineKind | 'beside', number>>
+
+export interface Layout {
+  readonly width: number
+  readonly height: number
+  readonly isRing: boolean
+  readonly boxes: ReadonlyMap<string, Box>
+  /** The table of logs beside a ring. */
+  readonly beside: readonly PlacedItem[]
+  readonly heights: Heights
+}
+
+export interface LayoutOptions {
+  /** Whether the picture must be readable on a phone. */
+  readonly isNarrow: boolean
+  /** The least heights. Those of the other pictures of a story keep the boxes from changing their size. */
+  readonly heights?: Heights | undefined
+}
+
+const NARROW_WIDTH = 360
+const MARGIN = 4
+const PADDING = 6
+const LEAST: Heights = { server: 76, coordinator: 30, client: 44, beside: 0 }
+const LEAST_IN_RACE: Heights = { ...LEAST, server: 0, client: 28 }
+
+/** The boxes of one kind. `gap` is the least space between two of them. */
+interface Shape {
+  readonly width: number
+  readonly gap: number
+  readonly perRow: number
+}
+
+function shapesOf({ layout, isDetailed, machines }: Picture, isNarrow: boolean): Record<MachineKind, Shape> {
+  const serverCount = machines.filter(({ kind }) => kind === 'server').length
+  const shape = (width: number, gap: number, perRow: number) => ({ width, gap, perRow })
+  if (layout === 'race')
+    return { server: shape(84, isNarrow ? 14 : 50, 4), coordinator: shape(0, 0, 1), client: shape(112, 6, 2) }
+  if (isDetailed)
+    return isNarrow
+      ? { server: shape(152, 48, 2), coordinator: shape(152, 8, 3), client: shape(172, 8, 2) }
+      : { server: shape(156, 64, 6), coordinator: shape(156, 40, 5), client: shape(190, 12, 6) }
+  if (layout === 'tree')
+    return {
+      server: shape(serverCount === 1 ? 340 : 220, isNarrow ? 28 : 56, 2),
+      coordinator: shape(0, 0, 1),
+      client: shape(124, 6, 4),
+    }
+  return isNarrow
+    ? {
+        server: shape(serverCount > 2 ? 84 : 108, 50, 3),
+        coordinator: shape(190, 12, 3),
+        client: shape(150, 12, 3),
+      }
+    : { server: shape(108, 72, 6), coordinator: shape(150, 24, 5), client: shape(160, 12, 6) }
+}
+
+export function layOut(picture: Picture, options: LayoutOptions): Layout {
+  return picture.layout === 'ring' ? layOutRing(picture, options) : layOutRows(picture, options)
+}
+
+/** Returns the heights that are enough for all these pictures. */
+export function heightsForAll(pictures: readonly Picture[], isNarrow: boolean): Heights | undefined {
+  return pictures.reduce<Heights | undefined>(
+    (heights, picture) => layOut(picture, { isNarrow, heights }).heights,
+    undefined,
+  )
+}
+
+/** The width of a race's picture if several stand side by side. */
+const LANE_WIDTH = 224
+const WIDE_WIDTH_MIN = 470
+const PLAIN_COORDINATOR_WIDTH = 96
+
+function layOutRows(picture: Picture, { isNarrow, heights: least }: LayoutOptions): Layout {
+  const isRace = picture.layout === 'race'
+  const shapes = shapesOf(picture, isNarrow)
+  const of = (kind: MachineKind) => picture.machines.filter((machine) => machine.kind === kind)
+  const [servers, coordinators, clients] = [of('server'), of('coordinator'), of('client')]
+  const needed = ({ width, gap, perRow }: Shape, { length }: readonly Machine[]) =>
+    Math.min(length, perRow) * (width + gap) - gap + 2 * MARGIN
+  const widthMin = picture.machines.length > 2 ? WIDE_WIDTH_MIN : LANE_WIDTH
+  const wide = Math.max(
+    widthMin,
+    needed(shapes.server, servers),
+    needed(shapes.client, clients),
+    needed(shapes.coordinator, coordinators),
+  )
+  const width = isRace
+    ? isNarrow
+      ? LANE_WIDTH
+      : NARROW_WIDTH
+    : isNarrow
+      ? Math.min(NARROW_WIDTH, wide)
+      : wide
+  // A single coordinator that has nothing to show stands between the two clients.
+  const between = coordinators.length === 1 && clients.length === 2 && coordinators[0]?.rows.length === 1
+  const heights = { ...(least ?? (isRace ? LEAST_IN_RACE : LEAST)) }
+  const boxes = new Map<string, Box>()
+  const rowGap = isRace ? 26 : 50
+  let top = MARGIN
+
+  const place = (kind: MachineKind, machines: readonly Machine[], shape: Shape, free = 0) => {
+    const rowCount = Math.ceil(machines.length / shape.perRow)
+    const perRow = Math.ceil(machines.length / rowCount)
+    const room = width - 2 * MARGIN
+    const boxWidth = Math.min(shape.width, (room - free - (perRow - 1) * shape.gap) / perRow)
+    const contents = machines.map(({ rows }) => placeRows(rows, boxWidth - PADDING))
+    const height = Math.max(heights[kind], ...contents.map((content) => content.height + 2 * PADDING))
+    heights[kind] = height
+    const pitch = perRow === 1 ? 0 : (room - boxWidth) / (perRow - 1)
+    for (const [i, machine] of machines.entries()) {
+      const [row, column] = [Math.floor(i / perRow), i % perRow]
+      const count = Math.min(perRow, machines.length - row * perRow)
+      const { items = [], height: used = 0 } = contents[i] ?? {}
+      const shift = kind === 'server' ? PADDING + 1 - height / 2 : -used / 2
+      boxes.set(machine.name, {
+        machine,
+        x: width / 2 + (column - (count - 1) / 2) * pitch,
+        y: top + row * (height + (kind === 'server' ? rowGap : PADDING)) + height / 2,
+        width: boxWidth,
+        height,
+        column,
+        items: items.map((item) => ({ ...item, y: item.y + shift })),
+      })
+    }
+    top += rowCount * height + (rowCount - 1) * (kind === 'server' ? rowGap : PADDING) + rowGap
+  }
+
+  if (coordinators.length > 0 && !between) place('coordinator', coordinators, shapes.coordinator)
+  else if (servers.length > 2) top += width === LANE_WIDTH ? 16 : 34 // Messages arch over the servers in between.
+  if (servers.length > 0) place('server', servers, shapes.server)
+  if (clients.length > 0) place('client', clients, shapes.client, between ? PLAIN_COORDINATOR_WIDTH + 12 : 0)
+  for (const machine of between ? coordinators : []) {
+    const { items, height } = placeRows(machine.rows, PLAIN_COORDINATOR_WIDTH)
+    const y = top - rowGap - heights.client / 2
+    const content = items.map((item) => ({ ...item, y: item.y - height / 2 }))
+    const size = { width: PLAIN_COORDINATOR_WIDTH, height: LEAST.coordinator }
+    boxes.set(machine.name, { machine, x: width / 2, y, ...size, column: 0, items: content })
+  }
+  return { width, height: top - rowGap + MARGIN, isRing: false, boxes, beside: [], heights }
+}
+
+const RING = { server: 88, radius: 98, margin: 10 }
+const TABLE = { width: 250, gap: 30 }
+
+function layOutRing({ machines }: Picture, { isNarrow, heights = LEAST }: LayoutOptions): Layout {
+  const radius = Math.max(RING.radius, 26 * machines.length)
+  const angles = machines.map((_, i) => (2 * Math.PI * i) / machines.length)
+  const edge = RING.server / 2 + RING.margin
+  const ringWidth = 2 * (edge + radius * Math.max(...angles.map(Math.sin)))
+  const ringHeight = 2 * edge + radius * (1 - Math.min(...angles.map(Math.cos)))
+  const tableWidth = isNarrow ? NARROW_WIDTH - 2 * RING.margin : TABLE.width
+  const width = isNarrow ? Math.max(NARROW_WIDTH, ringWidth) : ringWidth + TABLE.gap + tableWidth
+  const boxes = machines.map((machine, column): [string, Box] => {
+    const { items, height } = placeRows(machine.rows, RING.server)
+    const angle = angles[column] ?? 0
+    const x = (isNarrow ? width : ringWidth) / 2 + radius * Math.sin(angle)
+    const y = edge + radius * (1 - Math.cos(angle))
+    const content = items.map((item) => ({ ...item, y: item.y - height / 2 }))
+    return [machine.name, { machine, x, y, width: RING.server, height: RING.server, column, items: content }]
+  })
+  const lines = machines.map(({ beside = [] }) => placeRows(beside, tableWidth, true))
+  const pitch = Math.max(heights.beside, ...lines.map(({ height }) => height + 8))
+  const tableHeight = pitch * machines.length
+  const height = isNarrow ? ringHeight + 12 + tableHeight : Math.max(ringHeight, tableHeight)
+  const left = isNarrow ? width / 2 : width - tableWidth / 2
+  const top = isNarrow ? ringHeight + 12 : (height - tableHeight) / 2
+  const beside = lines.flatMap(({ items }, i) =>
+    items.map((item) => ({ ...item, x: item.x + left, y: item.y + top + i * pitch })),
+  )
+  return {
+    width,
+    height,
+    isRing: true,
+    boxes: new Map(boxes),
+    beside,
+    heights: { ...heights, beside: pitch },
+  }
+}
+
+export const areNeighbours = (a: Box, b: Box): boolean => a.y === b.y && Math.abs(a.column - b.column) === 1
+
+/**
+ * Returns the way of a message. It hangs between neighbours like a chain, and arches over a server between
+ * two others. All other ways are straight.
+ */
+export function wayBetween({ isRing }: Layout, a: Box, b: Box): Way {
+  const curve = (from: Point, to: Point, sag: number) => ({
+    from,
+    bend: { x: (from.x + to.x) / 2, y: (from.y + to.y) / 2 + sag },
+    to,
+  })
+  if (isRing) {
+    // The two directions lie side by side.
+    const angle = Math.atan2(b.y - a.y, b.x - a.x)
+    const onEdge = ({ x, y, width }: Box, at: number) => ({
+      x: x + (width / 2 + 7) * Math.cos(at),
+      y: y + (width / 2 + 7) * Math.sin(at),
+    })
+    return curve(onEdge(a, angle - 0.26), onEdge(b, angle + Math.PI + 0.26), 0)
+  }
+  if (a.y !== b.y) {
+    const down = Math.sign(b.y - a.y)
+    // The ways to a wide box end side by side.
+    const endAt = ({ x, y, width, height }: Box, other: Box, side: number) => {
+      const reach = Math.max(0, width / 2 - 80)
+      return { x: Math.max(x - reach, Math.min(x + reach, other.x)), y: y + (side * height) / 2 }
+    }
+    return curve(endAt(a, b, down), endAt(b, a, -down), 0)
+  }
+  if (areNeighbours(a, b)) {
+    const edge = (Math.sign(b.x - a.x) * a.width) / 2
+    const y = a.y - a.height / 2 + Math.min(34, 0.45 * a.height)
+    const sag = Math.min(26, 0.5 * Math.abs(b.x - a.x - 2 * edge))
+    return curve({ x: a.x + edge, y }, { x: b.x - edge, y }, a.machine.kind === 'server' ? sag : 0)
+  }
+  const up = a.machine.kind === 'server' ? 1 : -1
+  const y = a.y - (up * a.height) / 2
+  return curve({ x: a.x, y }, { x: b.x, y }, -up * Math.min(58, 0.22 * Math.abs(a.x - b.x)))
+}
+
+export function pointOnWay({ from, bend, to }: Way, share: number): Point {
+  const rest = 1 - share
+  return {
+    x: rest * rest * from.x + 2 * rest * share * bend.x + share * share * to.x,
+    y: rest * rest * from.y + 2 * rest * share * bend.y + share * share * to.y,
+  }
+}

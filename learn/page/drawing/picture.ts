@@ -1,0 +1,130 @@
+/**
+ * A picture says which machines, links and messages to draw, but not where. Every figure of the page and of
+ * the exported guide is one: layout.ts places its parts, and draw.ts turns them into SVG.
+ */
+
+/** The meaning of a colour. drawing.css gives a word in a text the same colour as its thing in a figure. */
+export type Tone =
+  | 'plain'
+  | 'soft'
+  | 'write'
+  | 'read'
+  | 'ack'
+  | 'query'
+  | 'lease'
+  | 'other'
+  | 'clean'
+  | 'dirty'
+  | 'good'
+  | 'bad'
+  | `term-${number}`
+
+const TERM_COLOURS = 6
+
+export const toneOfTerm = (term: number): Tone => `term-${term % TERM_COLOURS}`
+
+export interface Picture {
+  /**
+   * `chain`: servers in a row, with coordinators above and clients below. `tree`: the same with wide servers,
+   * which hold znodes. `race`: the same with small servers. `ring`: servers in a circle, beside their logs.
+   */
+  readonly layout: 'chain' | 'tree' | 'race' | 'ring'
+  /** Whether the machines show all their details, and so need wider boxes. */
+  readonly isDetailed?: boolean
+  readonly machines: readonly Machine[]
+  readonly links: readonly Link[]
+  readonly messages: readonly Message[]
+}
+
+export type MachineKind = 'server' | 'coordinator' | 'client'
+
+export interface Machine {
+  readonly name: string
+  readonly kind: MachineKind
+  /** The name and the most important state, for screen readers. */
+  readonly label: string
+  readonly rows: readonly Row[]
+  /** Whether the machine is dead, or is no member. Its outline is then dashed. */
+  readonly isOut?: boolean
+  readonly isLookedAt?: boolean
+  /** The colour of its box. */
+  readonly tone?: Tone
+  /** In a ring: the share of its election timeout that is left, from 0 to 1. */
+  readonly timer?: number
+  /** In a ring: its lines in the table of logs. */
+  readonly beside?: readonly Row[]
+  readonly control?: Control
+}
+
+/** A row wraps if its items do not fit into one line. */
+export type Row = readonly Item[]
+
+export type Item = { readonly hint?: string } & (
+  | { readonly type: 'text'; readonly text: string; readonly tone: Tone; readonly isBold?: boolean }
+  /** A value of a key. Its note, such as a version, is written beneath it. */
+  | { readonly type: 'value'; readonly text: string; readonly tone: Tone; readonly note?: string }
+  | { readonly type: 'entry'; readonly text: string; readonly tone: Tone; readonly mark: LogEntryMark }
+  | { readonly type: 'bar'; readonly parts: readonly { readonly share: number; readonly tone: Tone }[] }
+  | { readonly type: 'button'; readonly text: string; readonly tone: Tone; readonly control: Control }
+  /** Begins a row of a tree. The root has the depth 0. */
+  | { readonly type: 'branch'; readonly depth: number }
+)
+
+export type LogEntryMark = 'committed' | 'open' | 'dropped' | 'snapshot'
+
+export interface Link {
+  readonly from: string
+  readonly to: string
+  /** A wire joins neighbours. A trail is a thin, dotted line. */
+  readonly shape: 'wire' | 'trail' | 'arrow'
+  readonly tone?: Tone
+  readonly isCut?: boolean
+  /** Lines of text beneath its middle. */
+  readonly texts?: readonly string[]
+}
+
+/** How a message looks. Without a sign, it is a small dot. */
+export interface MessageLook {
+  readonly tone: Tone
+  /** A value, or one character such as `?` or `✓`. */
+  readonly sign: string
+}
+
+export interface Message extends MessageLook {
+  readonly id: number | string
+  readonly from: string
+  readonly to: string
+  /** The share of its way that it has travelled, from 0 to 1. */
+  readonly share: number
+  /** The whole description, for screen readers and as a tooltip. */
+  readonly hint?: string
+  /** A short text that is written beside it, if there is room. */
+  readonly label?: string
+  readonly isHeld?: boolean
+  readonly isLookedAt?: boolean
+  readonly control?: Control
+}
+
+/** Makes a part of a picture a button, for the mouse, the finger and the keyboard. */
+export interface Control {
+  readonly label: string
+  readonly isOn?: boolean
+  readonly isDisabled?: boolean
+  press(): void
+  /** Is called when the pointer or the focus comes or goes. */
+  point?(isOver: boolean): void
+}
+
+export const plainText = (text: string, tone: Tone = 'soft'): Item => ({ type: 'text', text, tone })
+export const boldText = (text: string, tone: Tone = 'plain'): Item => ({
+  type: 'text',
+  text,
+  tone,
+  isBold: true,
+})
+
+/** Returns one row with these items, or no row if there are none. */
+export const rowIfAny = (items: readonly (Item | false)[]): Row[] => {
+  const present = items.filter((item) => item !== false)
+  return present.length === 0 ? [] : [present]
+}

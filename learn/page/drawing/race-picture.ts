@@ -1,0 +1,107 @@
+/** Makes the picture of one protocol in a race. */
+import {
+  type ProtocolRaceSettings,
+  RACE_PROTOCOLS,
+  type RaceProtocolName,
+  replicaCountInMajoritySite,
+  replicaIndexAtPosition,
+} from '../race/conditions.ts'
+import { MESSAGE_PURPOSES, type ProtocolPanelView } from '../race/record.ts'
+import { boldText, type Link, type Machine, type Picture, plainText, rowIfAny } from './picture.ts'
+
+interface RaceMoment extends Pick<ProtocolPanelView, 'members' | 'flying' | 'busy'> {
+  readonly protocol: RaceProtocolName
+  readonly conditions: ProtocolRaceSettings
+  readonly nowMs: number
+  /** The newest answers of the two clients, or the title of one box that stands for both. */
+  readonly clients: ProtocolPanelView['clients'] | string
+}
+
+/** A replica that is busy for more than this share of the time cannot keep up. */
+const FULL = 0.92
+
+export function racePicture(moment: RaceMoment): Picture {
+  const { protocol, conditions, nowMs, members, flying, busy, clients } = moment
+  const { replicas } = conditions
+  const { first } = RACE_PROTOCOLS[protocol]
+  const nameOf = (index: number) => String(typeof clients === 'string' ? Math.min(index, replicas) : index)
+  const wires = members.flatMap((to, i) => {
+    const earlier = members.slice(0, i)
+    const senders = first === null ? earlier : first === 'head' ? earlier.slice(-1) : earlier.slice(0, 1)
+    return senders.map((from): Link => ({ from: nameOf(from), to: nameOf(to), shape: 'wire' }))
+  })
+  const lone = (title: string): Machine => ({
+    name: nameOf(replicas),
+    kind: 'client',
+    label: title,
+    rows: [[plainText(title)]],
+  })
+  return {
+    layout: 'race',
+    machines: [
+      ...busy.map((shares, replica) => replicaOf(moment, replica, shares)),
+      ...(typeof clients === 'string'
+        ? [lone(clients)]
+        : clients.map((last, i) => clientOf(nameOf(replicas + i), 'AB'.charAt(i), last))),
+    ],
+    links: wires,
+    messages: flying.map(({ from, to, purpose, sentMs, arrivesMs }, id) => ({
+      id,
+      from: nameOf(from),
+      to: nameOf(to),
+      tone: purpose,
+      sign: '',
+      share: Math.max(0, Math.min(1, (nowMs - sentMs) / (arrivesMs - sentMs))),
+    })),
+  }
+}
+
+function roleOf({ protocol, conditions, nowMs, members }: RaceMoment, replica: number): string {
+  const { crash } = conditions
+  const { first } = RACE_PROTOCOLS[protocol]
+  if (crash !== null && crash.atMs <= nowMs && replicaIndexAtPosition(crash.position, conditions) === replica)
+    return 'dead'
+  if (first !== null && members[0] === replica) return first
+  if (first === 'head' && members.at(-1) === replica) return 'tail'
+  if (members.length > 0 && !members.includes(replica)) return 'out'
+  if (conditions.replicas > 3) return `n${replica + 1}`
+  return first === null ? 'replica' : { head: 'middle', leader: 'follower', primary: 'backup' }[first]
+}
+
+function replicaOf(moment: RaceMoment, replica: number, shares: RaceMoment['busy'][number]): Machine {
+  const { conditions, clients } = moment
+  const role = roleOf(moment, replica)
+  const percent = (share: number) => `${Math.round(100 * Math.min(1, share))} %`
+  const total = shares.read + shares.write + shares.other
+  const isSlow = conditions.slowness > 1 && replicaIndexAtPosition(conditions.slow, conditions) === replica
+  const isFar = conditions.distanceMs > 0 && replica >= replicaCountInMajoritySite(conditions)
+  const load = typeof clients === 'string' ? `${percent(total)} busy` : percent(total)
+  const hint = `This replica spends ${percent(shares.read)} of its time on reads, ${percent(shares.write)} on writes and ${percent(shares.other)} on other messages.`
+  const parts = MESSAGE_PURPOSES.map((tone) => ({ tone, share: shares[tone] }))
+  return {
+    name: String(replica),
+    kind: 'server',
+    label: `${role}, ${percent(total)} busy`,
+    isOut: role === 'dead' || role === 'out',
+    ...(isFar && { tone: 'soft' }),
+    rows: [
+      [role === 'dead' ? boldText(role, 'bad') : plainText(role)],
+      [{ type: 'bar', parts: role === 'dead' ? [] : parts, hint }],
+      [role === 'dead' ? plainText('–') : total > FULL ? plainText(load, 'bad') : plainText(load)],
+      ...rowIfAny([isSlow && boldText('slow', 'bad')]),
+      ...rowIfAny([isFar && plainText('site B')]),
+    ],
+  }
+}
+
+function clientOf(name: string, title: string, last: ProtocolPanelView['clients'][number]): Machine {
+  const text =
+    last === null ? `client ${title}` : last === 'waits' ? `${title} waits` : `${last.kind} ${last.tookMs} ms`
+  const tone = last === null || last === 'waits' ? 'soft' : last.kind
+  return {
+    name,
+    kind: 'client',
+    label: `client ${title}`,
+    rows: [[{ ...plainText(text, tone), hint: `The newest answer of client ${title}` }]],
+  }
+}

@@ -1,0 +1,118 @@
+/** Places rows of items inside a given width. Sizes are units of the picture, in which text is 12 high. */
+import type { Item, Row } from './picture.ts'
+
+export interface PlacedItem {
+  readonly item: Item
+  /** The centre of the item. */
+  readonly x: number
+  readonly y: number
+  readonly width: number
+  readonly height: number
+  /** For a branch, the distance up to its parent. */
+  readonly rise: number
+}
+
+export const LINE_HEIGHT = 15
+export const VALUE_SIZE = 28
+const VALUE_CHARACTERS_MAX = 6
+const INDENT = 16
+const GAP = { x: 4, y: 3 }
+
+/** Estimates the width of a text in a wide font. To measure it would need a browser. */
+export function textWidth(text: string, isBold = false): number {
+  let width = 0
+  for (const character of text)
+    width += /[iljtfr.,:;'/ ]/.test(character) ? 4.2 : /[mwMW%→…]/.test(character) ? 11.4 : 7.6
+  return width * (isBold ? 1.12 : 1)
+}
+
+/** Breaks a text into lines: between words, and within a word only if that is longer than a line. */
+export function wrapText(text: string, width: number, isBold = false): string[] {
+  const lines = ['']
+  const fits = (line: string) => textWidth(line.trimEnd(), isBold) <= width
+  for (const word of text.split(/(?<=[ -])/)) {
+    if (lines.at(-1) !== '' && !fits(lines.at(-1) + word)) lines.push('')
+    for (const character of word) {
+      if (!fits(lines.at(-1) + character)) lines.push('')
+      lines[lines.length - 1] += character
+    }
+  }
+  return lines.map((line) => line.trimEnd())
+}
+
+/** Returns the item as it is drawn. A long text becomes several items, and a long value is shortened. */
+function piecesOf(item: Item, width: number): readonly Item[] {
+  if (item.type === 'text') return wrapText(item.text, width, item.isBold).map((text) => ({ ...item, text }))
+  if (item.type !== 'value' || item.text.length <= VALUE_CHARACTERS_MAX) return [item]
+  return [{ ...item, text: `${item.text.slice(0, VALUE_CHARACTERS_MAX - 1)}…`, hint: item.text }]
+}
+
+function sizeOf(item: Item, width: number): readonly [width: number, height: number] {
+  switch (item.type) {
+    case 'text':
+      return [textWidth(item.text, item.isBold), LINE_HEIGHT]
+    case 'value':
+      return [
+        Math.max(VALUE_SIZE, 10 + 1.25 * textWidth(item.text, true)),
+        VALUE_SIZE + (item.note === undefined ? 2 : LINE_HEIGHT),
+      ]
+    case 'entry':
+      return [Math.max(18, 4 + textWidth(item.text, true)), 20]
+    case 'bar':
+      return [Math.min(width - 8, 72), 7]
+    case 'button':
+      return [12 + textWidth(item.text), 26]
+    case 'branch':
+      return [INDENT * item.depth, 0]
+  }
+}
+
+/**
+ * Places rows from the top down. The middle of the width is at x = 0, and the top is at y = 0. A row is
+ * centred, unless it belongs to a tree or `isFlushLeft` is set.
+ */
+export function placeRows(
+  rows: readonly Row[],
+  width: number,
+  isFlushLeft = false,
+): { readonly items: readonly PlacedItem[]; readonly height: number } {
+  const items: PlacedItem[] = []
+  const parentYs: number[] = []
+  let top = 0
+  for (const row of rows) {
+    const indent = row[0]?.type === 'branch' ? INDENT * row[0].depth + GAP.x : null
+    const margin = indent === null ? 0 : GAP.x
+    const pieces = row.flatMap((item) => piecesOf(item, width - margin - (indent ?? 0)))
+    for (const [i, line] of breakIntoLines(pieces, width - margin, indent ?? 0).entries()) {
+      const sizes = line.map((item) => sizeOf(item, width))
+      const height = Math.max(...sizes.map(([, each]) => each))
+      const used = sizes.reduce((sum, [each]) => sum + each + GAP.x, -GAP.x)
+      const hasNotes = line.some((item) => item.type === 'value' && item.note !== undefined)
+      const y = top + (hasNotes ? VALUE_SIZE : height) / 2
+      let left =
+        indent === null && !isFlushLeft ? -used / 2 : margin - width / 2 + (i > 0 ? (indent ?? 0) : 0)
+      for (const item of line) {
+        const [itemWidth, itemHeight] = sizeOf(item, width)
+        const rise = item.type === 'branch' ? y - (parentYs[item.depth - 1] ?? y) : 0
+        if (item.type === 'branch') parentYs[item.depth] = y + LINE_HEIGHT / 2
+        items.push({ item, x: left + itemWidth / 2, y, width: itemWidth, height: itemHeight, rise })
+        left += itemWidth + GAP.x
+      }
+      top += height + (line.every(({ type }) => type === 'text') ? 1 : GAP.y)
+    }
+  }
+  return { items, height: top }
+}
+
+/** @param indent - the space that stays free at the left of all lines but the first. */
+function breakIntoLines(items: readonly Item[], width: number, indent: number): Item[][] {
+  const lines: Item[][] = []
+  let used = Infinity
+  for (const item of items) {
+    const [itemWidth] = sizeOf(item, width)
+    if (used + itemWidth > width) used = lines.push([]) > 1 ? indent : 0
+    lines.at(-1)?.push(item)
+    used += itemWidth + GAP.x
+  }
+  return lines
+}

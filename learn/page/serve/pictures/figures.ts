@@ -1,0 +1,94 @@
+/** Draws the stops of the runs, the precomputed stories and the races, for the exported guide. */
+import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
+import { type EscapedHtml, htmlElement } from '../../../../sim/verdict-page/html.ts'
+import { recordTutorialRun, type TutorialRunScript } from '../../board/guided-run.ts'
+import type { ProtocolRaceScenario } from '../../chapters/chapter.ts'
+import { layersOfChapter, picturesOfStops } from '../../drawing/chapter-layers.ts'
+import { drawPicture, type MakeElement } from '../../drawing/draw.ts'
+import { framePicture, transcriptOf } from '../../drawing/frame-picture.ts'
+import { heightsForAll, layOut } from '../../drawing/layout.ts'
+import type { Picture } from '../../drawing/picture.ts'
+import { racePicture } from '../../drawing/race-picture.ts'
+import { RACE_PROTOCOLS } from '../../race/conditions.ts'
+import type { ProtocolPanelDataSource } from '../../race/record.ts'
+import { decodePrecomputedProtocolPanels } from '../../race/stills.ts'
+import type { SlideshowFrame } from '../../stage/frame.ts'
+import { type CaptionedPicture, cssPercent, htmlSpan, renderCheckerVerdict } from './parts.ts'
+
+const writeElement: MakeElement<EscapedHtml> = (tag, { key: _, ...attributes }, ...children) =>
+  htmlElement(tag, attributes as Record<string, string | number>, ...children)
+
+/** Draws the pictures of one story. They are narrow, so that one file serves a desk and a phone. */
+function drawAll(pictures: readonly Picture[]): string[] {
+  const heights = heightsForAll(pictures, true)
+  return pictures.map(
+    (picture) =>
+      drawPicture(writeElement, picture, layOut(picture, { isNarrow: true, heights }), 'the machines').markup,
+  )
+}
+
+export async function renderTutorialRunPictures(
+  plot: TutorialRunScript,
+  chapter: number,
+): Promise<CaptionedPicture[]> {
+  const run = await recordTutorialRun(plot)
+  const drawn = drawAll(picturesOfStops(run, layersOfChapter(chapter)))
+  return run.stops.map(({ say, verdict }, i) => ({
+    say,
+    picture: drawn[i] + (verdict.conclusion === 'not-linearizable' ? renderCheckerVerdict(false) : ''),
+  }))
+}
+
+export function renderSlideshowPictures(frames: readonly SlideshowFrame[]): CaptionedPicture[] {
+  const drawn = drawAll(frames.map((frame) => framePicture(frame)))
+  return frames.map((frame, i) => {
+    const { caption, cites } = frame
+    const phrases = transcriptOf(frame).map(
+      ({ who, text, tone }) => `<li>${escapeHtml(who)}: ${htmlSpan(`word is-${tone}`, text)}</li>`,
+    )
+    return {
+      say: cites === null ? caption : `${caption} (${cites})`,
+      picture: `${drawn[i]}<ol class="transcript">${phrases.join('')}</ol>`,
+    }
+  })
+}
+
+/** @param stills - the text of the race's file in race/stills/. */
+export function renderRacePictures(race: ProtocolRaceScenario, stills: string): CaptionedPicture[] {
+  const all = decodePrecomputedProtocolPanels(race, stills)
+  return race.stops.map(({ atMs: nowMs, text, look }) => {
+    const lanes = all.filter(({ recordedMs }) => recordedMs === nowMs)
+    if (lanes.length === 0) throw new Error(`The race ${race.id} has no still of this stop: ${text}`)
+    const longestMs = Math.max(1, ...lanes.flatMap(timesOf).map(({ ms }) => ms ?? 0))
+    const drawn = drawAll(lanes.map((lane) => racePicture({ ...lane, ...lane.viewAt(nowMs), nowMs })))
+    const cards = lanes.map((lane, i) => {
+      const title = escapeHtml(RACE_PROTOCOLS[lane.protocol].title)
+      const classes = look.includes(lane.protocol) ? 'lane lane-looked-at' : 'lane'
+      return `<div class="${classes}"><b>${title}</b>${drawn[i]}${drawTimes(lane, longestMs)}</div>`
+    })
+    return { say: text, picture: `<div class="lanes">${cards.join('')}</div>` }
+  })
+}
+
+/** Returns the median times of the reads and the writes: for each site, if there are two. */
+function timesOf(lane: ProtocolPanelDataSource) {
+  const { figures } = lane.viewAt(lane.recordedMs)
+  return (['read', 'write'] as const).flatMap((kind) => {
+    const { median, medianAtA, medianAtB } = figures[kind]
+    if (lane.conditions.distanceMs === 0) return [{ kind, name: String(kind), ms: median }]
+    return [
+      { kind, name: `${kind} at A`, ms: medianAtA },
+      { kind, name: `${kind} at B`, ms: medianAtB },
+    ]
+  })
+}
+
+function drawTimes(lane: ProtocolPanelDataSource, longestMs: number): string {
+  const bars = timesOf(lane).map(({ kind, name, ms }) => {
+    if (ms === null) return `<p>${htmlSpan('soft', `${name}: no answer yet`)}</p>`
+    const bar = `<i class="time is-${kind}" style="width:${cssPercent(ms / longestMs)}"></i>`
+    return `<p>${name}: <b>${Math.round(ms)} ms</b>${bar}</p>`
+  })
+  const { waiting } = lane.viewAt(lane.recordedMs).figures
+  return `${bars.join('')}<p>${htmlSpan('soft', `waiting requests: ${waiting}`)}</p>`
+}

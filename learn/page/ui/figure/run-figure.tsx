@@ -1,0 +1,113 @@
+/** The figure of the simulated cluster that the page is running. */
+import { useEffect, useState } from 'preact/hooks'
+import type { SimulatedClusterView } from '../../board/view.ts'
+import { type ClusterPictureOptions, clusterPicture } from '../../drawing/cluster-picture.ts'
+import { type Heights, type Layout, pointOnWay, wayBetween } from '../../drawing/layout.ts'
+import type { Control, Item, Machine, Message, Picture } from '../../drawing/picture.ts'
+import { usePageStore, useShownTime } from '../run/page.ts'
+import { FaultMenu } from './fault-menu.tsx'
+import { Figure, Popover } from './figure.tsx'
+import { MessageInspector } from './inspector.tsx'
+
+interface RunFigureProps extends Omit<ClusterPictureOptions, 'nowMs' | 'culprits' | 'showsRoutine'> {
+  readonly label: string
+  readonly isNarrow?: boolean
+  readonly alike?: readonly Picture[] | undefined
+  readonly heights?: Heights
+  /** Makes a machine or a message something to press. With all details, a message opens its inspector. */
+  readonly touchMachine?: (machine: Machine, view: SimulatedClusterView) => Machine
+  readonly touchMessage?: (message: Message) => Control
+}
+
+export function RunFigure(props: RunFigureProps) {
+  const { layers, touchMachine = (machine) => machine, touchMessage } = props
+  const page = usePageStore()
+  const { board } = page.runner
+  const { pinned, routine } = page.state
+  const nowMs = useShownTime()
+  const [hovered, setHovered] = useState<number | null>(null)
+  const [menu, setMenu] = useState<string | null>(null)
+  const find = (id: number | null) => board?.view.messages.find((message) => message.id === id)
+  useEffect(() => {
+    if (pinned !== null && find(pinned) === undefined) page.set({ pinned: null })
+  })
+  if (board === null) return null
+  const { view, verdict } = board
+  const showsRoutine = routine && layers.logs === true
+  const plain = clusterPicture(view, { ...props, nowMs, culprits: verdict.culprits, showsRoutine })
+
+  const withMenu = (machine: Machine): Machine => {
+    const { name, kind, label, rows } = machine
+    if (kind === 'client') {
+      const press = () => page.set({ client: name })
+      const isOn = name === page.state.client
+      return { ...machine, control: { label: `send the next request from ${label}`, isOn, press } }
+    }
+    const control = {
+      label: `${name}: faults`,
+      isOn: menu === name,
+      press: () => setMenu(menu === name ? null : name),
+    }
+    const button: Item = { type: 'button', text: 'faults…', tone: 'soft', control }
+    const last = rows.at(-1) ?? []
+    return {
+      ...machine,
+      rows: last[0]?.type === 'button' ? rows.with(-1, [...last, button]) : [...rows, [button]],
+    }
+  }
+  const inspect = ({ id, hint = '' }: Message): Control => ({
+    label: hint,
+    isOn: id === pinned,
+    press: () => page.set({ pinned: id === pinned ? null : Number(id) }),
+    point: (isOver) => setHovered(isOver ? Number(id) : null),
+  })
+  const controlOf = layers.logs ? inspect : touchMessage
+  const picture: Picture = {
+    ...plain,
+    machines: plain.machines
+      .map((each) => touchMachine(each, view))
+      .map((each) => (layers.logs ? withMenu(each) : each)),
+    messages: plain.messages.map((message) =>
+      controlOf ? { ...message, control: controlOf(message) } : message,
+    ),
+  }
+
+  const over = (layout: Layout) => {
+    const message = find(pinned) ?? find(hovered)
+    const [from, to] = [layout.boxes.get(message?.from ?? ''), layout.boxes.get(message?.to ?? '')]
+    const middle = from && to && pointOnWay(wayBetween(layout, from, to), 0.5)
+    const node = [...view.servers, ...view.coordinators].find(({ name }) => name === menu)
+    const box = layout.boxes.get(menu ?? '')
+    return (
+      <>
+        {message && middle && (
+          <Popover
+            class={message.id === pinned ? 'inspector pinned' : 'inspector'}
+            label={`message ${message.id}`}
+            at={{ x: middle.x, y: middle.y + 30 }}
+            layout={layout}
+          >
+            <MessageInspector message={message} all={view.messages} pinned={message.id === pinned} />
+          </Popover>
+        )}
+        {node && box && (
+          <Popover
+            class="faults"
+            label={`faults of ${node.name}`}
+            at={{ x: box.x, y: box.y + box.height / 2 }}
+            layout={layout}
+          >
+            <FaultMenu
+              key={node.name}
+              node={node}
+              isServer={box.machine.kind === 'server'}
+              onClose={() => setMenu(null)}
+            />
+          </Popover>
+        )}
+        {view.messagesHidden > 0 && <p class="hint">{view.messagesHidden} more messages are not drawn.</p>}
+      </>
+    )
+  }
+  return <Figure {...props} picture={picture} {...(layers.logs && { over })} />
+}

@@ -1,0 +1,155 @@
+/** Labs 1 to 3 on the board: the student's replicas, and the messages that wait between them. */
+import { describeGraderRequest } from '../../../grade/clients.ts'
+import type { StudentChosenEvent } from '../../../grade/run-record.ts'
+import type { ChainLabState } from '../../../grade/student-board.ts'
+import type { StudentNodeState } from '../../../grade/student-cluster.ts'
+import {
+  boldText,
+  type Item,
+  type Link,
+  type Machine,
+  type Message,
+  plainText,
+  rowIfAny,
+} from '../../drawing/picture.ts'
+import { Figure } from '../figure/figure.tsx'
+
+interface Props {
+  readonly state: ChainLabState
+  readonly make: (move: StudentChosenEvent) => void
+}
+
+const MESSAGES_MAX = 12
+
+export function ChainLabView({ state, make }: Props) {
+  const { nodes, config, requests, possible } = state
+  const chain = [...config.members, ...(config.joining === null ? [] : [config.joining])]
+  const links = chain.slice(1).map((to, i): Link => ({ from: chain[i] ?? to, to, shape: 'wire' }))
+  const messages = nodes.flatMap(({ name: to, inbox }) =>
+    inbox.map(({ from, message }, i): Message => {
+      const press = () => make({ type: 'deliver', at: to, from })
+      const isDown = chain.indexOf(from) < chain.indexOf(to)
+      return {
+        ...{ id: `${to} ${i}`, from, to, share: 0.85, hint: JSON.stringify(message) },
+        ...(isDown ? { tone: 'write', sign: '›' } : { tone: 'ack', sign: '‹' }),
+        control: {
+          label: `the oldest message from ${from} to ${to}`,
+          isDisabled: possible.length === 0,
+          press,
+        },
+      }
+    }),
+  )
+  const machines = nodes.map((node) => replicaOf(node, { state, make }))
+  return (
+    <>
+      <p class="hint">
+        Send a request with a button in a box. A message waits until you press it, or until Next delivers it.
+      </p>
+      <Figure
+        picture={{ layout: 'chain', isDetailed: true, machines, links, messages }}
+        label="Your replicas"
+      />
+      <div class="inboxes">
+        {nodes.map((node) => (
+          <Inbox key={node.name} node={node} state={state} make={make} />
+        ))}
+      </div>
+      <ul class="transcript" aria-label="requests">
+        {requests.map((request) => {
+          const answered = request.put === null ? `got ${request.value ?? 'nothing'}` : 'got ok'
+          const outcome = { answered, open: 'waits', refused: 'was refused', lost: 'got no answer' }[
+            request.state
+          ]
+          return (
+            <li key={request.id}>
+              {request.client}: {describeGraderRequest(request)}{' '}
+              <span class={`word is-${request.put === null ? 'read' : 'write'}`}>{outcome}</span>
+            </li>
+          )
+        })}
+      </ul>
+    </>
+  )
+}
+
+function replicaOf(
+  { name, alive, epoch, role, log, versions }: StudentNodeState,
+  { state, make }: Props,
+): Machine {
+  const { config, requests, possible, steps } = state
+  const entries = log.map((id): Item => {
+    const request = requests[id - 1]
+    const text = request?.put ? `#${id} ${request.key}=${request.put}` : `#${id}`
+    return { type: 'entry', text, tone: 'soft', mark: 'committed', hint: 'an entry of its log' }
+  })
+  const keys = [...new Set(versions.map(({ key }) => key))].map((key) => [
+    boldText(key, 'soft'),
+    ...versions
+      .filter((version) => version.key === key)
+      .map(({ value, clean }): Item => {
+        const tone = clean ? 'clean' : 'dirty'
+        return { type: 'value', text: String(value), tone, hint: `${key}=${value} ${tone}` }
+      }),
+  ])
+  const buttons = possible.flatMap((move): Item[] => {
+    const text = move.at === name ? labelOf(move) : null
+    const tone = move.type === 'crash' ? 'bad' : move.type === 'put' ? 'write' : 'read'
+    return text === null
+      ? []
+      : [{ type: 'button', text, tone, control: { label: text, press: () => make(move) } }]
+  })
+  return {
+    name,
+    kind: 'server',
+    label: `replica ${name}`,
+    isOut: !alive,
+    isLookedAt: steps.at(-1)?.move?.at === name,
+    rows: [
+      [boldText(name), alive ? plainText(role) : boldText('dead', 'bad')],
+      ...rowIfAny(buttons),
+      ...keys,
+      [plainText(`epoch ${epoch}`, epoch < config.epoch ? 'bad' : 'soft')],
+      ...rowIfAny(entries),
+    ],
+  }
+}
+
+function labelOf(move: StudentChosenEvent): string | null {
+  if (move.type === 'crash') return move.losesSent ? 'crash, lose sent' : 'crash'
+  return 'key' in move ? `${move.type} ${move.key}` : null
+}
+
+/** Only the oldest message of each sender can be delivered, because links keep their order. */
+function Inbox({
+  node: { name: at, configs, inbox },
+  state,
+  make,
+}: Props & { readonly node: StudentNodeState }) {
+  const waiting = [
+    ...configs.map((message) => ({ from: 'the manager', message, move: { type: 'config', at } as const })),
+    ...inbox.map(({ from, message }) => ({ from, message, move: { type: 'deliver', at, from } as const })),
+  ]
+  return (
+    <div class="inbox">
+      {waiting.map(({ from, message, move }, i) => {
+        const isNext = waiting.findIndex((other) => other.from === from) === i
+        if (i >= MESSAGES_MAX && !isNext) return null
+        return (
+          <button
+            key={`${i} ${from}`}
+            type="button"
+            disabled={!isNext || state.possible.length === 0}
+            onClick={() => make(move)}
+          >
+            <b>
+              {isNext ? 'Deliver' : 'A later message'} from {from} to {at}
+            </b>{' '}
+            <code>{JSON.stringify(message)}</code>
+          </button>
+        )
+      })}
+      {waiting.length > MESSAGES_MAX && <p class="hint">{waiting.length} messages are waiting in all.</p>}
+    </div>
+  )
+}

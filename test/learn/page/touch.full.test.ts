@@ -1,0 +1,84 @@
+/** Plays with the cluster that a reader can touch: by finger on a phone, and by keyboard in the essay. */
+import type { Page } from 'playwright-core'
+import { expect, test } from 'vitest'
+import { pagesFromDisk, press, ready } from './open-page.ts'
+
+const { open } = pagesFromDisk()
+
+const still = (page: Page) => page.waitForFunction('!window.catenary.runner.playing')
+const shows = (page: Page, text: string) => page.locator('.touch').getByText(text).first().waitFor()
+
+/** Presses buttons, and after each one waits until time stands still again. */
+async function touch(page: Page, ...names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    await press(page, name)
+    await ready(page)
+    await still(page)
+  }
+}
+
+/** Presses a button as soon as it is drawn. It looks from inside the page, so that a slow machine misses none. */
+const pressWhenThere = (page: Page, selector: string) =>
+  page.evaluate(`void new MutationObserver((_, observer) => {
+    const found = document.querySelector(${JSON.stringify(selector)})
+    if (found === null) return
+    observer.disconnect()
+    found.dispatchEvent(new MouseEvent('click', { bubbles: true }))
+  }).observe(document.body, { subtree: true, childList: true })`)
+
+const onPhone = () => open({ width: 390, height: 844 })
+
+test('a held write and dirty reads make a reader go back in time, which the correct chain prevents', async () => {
+  const page = await onPhone()
+  for (const start of ['Chain', 'Go back in time']) {
+    await touch(page, start)
+    await pressWhenThere(page, '[aria-label^="hold append"][aria-label$="n2 to n3"]')
+    await touch(page, 'Write B', 'read at n1', 'read at n3')
+    await shows(page, start === 'Chain' ? 'got A at n1' : 'Solved.')
+    expect(await page.locator('.verdict').textContent()).toBe(
+      start === 'Chain'
+        ? '✓ Linearizable so far'
+        : '✕ Not linearizable: the reader got B at n1, and later the reader got A at n3.',
+    )
+  }
+  await touch(page, 'Let it go')
+  await shows(page, 'wrote B')
+})
+
+test('a removed server without a lease answers with an old value', async () => {
+  const page = await onPhone()
+  await touch(page, 'Ask a removed server', 'cut off n2', 'Write B')
+  expect(await page.locator('.task').textContent()).not.toContain('Solved')
+  await touch(page, 'read at n2')
+  await shows(page, 'Solved.')
+})
+
+test('a new server takes the place of a dead one, and has its value', async () => {
+  const page = await onPhone()
+  await touch(page, 'Replace a server', 'Add a server', 'kill n1', 'read at n4')
+  await shows(page, 'Solved.')
+  await shows(page, 'got A at n4')
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
+})
+
+test('a quorum goes on without one server, and cannot add one', async () => {
+  const page = await onPhone()
+  await touch(page, 'Quorum', 'kill n3', 'Write B', 'read at n2', 'Add a server')
+  await shows(page, 'got B at n2')
+  expect(await page.getByRole('alert').textContent()).toContain('ABD cannot add a server')
+})
+
+test('in the essay, the keyboard reads at a server and holds a message', async () => {
+  const page = await open({ hash: '#five-minutes' })
+  await page.locator('.touchable').scrollIntoViewIfNeeded()
+  await page.getByRole('button', { name: 'read at n2' }).press('Enter')
+  await shows(page, 'got A at n2')
+  await still(page)
+  await pressWhenThere(page, '.touch:has(.letter) .pause-touch')
+  await page.getByRole('button', { name: 'Write B', exact: true }).press('Enter')
+  await page.getByRole('button', { name: 'Go on' }).focus()
+  await page.keyboard.press('Shift+Tab')
+  await page.keyboard.press('Shift+Tab')
+  await page.keyboard.press('Space')
+  await shows(page, 'You hold a message')
+})
