@@ -81,7 +81,8 @@ interface Context extends ClusterPictureOptions {
   readonly namesKeys: boolean
 }
 
-const ENTRIES_MAX = 6
+/** The entries of a log that fit into one line, with short numbers and with three digits. */
+const [ENTRIES_MAX, LONG_ENTRIES_MAX] = [6, 4]
 const OPERATIONS_MAX = 3
 /** With more messages than this, their labels would only flicker. */
 const LABELS_MAX = 24
@@ -186,7 +187,7 @@ function valuesOf({ key, versions, slot }: KeyView, { layers, namesKeys }: Conte
       text: value ?? '∅',
       tone: layers.dirty && state !== 'tagged' ? state : 'plain',
       hint: state === 'tagged' ? `tag ${version}` : `version ${version}, ${state}`,
-      ...(layers.versions && { note: `v${version}` }),
+      ...(layers.versions && { note: state === 'tagged' ? `tag ${version}` : `v${version}` }),
     }),
   )
   return [
@@ -198,7 +199,7 @@ function valuesOf({ key, versions, slot }: KeyView, { layers, namesKeys }: Conte
 
 function detailsOf(replica: ReplicaView, newestEpoch: number, layers: Layers): Row[] {
   const { role, epoch, log, last, durable, commit, waitingReads, serving, leaving } = replica
-  const entries = log.slice(-ENTRIES_MAX).map(
+  const entries = log.slice(last < 100 ? -ENTRIES_MAX : -LONG_ENTRIES_MAX).map(
     ({ seq, text, state, epoch }): Item => ({
       type: 'entry',
       text: String(seq).slice(-3),

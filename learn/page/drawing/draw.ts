@@ -1,5 +1,5 @@
 /** Turns a picture into SVG. drawing.css gives its parts their colours. */
-import { MESSAGE_RADIUS, type PlacedMessage, placeMessages } from './labels.ts'
+import { MESSAGE_RADIUS, type PlacedMessage, placeLinkTexts, placeMessages } from './labels.ts'
 import { type Box, type Layout, type Point, pointOnWay, wayBetween } from './layout.ts'
 import type { Control, Link, Picture } from './picture.ts'
 import { LINE_HEIGHT, type PlacedItem, VALUE_SIZE } from './rows.ts'
@@ -25,7 +25,7 @@ export function drawPicture<Node>(
     h('g', { 'aria-hidden': 'true' }, ...picture.links.flatMap((link) => drawLink(h, link, layout))),
     h('g', {}, ...[...layout.boxes.values()].map((box) => drawMachine(h, box, layout.isRing))),
     h('g', { class: 'logs' }, ...layout.beside.map((item) => drawItem(h, item))),
-    h('g', { class: 'messages' }, ...placeMessages(picture.messages, layout).map((at) => drawMessage(h, at))),
+    h('g', { class: 'messages' }, ...placeMessages(picture, layout).map((at) => drawMessage(h, at))),
   )
 }
 
@@ -53,13 +53,13 @@ function attributesOf(control: Control | undefined): Record<string, unknown> {
     'aria-label': control.label,
     'aria-pressed': control.isOn,
     'aria-disabled': control.isDisabled,
-    onClick: press,
+    // The second click of a double click would hit whatever the first one has put under the pointer.
+    onClick: ({ detail }: { readonly detail: number }) => detail > 1 || press(),
     onKeyDown: (event: { readonly key: string; preventDefault(): void }) => {
       if (event.key !== 'Enter' && event.key !== ' ') return
       event.preventDefault()
       press()
     },
-    // Some browsers put every SVG element with a `focus` listener into the order of Tab, so only controls have one.
     ...(control.point && { onPointerEnter: enter, onPointerLeave: leave, onFocus: enter, onBlur: leave }),
   }
 }
@@ -153,9 +153,7 @@ function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[
       ...(link.shape === 'arrow'
         ? [mark('M-7 -4L-1 0L-7 4', `${movedTo(way.to)} rotate(${round(degrees)})`)]
         : []),
-      ...(link.texts ?? []).map((text, i) =>
-        h('text', { x: round(middle.x), y: round(middle.y + 20 + i * LINE_HEIGHT) }, text),
-      ),
+      ...placeLinkTexts(link, layout).map(({ text, x, y }) => h('text', { x: round(x), y: round(y) }, text)),
     ),
   ]
 }
@@ -181,7 +179,7 @@ function drawMessage<Node>(h: MakeElement<Node>, at: PlacedMessage): Node {
       transform: movedTo(at),
       ...attributesOf(control),
     },
-    ...(control || isHeld ? [h('circle', { class: 'reach', r: sign === '' ? 9 : 17 })] : []),
+    ...(control || isHeld ? [h('circle', { class: 'reach', r: sign === '' ? 9 : 19 })] : []),
     h('rect', { ...centred(width, 2 * radius), rx: radius }),
     ...(sign === '' ? [] : [h('text', {}, sign.length > 4 ? `${sign.slice(0, 3)}…` : sign)]),
     ...lines.map((line, i) =>

@@ -43,7 +43,7 @@ export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly Slid
  */
 export function framePicture(frame: SlideshowFrame, played = Infinity): Picture {
   const wave = wavesOf(frame)[Math.floor(played)]
-  const share = played % 1
+  const share = wave === undefined ? 0 : played % 1
   const nodes = wave?.nodes ?? frame.nodes
   const arrows =
     wave?.arrows ??

@@ -1,6 +1,6 @@
 /** Places the messages of a picture on their ways, and their labels where they cover nothing. */
 import { areNeighbours, type Layout, type Point, pointOnWay, wayBetween } from './layout.ts'
-import type { Message } from './picture.ts'
+import type { Link, Message, Picture } from './picture.ts'
 import { LINE_HEIGHT, textWidth, wrapText } from './rows.ts'
 
 export interface PlacedMessage extends Point {
@@ -21,7 +21,10 @@ const LABEL_WIDTH_MAX = 120
 const LABEL_LINES_MAX = 3
 
 /** A message from or to a machine that is not drawn is left out. */
-export function placeMessages(messages: readonly Message[], layout: Layout): readonly PlacedMessage[] {
+export function placeMessages(
+  { messages, links }: Pick<Picture, 'messages' | 'links'>,
+  layout: Layout,
+): readonly PlacedMessage[] {
   const placed: PlacedMessage[] = []
   for (const message of messages) {
     const [from, to] = [layout.boxes.get(message.from), layout.boxes.get(message.to)]
@@ -44,10 +47,28 @@ export function placeMessages(messages: readonly Message[], layout: Layout): rea
   const size = 2 * MESSAGE_RADIUS - 2
   const taken: Rect[] = [
     ...layout.boxes.values(),
+    ...links.flatMap((link) => placeLinkTexts(link, layout)),
     ...placed.map(({ x, y }) => ({ x, y, width: size, height: size })),
   ]
   for (const each of placed) each.label = findRoomForLabel(each, layout, taken)
   return placed
+}
+
+/** Places the texts of a link beneath its middle. */
+export function placeLinkTexts(
+  { from, to, texts = [] }: Link,
+  layout: Layout,
+): (Rect & { readonly text: string })[] {
+  const [a, b] = [layout.boxes.get(from), layout.boxes.get(to)]
+  if (a === undefined || b === undefined) return []
+  const { x, y } = pointOnWay(wayBetween(layout, a, b), 0.5)
+  return texts.map((text, i) => ({
+    text,
+    x,
+    y: y + 20 + i * LINE_HEIGHT,
+    width: textWidth(text),
+    height: LINE_HEIGHT,
+  }))
 }
 
 /** Returns the first free place for a message's label, and adds it to `taken`. */

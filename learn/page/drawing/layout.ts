@@ -81,7 +81,11 @@ function shapesOf({ layout, isDetailed, machines }: Picture, isNarrow: boolean):
         coordinator: shape(190, 12, 3),
         client: shape(150, 12, 3),
       }
-    : { server: shape(108, 72, 6), coordinator: shape(150, 24, 5), client: shape(160, 12, 6) }
+    : {
+        server: shape(108, 72, 6),
+        coordinator: shape(serverCount > 2 ? 150 : 190, 24, 5),
+        client: shape(160, 12, 6),
+      }
 }
 
 export function layOut(picture: Picture, options: LayoutOptions): Layout {
@@ -143,6 +147,9 @@ function layOutRows(picture: Picture, { isNarrow, heights: least }: LayoutOption
       const count = Math.min(perRow, machines.length - row * perRow)
       const { items = [], height: used = 0 } = contents[i] ?? {}
       const shift = kind === 'server' ? PADDING + 1 - height / 2 : -used / 2
+      // Buttons that end a box stay at its bottom, so that a finger never finds one in place of a value.
+      const sink =
+        kind === 'server' && machine.rows.at(-1)?.[0]?.type === 'button' ? height - used - 2 * PADDING : 0
       boxes.set(machine.name, {
         machine,
         x: width / 2 + (column - (count - 1) / 2) * pitch,
@@ -150,7 +157,10 @@ function layOutRows(picture: Picture, { isNarrow, heights: least }: LayoutOption
         width: boxWidth,
         height,
         column,
-        items: items.map((item) => ({ ...item, y: item.y + shift })),
+        items: items.map((each) => ({
+          ...each,
+          y: each.y + shift + (each.item.type === 'button' ? sink : 0),
+        })),
       })
     }
     top += rowCount * height + (rowCount - 1) * (kind === 'server' ? rowGap : PADDING) + rowGap

@@ -34,7 +34,7 @@ export const CHALLENGES: readonly Challenge[] = [
   {
     title: 'Replace a server',
     variant: CHAIN_VARIANTS.correct,
-    task: 'All rules are kept. Make the reader get a value from a server that does not exist yet.',
+    task: 'All rules are kept. Get a fourth server into the chain, and read there.',
     hint: 'Add a server. It waits as a spare until the chain has fewer than three members, so kill one. Read at the new server when it has become the tail.',
     lesson: 'A new server copies all data, and only then answers reads.',
     isSolved: ({ clients }) =>

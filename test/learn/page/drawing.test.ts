@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { framePicture } from '../../../learn/page/drawing/frame-picture.ts'
 import { MESSAGE_RADIUS, placeMessages } from '../../../learn/page/drawing/labels.ts'
 import { type Box, layOut } from '../../../learn/page/drawing/layout.ts'
 import {
@@ -9,6 +10,7 @@ import {
   plainText,
 } from '../../../learn/page/drawing/picture.ts'
 import { textWidth, wrapText } from '../../../learn/page/drawing/rows.ts'
+import { firstElectionScene } from '../../../learn/page/raft-board/scenes.ts'
 
 const several = (kind: MachineKind, count: number): Machine[] =>
   Array.from({ length: count }, (_, i) => ({
@@ -85,7 +87,7 @@ describe('messages', () => {
   test('at one place of one way are drawn as one, unless the reader has chosen one', () => {
     const chosen = message(3, { control: { label: '', isOn: true, press: () => {} } })
     const back = message(4, { from: 'server-2', to: 'client-1' })
-    const placed = placeMessages([message(1), message(2), chosen, back], layout)
+    const placed = placeMessages({ messages: [message(1), message(2), chosen, back], links: [] }, layout)
     expect(placed.map(({ message, covers }) => [message.id, covers])).toEqual([
       [1, 1],
       [3, 0],
@@ -96,7 +98,7 @@ describe('messages', () => {
   test('get labels on free sides, and none if no side is free', () => {
     const control = { label: '', isOn: true, press: () => {} }
     const placed = placeMessages(
-      [1, 2, 3].map((id) => message(id, { label: 'put x', control })),
+      { messages: [1, 2, 3].map((id) => message(id, { label: 'put x', control })), links: [] },
       layout,
     )
     const [right, left, none] = placed.map(({ label }) => label?.x)
@@ -104,4 +106,12 @@ describe('messages', () => {
     expect(left).toBeLessThan(-MESSAGE_RADIUS)
     expect(none).toBeUndefined()
   })
+})
+
+test('the timers of Raft’s followers run down while their leader is dead', () => {
+  const silence = firstElectionScene().find(({ caption }) => caption.includes('heartbeats stop'))
+  if (silence === undefined) throw new Error('the story has changed')
+  const ticksLeft = (played?: number) =>
+    Math.round(15 * (framePicture(silence, played).machines[0]?.timer ?? 0))
+  expect([ticksLeft(0), ticksLeft(0.5), ticksLeft()]).toEqual([15, 8, 1])
 })

@@ -82,3 +82,13 @@ test('in the essay, the keyboard reads at a server and holds a message', async (
   await page.keyboard.press('Space')
   await shows(page, 'You hold a message')
 })
+
+test('a chain whose servers are all dead says so, and serves again when they are back', async () => {
+  const page = await onPhone()
+  await press(page, 'kill n1', 'kill n2', 'kill n3')
+  await shows(page, 'No member works')
+  await press(page, 'Write B', 'restart n1', 'restart n2')
+  await touch(page, 'restart n3', 'read at n2')
+  await shows(page, 'at n2')
+  expect(await page.locator('[data-node=client-2]').textContent()).toMatch(/got [AB] at n2/)
+})

@@ -214,7 +214,7 @@ function Touch() {
         too.
       </p>
       <figure class="touchable" ref={element}>
-        {isStarted ? <TouchFigure isNarrow /> : <p class="loading">The servers start…</p>}
+        {isStarted ? <TouchFigure isInColumn /> : <p class="loading">The servers start…</p>}
       </figure>
     </section>
   )

@@ -103,7 +103,11 @@ export function HistoryBars({ bars, verdict, onChange }: HistoryBarsProps) {
         ))}
         <Order points={verdict?.points ?? []} rows={bars.length} />
       </div>
-      <p class="bars-axis">time →</p>
+      <p class="bars-axis" aria-hidden="true">
+        {[0, 4, 8, 12, 16, 20, 24].map((time) => (
+          <span key={time}>{time}</span>
+        ))}
+      </p>
     </div>
   )
 }

@@ -9,7 +9,7 @@ import type { Heights } from '../../drawing/layout.ts'
 import type { Control, Item, Machine, Message } from '../../drawing/picture.ts'
 import { CLIENT_TITLES, READING_CLIENT_NAME, WRITING_CLIENT_NAME } from '../../essay/runs.ts'
 import { CHALLENGES, type Challenge } from '../../touch/challenges.ts'
-import { isCutOff, isHolding, repairInWords } from '../../touch/pace.ts'
+import { isCutOff, isHolding, situationInWords } from '../../touch/situation.ts'
 import { CHAIN_VARIANTS, QUORUM_VARIANTS, startOf, type Variant } from '../../touch/start.ts'
 import { isPhone } from '../figure/figure.tsx'
 import { RunFigure } from '../figure/run-figure.tsx'
@@ -23,7 +23,8 @@ const QUORUM: Layers = { names: true, versions: true }
 /** A client has room for three operations from the start, so that the figure does not grow under the finger. */
 const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, beside: 0 }
 
-export function TouchFigure({ isNarrow = isPhone(), isDetailed = false }) {
+/** @param props.isInColumn - whether it stands in the essay's column, in which a wide row holds four servers. */
+export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   const { runner, state } = usePageStore()
   const [challenge, setChallenge] = useState<Challenge | null>(null)
   const { board } = runner
@@ -59,11 +60,12 @@ export function TouchFigure({ isNarrow = isPhone(), isDetailed = false }) {
       {open !== null && (
         <Task key={open.title} challenge={open} isSolved={!runner.loading && open.isSolved(view, verdict)} />
       )}
+      <Requests board={board} onRestart={() => start(variant, open)} />
       <div class="scene">
         <RunFigure
           label={isQuorum ? 'A quorum that you can touch' : 'A chain that you can touch'}
           layers={layers}
-          isNarrow={isNarrow}
+          isNarrow={isPhone() || (isInColumn && view.servers.length !== 4)}
           heights={HEIGHTS}
           chain={state.chain}
           showsCoordinatorMessages={isDetailed}
@@ -72,7 +74,6 @@ export function TouchFigure({ isNarrow = isPhone(), isDetailed = false }) {
           touchMessage={(message) => holding(message, runner)}
         />
       </div>
-      <Requests board={board} onRestart={() => start(variant, open)} />
       <VerdictLine verdict={verdict} clients={view.clients} titles={isDetailed ? {} : CLIENT_TITLES} />
       <Situation board={board} isDetailed={isDetailed} />
       <div class="pills challenges">
@@ -162,12 +163,11 @@ function Situation({
 }) {
   const { runner, state } = usePageStore()
   const { view, options } = board
-  const isQuorum = isLeaderless(options.replication)
   const toAllHeld = (what: 'deliver' | 'drop') => {
     for (const { id, held } of view.messages)
       if (held === 'visitor') void runner.touch({ type: 'message', id, do: what })
   }
-  const usual = `Press a server to read there. Press a travelling message to ${isDetailed ? 'look into' : 'hold'} it.`
+  const usual = `Press a server to read there, or a message to ${isDetailed ? 'look into' : 'hold'} it.`
   return (
     <p class="situation" aria-live="polite">
       {(state.route.type === 'essay' ? runner.error : null) ??
@@ -181,10 +181,12 @@ function Situation({
             <button type="button" class="link" onClick={() => toAllHeld('drop')}>
               lose it
             </button>
-            .
+            . Its sender will notice a loss, and send it again.
           </>
         ) : (
-          ((isQuorum ? null : repairInWords(view, options.replicationFactor)) ?? usual)
+          <>
+            {situationInWords(view, options)} <b>{usual}</b>
+          </>
         ))}
     </p>
   )
