@@ -154,6 +154,7 @@ export function onPreVoteRequest(
   request: PreVoteRequest,
   out: RaftOutbox,
 ): void {
+  raft.commitWait?.leaderless.add(from)
   const granted =
     request.term >= raft.term && !hasLiveLeader(raft) && isCandidateLogUpToDate(request, raft.log)
   out.send(

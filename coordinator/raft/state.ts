@@ -58,6 +58,8 @@ export interface RaftNodeState {
   electionTimeout: number
   /** Set from the news that the leader's process has ended, until the election of its successor begins. */
   vacancy: Vacancy | null
+  /** Set while entries on our disk wait for the leader to commit them (see slow-disk.ts). */
+  commitWait: CommitWait | null
   incoming: IncomingSnapshot | null
   readonly reads: ForwardedReads
 }
@@ -68,6 +70,17 @@ interface Vacancy {
   readonly term: Term
   /** Ticks since the news. */
   ticks: number
+}
+
+interface CommitWait {
+  /** The term and the commit index when the wait began. It ends when either changes. */
+  readonly term: Term
+  readonly commit: LogIndex
+  ticks: number
+  /** The members that have asked for a pre-vote since then, and so do not hear the leader. */
+  readonly leaderless: Set<RaftMemberId>
+  /** Ticks since we began to ignore the leader, or 0 while we follow it. */
+  ignoredTicks: number
 }
 
 export type RoleState =
@@ -213,6 +226,7 @@ export function createRaftNodeState(options: RaftOptions): RaftNodeState {
     electionElapsed: 0,
     electionTimeout: randomElectionTimeout(rng, limits),
     vacancy: null,
+    commitWait: null,
     incoming: null,
     reads: {
       incarnation: Math.floor(rng.next() * 2 ** 48),

@@ -32,7 +32,7 @@ import {
   serveQuorumConfirmedReads,
 } from './read-index.ts'
 import { advanceCommit, onAppendReply, onHeartbeatTick, onPropose } from './replication.ts'
-import { onDiskWaitTick } from './slow-disk.ts'
+import { isIgnoringLeader, onCommitWaitTick, onDiskWaitTick } from './slow-disk.ts'
 import {
   onLogCompacted,
   onSnapshotChunk,
@@ -89,6 +89,7 @@ function dispatch(raft: RaftNodeState, event: RaftEvent, out: RaftOutbox): void 
 function onTick(raft: RaftNodeState, out: RaftOutbox): void {
   onForwardedReadsTick(raft, out)
   onDiskWaitTick(raft, out)
+  onCommitWaitTick(raft)
   if (raft.role.type !== 'leader') return onElectionTick(raft, out)
   const leader = raft.role
   stepDownIfQuorumLost(raft, leader, out)
@@ -139,9 +140,11 @@ function onCurrentMessage(
     case 'vote-reply':
       return onVoteReply(raft, from, message, out)
     case 'append-entries':
+      if (isIgnoringLeader(raft)) return
       followLeader(raft, from, out)
       return onAppendEntries(raft, from, message, out)
     case 'snapshot-chunk':
+      if (isIgnoringLeader(raft)) return
       followLeader(raft, from, out)
       return onSnapshotChunk(raft, from, message, out)
     case 'append-reply':

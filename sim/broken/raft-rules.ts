@@ -82,6 +82,10 @@ export const BREAKABLE_RAFT_RULES = {
     rule: 'a leader whose disk hangs steps down if the others can go on',
     mutant: { change: 'remove', noticed: { story: 'a hung leader makes way' } },
   },
+  'follows-stalled-leader': {
+    rule: 'a follower gives up on a leader that commits nothing, if it is a majority with members that are cut off',
+    mutant: { change: 'remove', noticed: { story: 'a follower leaves a stalled leader' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
 function forgettingItsVote(raft: RaftNodeState, message: RaftMessage): RaftMessage {

@@ -5,23 +5,26 @@
 import assert from 'node:assert/strict'
 import { NO_DISK_WRITE } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
+import { isIgnoringLeader } from '../../../coordinator/raft/slow-disk.ts'
 import { type Effects, elect, Member } from './member.ts'
 
 const TIMEOUT_TICKS = DEFAULT_RAFT_LIMITS.electionTicksMax
 
 /**
  * Elects a leader of three, and has it propose entry 2. Only `running` members exist. The disk of `stalled`
- * finishes no write from then on. Returns the leader, and a function that lets time pass.
+ * finishes no write from then on. Returns the members, functions that let time pass and propose another
+ * entry, and the set of links that are cut, such as "ac".
  */
 function begin(running: readonly string[], stalled: string) {
   const members = running.map((self) => new Member({ self }))
   const [leader] = members
   assert.ok(leader !== undefined)
+  const cuts = new Set<string>()
   const deliver = (from: Member, effects: Effects) => {
     for (const { to, message, after } of effects.of('send')) {
       const receiver = members.find(({ id }) => id === to)
       const isHeld = from.id === stalled && after !== NO_DISK_WRITE && !from.raft.writes.isDurable(after)
-      if (receiver === undefined || isHeld) continue
+      if (receiver === undefined || isHeld || cuts.has([from.id, to].sort().join(''))) continue
       deliver(receiver, receiver.receive(from.id, message))
     }
     if (from.id !== stalled && from.raft.writes.lastPending !== null) deliver(from, from.durable())
@@ -32,7 +35,7 @@ function begin(running: readonly string[], stalled: string) {
   const pass = (ticks: number) => {
     for (let tick = 0; tick < ticks; tick++) for (const member of members) deliver(member, member.tick())
   }
-  return { leader, members, pass }
+  return { leader, members, pass, cuts, propose: () => deliver(leader, leader.propose('y')) }
 }
 
 export const SLOW_DISK_STORIES = {
@@ -63,5 +66,40 @@ export const SLOW_DISK_STORIES = {
     const { leader, pass } = begin(['a', 'b'], 'a')
     pass(8 * TIMEOUT_TICKS)
     assert.equal(leader.raft.role.type, 'leader')
+  },
+
+  async 'a follower leaves a stalled leader for a member that is cut off from it'() {
+    const { members, pass, cuts, propose } = begin(['a', 'b', 'c'], 'a')
+    cuts.add('ac')
+    propose()
+    pass(TIMEOUT_TICKS)
+    assert.equal(members[1]?.raft.leader, 'a')
+    pass(3 * TIMEOUT_TICKS)
+    assert.equal(members[1]?.raft.role.type, 'leader')
+    assert.equal(members[1]?.raft.commit, 4)
+  },
+
+  async 'a follower stays with a leader that commits, although a member is cut off from it'() {
+    const { leader, pass, cuts, propose } = begin(['a', 'b', 'c'], 'nobody')
+    cuts.add('ac')
+    for (let tick = 0; tick < 8 * TIMEOUT_TICKS; tick++) {
+      propose()
+      pass(1)
+    }
+    assert.equal(leader.raft.role.type, 'leader')
+    assert.equal(leader.raft.term, 1)
+  },
+
+  async 'a follower returns to a stalled leader if nobody else can be elected'() {
+    const { members, pass, cuts, propose } = begin(['a', 'b', 'c'], 'a')
+    const [, follower] = members
+    assert.ok(follower !== undefined)
+    cuts.add('ac')
+    propose()
+    pass(TIMEOUT_TICKS + 3)
+    assert.ok(isIgnoringLeader(follower.raft))
+    cuts.add('bc')
+    pass(3 * TIMEOUT_TICKS)
+    assert.ok(!isIgnoringLeader(follower.raft))
   },
 }
