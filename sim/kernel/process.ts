@@ -8,8 +8,11 @@ import type { HashedEventTrace } from './trace.ts'
 const WALL_START_MS = 1_700_000_000_000
 /** Default time window in which events are handled by the same event-loop iteration. */
 const ITERATION_US = 20
-/** Limit on consecutive iterations at the same virtual time. Exceeding it indicates an endless loop. */
-const ITERATIONS_MAX = 1000
+/**
+ * Limit on consecutive iterations at the same virtual time. Exceeding it indicates an endless loop. A queue
+ * that is worked off one item in each iteration can take more than a thousand (seed 520100969).
+ */
+const ITERATIONS_MAX = 20_000
 
 /** What can stop a process: a signal, or a suspension of its machine. */
 type StopReason = 'pause' | 'suspend'

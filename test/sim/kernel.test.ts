@@ -157,7 +157,7 @@ describe('iterations', () => {
     const again = () => it.atIterationEnd(again)
     it.start(again)
     await scheduler.runUntil(1_000)
-    expect(bugs.map(String)).toEqual(['Error: it: 1000 iterations, and no end to them'])
+    expect(bugs.map(String)).toEqual(['Error: it: 20000 iterations, and no end to them'])
   })
 })
 
