@@ -49,7 +49,10 @@ export default defineConfig(({ mode }) => ({
     modulePreload: false,
     cssCodeSplit: false,
     reportCompressedSize: false,
-    rolldownOptions: { output: { format: 'iife', codeSplitting: false } },
+    rolldownOptions: {
+      output: { format: 'iife', codeSplitting: false },
+      optimization: { inlineConst: { mode: 'all', pass: 3 } },
+    },
   },
   logLevel: 'warn',
 }))

@@ -68,6 +68,8 @@ function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): No
   const { name, kind, label, tone, isOut, isLookedAt, timer, control } = box.machine
   const rx = isRound ? box.width / 2 : kind === 'server' ? 10 : Math.min(22, box.height / 2)
   const ring = { r: box.width / 2 + 4, pathLength: 1, transform: 'rotate(-90)' }
+  const drawItems = (areButtons: boolean) =>
+    box.items.filter(({ item }) => (item.type === 'button') === areButtons).map((item) => drawItem(h, item))
   return h(
     'g',
     {
@@ -87,7 +89,9 @@ function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): No
     ...(timer === undefined
       ? []
       : [h('circle', { class: 'timer', ...ring, 'stroke-dasharray': `${timer.toFixed(3)} 1` })]),
-    ...box.items.map((item) => drawItem(h, item)),
+    ...drawItems(false),
+    // The buttons have their own group, so that each keeps the keyboard's focus when a row comes or goes.
+    h('g', { key: 'buttons' }, ...drawItems(true)),
   )
 }
 

@@ -35,7 +35,7 @@ const CLICK_ALL = `(async () => {
     await frame()
   }
   const openers = '[aria-label$=": faults"], [aria-label="faults of everybody"]'
-  for (const { ariaLabel } of [...document.querySelectorAll(openers)]) {
+  for (const ariaLabel of [...document.querySelectorAll(openers)].map((opener) => opener.ariaLabel)) {
     const toggle = () => {
       document.querySelector('[aria-label="' + ariaLabel + '"]').dispatchEvent(new MouseEvent('click', { bubbles: true }))
       return frame()

@@ -77,10 +77,19 @@ test('in the essay, the keyboard reads at a server and holds a message', async (
   await pressWhenThere(page, '.touch:has(.letter) .pause-touch')
   await page.getByRole('button', { name: 'Write B', exact: true }).press('Enter')
   await page.getByRole('button', { name: 'Go on' }).focus()
-  await page.keyboard.press('Shift+Tab')
-  await page.keyboard.press('Shift+Tab')
+  const focusedMessage = page.locator('[aria-label^="hold "]:focus')
+  for (let tabs = 0; tabs < 20 && (await focusedMessage.count()) === 0; tabs++)
+    await page.keyboard.press('Tab')
   await page.keyboard.press('Space')
   await shows(page, 'You hold a message')
+})
+
+test('the keyboard stays on a button while its server gains and loses rows', async () => {
+  const page = await onPhone()
+  await page.getByRole('button', { name: 'kill n2' }).press('Enter')
+  await page.locator('[aria-label="restart n2"]:focus').waitFor()
+  await page.keyboard.press('Enter')
+  await page.locator('[aria-label="kill n2"]:focus').waitFor()
 })
 
 test('a chain whose servers are all dead says so, and serves again when they are back', async () => {
