@@ -30,8 +30,8 @@ export function onDiskWaitTick(raft: RaftNodeState, out: RaftOutbox): void {
 }
 
 /**
- * Tells the leader that we still hear it, because our real replies wait for the disk. This reply names no entry
- * and no heartbeat round. So it promises nothing, and need not wait.
+ * Tells the leader that we still hear it, because our real replies wait for the disk. This reply names no
+ * entry and no heartbeat round. So it promises nothing, and need not wait.
  */
 // Mutant: stalled-follower-is-silent
 function sendSignOfLife(raft: RaftNodeState, out: RaftOutbox): void {

@@ -80,7 +80,7 @@ function siteStyles(): string {
   return drawing + read('serve/site.css')
 }
 
-/** Writes the guide as HTML, its styles and the races' stills next to the page, for `catenary lab --export`. */
+/** Writes the guide's HTML and styles, and the races' stills, beside the page, for `catenary lab --export`. */
 export const siteExportPlugin = (): Plugin => ({
   name: 'site-texts',
   apply: (_, { mode }) => mode === 'page',

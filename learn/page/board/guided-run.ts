@@ -1,5 +1,5 @@
 /**
- * A guided run (`RecordedTutorialRun`) is a simulated scenario of the tutorial. It pauses at chosen moments (stops),
+ * A guided run (`RecordedTutorialRun`) is a simulated scenario. It pauses at chosen moments (stops),
  * and shows a sentence at each. The whole run is recorded before it is displayed, so playing, stepping and
  * seeking cannot change it.
  */

@@ -26,7 +26,7 @@ import {
 const RESTS_AT = 0.78
 const LOST_AT = 0.62
 
-/** Returns the steps in which a frame is played. Unless the frame has its own, each round of messages is one. */
+/** Returns the steps in which a frame is played. By default, each round of messages is one. */
 export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly SlideshowWave[] {
   if (waves !== undefined) return waves
   const rounds = assignCausalRoundsToMessages(arrows)

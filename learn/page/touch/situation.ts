@@ -35,7 +35,9 @@ export function repairInWords(view: SimulatedClusterView, wantedMembers: number)
   )
   if (hasRestarted)
     return 'A server that has restarted is not trusted at once. The coordinator checks its data, and forms the chain anew.'
-  return isSettled && config.members.every(({ serving }) => serving) ? null : 'The servers learn of the new chain.'
+  return isSettled && config.members.every(({ serving }) => serving)
+    ? null
+    : 'The servers learn of the new chain.'
 }
 
 export function situationInWords(view: SimulatedClusterView, options: InteractiveSimulationOptions): string {

@@ -5,7 +5,7 @@ import type { InteractiveSimulationOptions } from '../board/options.ts'
 import { WRITING_CLIENT_NAME } from '../essay/runs.ts'
 
 export interface Variant {
-  /** The rule that is left out, or `No rule` for the correct protocol. */
+  /** Its name in the menu, which says what the servers do wrong, if anything. */
   readonly title: string
   readonly options: Pick<InteractiveSimulationOptions, 'replication' | 'mutant'>
 }

@@ -17,7 +17,7 @@ async function touch(page: Page, ...names: readonly string[]): Promise<void> {
   }
 }
 
-/** Presses a button as soon as it is drawn. It looks from inside the page, so that a slow machine misses none. */
+/** Presses a button as soon as it is drawn. It looks from inside the page, and so misses none. */
 const pressWhenThere = (page: Page, selector: string) =>
   page.evaluate(`void new MutationObserver((_, observer) => {
     const found = document.querySelector(${JSON.stringify(selector)})

@@ -60,8 +60,8 @@ function isNews({ marks }: SimulationTimeline): boolean {
 export type AnimationPainter = (nowMs: number) => void
 
 /**
- * Advances a simulated cluster (a `InteractiveSimulation`) through time, either automatically in each animation
- * frame or on the visitor's commands. Commands are executed one at a time.
+ * Advances a simulated cluster (an `InteractiveSimulation`) through time, either automatically in each
+ * animation frame or on the visitor's commands. Commands are executed one at a time.
  */
 export class SimulationPlayer {
   board: InteractiveSimulation | null = null

@@ -20,10 +20,10 @@ import type { SimulationPlayer } from '../run/simulation-player.ts'
 
 const CHAIN: Layers = { names: true, dirty: true, leases: true, coordinators: 'one' }
 const QUORUM: Layers = { names: true, versions: true }
-/** A client has room for three operations from the start, so that the figure does not grow under the finger. */
+/** A client begins with room for three operations, so that the figure does not grow under the finger. */
 const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, beside: 0 }
 
-/** @param props.isInColumn - whether it stands in the essay's column, in which a wide row holds four servers. */
+/** @param props.isInColumn - whether it stands in the essay's column, whose wide row holds four servers. */
 export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   const { runner, state } = usePageStore()
   const [challenge, setChallenge] = useState<Challenge | null>(null)
