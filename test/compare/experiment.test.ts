@@ -8,6 +8,7 @@ import { buildExperiment } from '../../compare/description/experiment.ts'
 import { ExperimentError } from '../../compare/description/experiment-error.ts'
 import { findLinkConditions } from '../../compare/description/network.ts'
 import { parseSweepParameterValues } from '../../compare/description/parameters.ts'
+import { replicaIndexesServingClient } from '../../compare/description/route.ts'
 
 const experiment = (data: unknown) => buildExperiment(parseExperimentDescription(data))
 function onlyPoint(data: unknown) {
@@ -110,4 +111,19 @@ describe('an experiment', () => {
   test.each(listBuiltInExperiments())('%s is valid', (name) => {
     expect(buildExperiment(readExperiment(name)).points.length).toBeGreaterThan(0)
   })
+})
+
+test.each([
+  ['raft-followers', { reads: 50 }, [0, 1, 2]],
+  ['raft-followers', { reads: 95, bandwidth: '10Mbit' }, [0, 1, 2]],
+  ['raft-followers', { reads: 50, bandwidth: '10Mbit' }, [1, 2]],
+  ['raft-followers-only', { reads: 95 }, [1, 2]],
+  ['raft-followers-only', { reads: 95, chains: 3 }, [0, 1, 2]],
+  ['primary-backup-spared', { reads: 95 }, [1, 2]],
+  ['craq', { reads: 50, bandwidth: '10Mbit' }, [0, 1, 2]],
+])('the clients of %s with %j read at the replicas %j', (protocol, fields, positions) => {
+  const data = { protocols: [protocol], route: 'spread', ...fields }
+  const [contender] = experiment(data).contenders
+  if (contender === undefined) throw new Error('expected a contender')
+  expect(replicaIndexesServingClient(contender, onlyPoint(data), 0).positions).toEqual(positions)
 })
