@@ -228,7 +228,7 @@ export type ScramVerdict =
 /** The error names of RFC 5802 §7 that a server sends. */
 export type ScramRefusalCode = 'invalid-proof' | 'channel-bindings-dont-match' | 'other-error'
 
-const IN_THE_MIDDLE = 'has made a proof for another connection: somebody is in the middle'
+const INTERCEPTED = 'sent a login that was made for another connection: something intercepts the connection'
 
 /**
  * The server side of SCRAM. `onFirst` returns a challenge, and `onFinal` checks the proof. An unknown user
@@ -294,7 +294,7 @@ export class ScramServer {
     if (found === null || proof?.length !== found.storedKey.length) throw malformed('it is no proof')
     if (nonce !== this.#wholeNonce) throw malformed('it answers another challenge')
     if (bound !== this.#binding || (isEncrypted && nonce.startsWith(PLAIN_NONCE)))
-      return { type: 'refused', code: 'channel-bindings-dont-match', reason: IN_THE_MIDDLE }
+      return { type: 'refused', code: 'channel-bindings-dont-match', reason: INTERCEPTED }
     const message = utf8(`${this.#firstBare},${this.#challenge},${final}`)
     const clientKey = xor(proof, primitives.hmac(found.storedKey, message))
     const isRight = primitives.areEqual(primitives.sha256(clientKey), found.storedKey)
@@ -303,7 +303,7 @@ export class ScramServer {
       return {
         type: 'refused',
         code: 'invalid-proof',
-        reason: 'has not proved who he is: no such user, or not his password',
+        reason: 'failed to log in: wrong user name or password',
       }
     return { type: 'proved', principal, text: `v=${toBase64(primitives.hmac(found.serverKey, message))}` }
   }
@@ -330,13 +330,17 @@ export const loginRefusalMessage = (code: ScramRefusalCode): string => `e=${code
 
 function throwRefusal(text: string): void {
   const code = /^e=([a-z-]+)$/.exec(text)?.[1]
-  if (code === 'invalid-proof') throw new ScramError('invalid-proof', 'no such user, or not his password')
+  if (code === 'invalid-proof') throw new ScramError('invalid-proof', 'wrong user name or password')
   if (code === 'channel-bindings-dont-match')
     throw new ScramError(
       'invalid-proof',
-      'somebody is in the middle. If that is a proxy for TLS, give its CA',
+      'something intercepts the connection. If that is a TLS proxy, give its CA',
     )
-  if (code !== undefined) throw new ScramError('other-error', 'it does not look at proofs at the moment')
+  if (code !== undefined)
+    throw new ScramError(
+      'other-error',
+      'the server takes no logins at the moment, because it is starting or has had too many wrong ones',
+    )
 }
 
 const malformed = (message: string) => new ScramError('malformed', message)

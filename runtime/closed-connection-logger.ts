@@ -7,7 +7,7 @@ const LINES_PER_SECOND = 100
  * the disk. The next logged line says how many were dropped.
  *
  * @example
- * const onProtocolError = createClosedConnectionLogger(logger, 'connection closed: not our protocol')
+ * const onProtocolError = createClosedConnectionLogger(logger, 'connection closed: wrong protocol')
  */
 export function createClosedConnectionLogger(
   logger: Logger,
@@ -15,19 +15,19 @@ export function createClosedConnectionLogger(
   linesPerSecond = LINES_PER_SECOND,
 ): (remote: string, reason: string) => void {
   let second = 0
-  let said = 0
-  let unsaid = 0
+  let lines = 0
+  let suppressedLines = 0
   return (remote, reason) => {
     const now = Math.floor(performance.now() / 1000)
     if (now !== second) {
       second = now
-      said = 0
+      lines = 0
     }
-    if (++said > linesPerSecond) {
-      unsaid++
+    if (++lines > linesPerSecond) {
+      suppressedLines++
       return
     }
-    logger.warn({ remote, reason, ...(unsaid > 0 && { unsaid }) }, text)
-    unsaid = 0
+    logger.warn({ remote, reason, ...(suppressedLines > 0 && { suppressedLines }) }, text)
+    suppressedLines = 0
   }
 }

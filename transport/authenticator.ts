@@ -150,7 +150,7 @@ export class InboundConnectionLogin {
     this.#waitsFor = 'nothing'
     if (this.#gate.isBusyWith(this.#network) && this.#scram.user !== CLUSTER_MEMBER_PRINCIPAL.name) {
       connection.sendProof(loginRefusalMessage('other-error'))
-      throw new FrameError('no proof is looked at while so many of its address are wrong')
+      throw new FrameError('too many wrong logins have come from its address')
     }
     const verdict = this.#scram.onFinal(text)
     if (verdict.type === 'refused') {

@@ -400,5 +400,5 @@ class TcpLink {
 
 const authMismatch = ({ auth, from }: Hello): string =>
   auth === 'scram'
-    ? `"${from}" asks who we are: give a user and a password (catenary://user:password@host), or the secret of the cluster`
-    : `"${from}" asks nobody who he is, so it cannot prove who it is: start it with the secret of the cluster, or connect without credentials`
+    ? `"${from}" requires a login: give a user and a password (catenary://user:password@host), or the secret of the cluster`
+    : `"${from}" requires no login, so it cannot prove its identity: start it with the secret of the cluster, or connect without credentials`

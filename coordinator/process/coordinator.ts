@@ -225,7 +225,7 @@ class MemberHost implements Coordinator {
         onDown: (peer, _reason, isRefused) => member.onLinkLost(asRaftMemberId(peer), isRefused),
         onProtocolError: createClosedConnectionLogger(
           logger,
-          'peer connection closed: not our protocol, or nobody of ours',
+          'peer connection closed: wrong protocol or failed login',
         ),
       },
     })

@@ -9,7 +9,7 @@ export interface StatusFetchResult {
   readonly isLate?: boolean
 }
 
-const WHO = 'it asks who we are: give --secret-file, or --user and --password-file'
+const WHO = 'it requires a login: give --secret-file, or --user and --password-file'
 /** Maximum size of a response. No process of a cluster sends this much. */
 const BYTES_MAX = 4 * 1024 * 1024
 

@@ -160,7 +160,7 @@ export class LoginChecker {
     const { name, remote, listener } = claim
     logger.warn(
       { user: name.slice(0, NAME_SHOWN), remote, listener },
-      'login refused: no such user, or not his password',
+      'login refused: wrong user name or password',
     )
     await sleep(Math.max(0, refusalMs - (performance.now() - begunMs)), undefined, { ref: false })
     return 'refused'

@@ -101,7 +101,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
       },
       onProtocolError: createClosedConnectionLogger(
         logger,
-        'connection closed: not our protocol, or nobody of ours',
+        'connection closed: wrong protocol or failed login',
       ),
     },
   })

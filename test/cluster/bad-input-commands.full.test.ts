@@ -224,7 +224,7 @@ describe('numbers', () => {
       cluster
         .process(head)
         .output.split('\n')
-        .filter((line) => line.includes('not our protocol'))
+        .filter((line) => line.includes('wrong protocol'))
     const before = linesOf().length
     const rawClient = await rawClientAtHead()
     await until('it is greeted', () => rawClient.isGreeted)

@@ -150,7 +150,7 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
   )
 
   await expect(connect(urlOf('app', ['a']))).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
-  await b?.says('somebody is in the middle')
+  await b?.says('something intercepts the connection')
   await using client = await connect(urlOf('app'), { timeoutMs: 60_000 })
   await client.put(KEY, VALUE)
   expect(await run(`get ${KEY}`)).toContain(VALUE)

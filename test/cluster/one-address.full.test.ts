@@ -35,7 +35,7 @@ afterAll(() => testing?.close({ failed }))
 
 test('login checks the password, and saves a private profile', async () => {
   const wrong = await run(`login ${urlOf('root:falsch')}`)
-  expect(wrong).toMatchObject({ status: 1, stderr: expect.stringContaining('not his password') })
+  expect(wrong).toMatchObject({ status: 1, stderr: expect.stringContaining('wrong user name or password') })
   expect(wrong.stderr).not.toContain('falsch')
   expect(existsSync(profileFile())).toBe(false)
 

@@ -80,6 +80,6 @@ test(
       await load.verify()
       expect(load.errors).toEqual([])
       for (const { name, output } of cluster.processes)
-        expect(output, name).not.toMatch(/not our protocol|"event":"unreadable"/)
+        expect(output, name).not.toMatch(/wrong protocol|"event":"unreadable"/)
     }),
 )

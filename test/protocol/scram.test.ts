@@ -107,7 +107,7 @@ describe('SCRAM-SHA-256', () => {
     expect(prove({ seen: { client: hellos, server: other } }).verdict()).toEqual({
       type: 'refused',
       code: 'channel-bindings-dont-match',
-      reason: expect.stringContaining('somebody is in the middle'),
+      reason: expect.stringContaining('something intercepts the connection'),
     })
     // `c` is SCRAM's channel binding attribute. A man in the middle cannot replace it with the value that the
     // server expects, because the client's proof also signs `c`.
@@ -132,7 +132,7 @@ describe('SCRAM-SHA-256', () => {
     expect(impostor.verdict().type).toBe('refused')
     const { client } = prove()
     expect(() => client.onVerdict(RFC.verdict)).toThrow(/has not proved/)
-    expect(() => client.onVerdict('e=invalid-proof')).toThrow(/no such user/)
+    expect(() => client.onVerdict('e=invalid-proof')).toThrow(/wrong user name or password/)
     expect(() => client.onVerdict('v=')).toThrow(ScramError)
   })
 

@@ -165,10 +165,10 @@ test('a user who writes as much as he can leaves room for the writes of others',
 
 describe('connect() hears at once', () => {
   const cases: Record<string, { options: Partial<ConnectOptions>; message: RegExp }> = {
-    'that he has to be a user': { options: {}, message: /asks who we are: give a user and a password/ },
-    'that it is not his password': {
+    'that he has to be a user': { options: {}, message: /requires a login: give a user and a password/ },
+    'that the password is wrong': {
       options: { user: 'ann', password: 'guessed' },
-      message: /^connect: as user "ann": no such user, or not his password$/,
+      message: /^connect: as user "ann": wrong user name or password$/,
     },
   }
   for (const [what, { options, message }] of Object.entries(cases))

@@ -199,11 +199,9 @@ describe('who does not is refused', () => {
       const eve = dial('client-1', credentials)
       await eve.ear.until('he hears of it', () => eve.ear.refusals.length === 1)
       expect(performance.now() - begunMs).toBeGreaterThan(REFUSAL_MS)
-      const reason = `as user "${credentials.user}": no such user, or not his password`
+      const reason = `as user "${credentials.user}": wrong user name or password`
       expect(eve.ear.refusals).toEqual([{ peer: 'n1', reason }])
-      expect(reasons()).toEqual([
-        `user "${credentials.user}" has not proved who he is: no such user, or not his password`,
-      ])
+      expect(reasons()).toEqual([`user "${credentials.user}" failed to log in: wrong user name or password`])
       expect(JSON.stringify(ear.errors)).not.toContain(credentials.password)
       expect([ear.ups, ear.payloads]).toEqual([[], []])
     })
@@ -212,7 +210,7 @@ describe('who does not is refused', () => {
   test('no credentials: at once, and both sides say why', async () => {
     const nobody = dial('client-1', undefined)
     await nobody.ear.until('he hears of it', () => nobody.ear.refusals.length === 1)
-    expect(nobody.ear.refusals[0]?.reason).toMatch(/"n1" asks who we are: give a user and a password/)
+    expect(nobody.ear.refusals[0]?.reason).toMatch(/"n1" requires a login: give a user and a password/)
     await ear.until('the line', () => ear.errors.length === 1)
     expect(reasons()[0]).toMatch(/offers no proof of who it is/)
   })
@@ -221,7 +219,7 @@ describe('who does not is refused', () => {
     const open = await listen('n1', new Ear(), {})
     const ann = dial('client-1', ANNS, open)
     await ann.ear.until('she hears of it', () => ann.ear.refusals.length === 1)
-    expect(ann.ear.refusals[0]?.reason).toMatch(/"n1" asks nobody who he is, so it cannot prove who it is/)
+    expect(ann.ear.refusals[0]?.reason).toMatch(/"n1" requires no login, so it cannot prove its identity/)
   })
 
   test.each([4096, 99_999, 2_000_001, 1_000_000_000])(
@@ -261,7 +259,7 @@ describe('who does not is refused', () => {
     const eve = dial('client-1', { user: 'eve', password: 'x' })
     await eve.ear.until('the link breaks', () => eve.ear.downs.length === 1)
     expect(eve.ear.refusals).toEqual([])
-    expect(eve.ear.downs[0]?.reason).toMatch(/does not look at proofs at the moment/)
+    expect(eve.ear.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
   test('who was looked up before the users had been read is told to come again, also when they have been meanwhile', async () => {
@@ -275,15 +273,15 @@ describe('who does not is refused', () => {
     const ann = dial('client-1', ANNS)
     await ann.ear.until('the link breaks', () => ann.ear.downs.length === 1)
     expect(ann.ear.refusals).toEqual([])
-    expect(ann.ear.downs[0]?.reason).toMatch(/does not look at proofs at the moment/)
+    expect(ann.ear.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
   test('of one address few wrong proofs wait at a time; servers come in all the same', async () => {
     const proof = proofOf()
     const slow = await listen('n1', ear, { ...proof, gate: { ...proof.gate, refusalMs: 60_000 } })
     for (let n = 0; n < 17; n++) dial(`eve-${n}`, { user: 'ann', password: `${n}` }, slow)
-    await ear.until('one too many', () => reasons().some((reason) => /no proof is looked at/.test(reason)))
-    expect(reasons().filter((reason) => /has not proved/.test(reason))).toHaveLength(16)
+    await ear.until('one too many', () => reasons().some((reason) => /too many wrong logins/.test(reason)))
+    expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(16)
     dial('n7', MEMBERS, slow)
     await ear.until('a server is heard', () => heard('n7'))
   })

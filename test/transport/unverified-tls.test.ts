@@ -76,8 +76,8 @@ test('without a password, or with a CA, the certificate is verified, whatever th
 
 test('somebody in the middle cannot pass a proof on, made with TLS or without, and gets no payload', async () => {
   const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer())
-  expect(await dial(address, { credentials, tls: {} })).toContain('somebody is in the middle')
-  expect(await dial(address, { credentials })).toContain('somebody is in the middle')
+  expect(await dial(address, { credentials, tls: {} })).toContain('something intercepts the connection')
+  expect(await dial(address, { credentials })).toContain('something intercepts the connection')
   expect(seen.text).toContain(',p=')
   expect(seen.text).not.toContain('a payload')
   // The relay itself works: a client that trusts its CA lets it in.
