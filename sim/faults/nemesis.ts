@@ -19,7 +19,7 @@ import {
 } from './plan.ts'
 import {
   findChainHeadsOfSlotMove,
-  findRaftLeader,
+  haveOthersCaughtUp,
   isDiskLossTolerable,
   mayRestoreStaleBackup,
   resolveFaultTarget,
@@ -720,14 +720,11 @@ export class NemesisFaultInjector {
 
   /**
    * Wipes corrupt disks after the faults have ended. A data server's disk is wiped immediately. A
-   * coordinator's disk is wiped when all other coordinators are up and have a leader (see `isDiskLossTolerable`).
+   * coordinator's disk is wiped when all others have caught up (see `isDiskLossTolerable`).
    */
   #emptyRottenDisks(): void {
-    for (const name of [...this.#rotten]) {
-      const others = this.#cluster.view.coordinators.filter((one) => one.name !== name)
-      const safe = others.every(({ raft }) => raft !== null) && findRaftLeader(this.#cluster.view) !== null
-      if (this.#isServer(name) || safe) this.#empty(name)
-    }
+    for (const name of [...this.#rotten])
+      if (this.#isServer(name) || haveOthersCaughtUp(this.#cluster.view, name)) this.#empty(name)
     if (this.#rotten.size > 0)
       this.#cluster.scheduler.after(OPERATOR_MS * 1000, () => this.#emptyRottenDisks())
   }

@@ -106,6 +106,23 @@ describe('faults that overlap', () => {
     expect(SERVERS.filter((name) => !cluster.process(name)?.alive)).toEqual([head])
   })
 
+  test('a corrupt coordinator is emptied only when the others have caught up', async () => {
+    const follower = { role: 'follower' } as const
+    const plan = withFaults(
+      planOf('bit-rot'),
+      [2_000, { type: 'crash', targets: [follower], downMs: [60_000] }],
+      [3_900, { type: 'bit-rot', target: follower, downMs: 3_000 }],
+    )
+    const { cluster, nemesis, faults } = await struck(plan)
+    const hasLine = (text: string) => faults.some((line) => line.includes(text))
+    expect(await cluster.until(() => hasLine('bit-rot'))).toBe(true)
+    nemesis.heal()
+    expect(hasLine('the operator empties')).toBe(false)
+    expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
+    expect(hasLine('the operator empties')).toBe(true)
+    cluster.observer.check()
+  })
+
   test('the last server that holds a chain is spared by bit rot', async () => {
     const down = (name: string): Fault => ({
       type: 'crash',
