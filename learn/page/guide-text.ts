@@ -80,7 +80,7 @@ function siteStyles(): string {
   return drawing + read('serve/site.css')
 }
 
-/** Writes the guide's HTML and styles, and the races' stills, beside the page, for `catenary lab --export`. */
+/** Writes what `catenary lab --export` needs: the guide's HTML and styles, and the races' stills. */
 export const siteExportPlugin = (): Plugin => ({
   name: 'site-texts',
   apply: (_, { mode }) => mode === 'page',

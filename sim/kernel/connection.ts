@@ -9,8 +9,8 @@ import type { SimProcess } from './process.ts'
 import type { VirtualTimeScheduler } from './scheduler.ts'
 
 /**
- * Receives the events of one end of a link. If the link opens, `onOpen` is the first event. `onDown` is called
- * at most once, as the last event, and never at an end that has closed the link itself.
+ * Receives the events of one end of a link. If the link opens, `onOpen` is the first event. `onDown` is
+ * called at most once, as the last event, and never at an end that has closed the link itself.
  */
 export interface ConnectionEndpointHandlers {
   onOpen?(): void
@@ -179,8 +179,8 @@ export class SimConnection {
   }
 
   /**
-   * Calls `onOpen` if that is still due. Every event of an end does this first, because a process that is busy
-   * and then paused runs its waiting actions in another order.
+   * Calls `onOpen` if that is still due. Every event of an end does this first, because a process that is
+   * busy and then paused runs its waiting actions in another order.
    */
   #finishOpening(end: End): void {
     if (!end.isOpening) return

@@ -84,7 +84,7 @@ interface Context extends ClusterPictureOptions {
 /** The entries of a log that fit into one line, with short numbers and with three digits. */
 const [ENTRIES_MAX, LONG_ENTRIES_MAX] = [6, 4]
 const OPERATIONS_MAX = 3
-/** With more messages than this, their labels would only flicker. */
+/** The most messages that get labels. With more, the labels would only flicker. */
 const LABELS_MAX = 24
 
 const membersAndJoiner = ({ members, joining }: ChainConfigView): readonly string[] => [

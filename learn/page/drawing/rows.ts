@@ -8,7 +8,7 @@ export interface PlacedItem {
   readonly y: number
   readonly width: number
   readonly height: number
-  /** For a branch, the distance up to its parent. */
+  /** The distance from a branch up to its parent, or 0 for any other item. */
   readonly rise: number
 }
 

@@ -26,7 +26,7 @@ export const createSlideshowNode = (
   ...state,
 })
 
-/** What a message says, and how it looks. */
+/** The label and the look of a message. */
 export type MessageContent = MessageLook & { readonly label: string }
 
 /** The messages that many stories have. */

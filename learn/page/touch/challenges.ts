@@ -7,7 +7,7 @@ export interface Challenge {
   readonly variant: Variant
   readonly task: string
   readonly hint: string
-  /** What the reader has shown by solving it. */
+  /** The sentence that appears when it is solved. */
   readonly lesson: string
   isSolved(view: SimulatedClusterView, verdict: SimulationCheckerVerdict): boolean
 }

@@ -10,7 +10,7 @@ export const isPhone = (): boolean => innerWidth < PHONE_BELOW_PX
 
 interface FigureProps {
   readonly picture: Picture
-  /** What the picture shows, for screen readers. */
+  /** The description of the picture, for screen readers. */
   readonly label: string
   /** Default: on a phone. */
   readonly isNarrow?: boolean

@@ -29,7 +29,7 @@ export function ChapterText({ chapter }: { readonly chapter: Chapter }) {
   )
 }
 
-/** What to look at in the scenario that is shown, and how it ends. */
+/** Says what to look at in the current scenario, and how it ends. */
 export function ScenarioNotes() {
   const { scenario } = usePageStore().state
   if (scenario === null || scenario.watch.length === 0) return null

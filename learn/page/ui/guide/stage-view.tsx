@@ -12,7 +12,7 @@ import { ScenarioNotes } from './chapter-text.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 import { SlideshowSpaceTimeDiagram } from './stage-space-time.tsx'
 
-/** The real time for which messages travel, for which timers run down, and for which Play rests at a frame. */
+/** The real times for which messages travel, timers run down, and Play rests at a frame. */
 const [FLIGHT_MS, TICKS_MS, REST_MS] = [900, 1800, 2600]
 
 /** Displays a precomputed scenario frame by frame, like slides. */

@@ -12,6 +12,7 @@ import {
   toneOfTerm,
 } from '../../drawing/picture.ts'
 import { Figure } from '../figure/figure.tsx'
+import { waitingLook } from './waiting-look.ts'
 
 interface Props {
   readonly state: LogBacktrackingLabState
@@ -55,8 +56,10 @@ export function LogBacktrackingLabView({ state: { moment, steps, possible }, mak
     }
   })
   const messages: Message[] = (waiting === null ? [] : [waiting.move]).map((move) => ({
-    ...{ id: 0, from: move.from, to: move.at, share: 0.85 },
-    ...(move.at === 'follower' ? { tone: 'write', sign: '›' } : { tone: 'ack', sign: '‹' }),
+    id: 0,
+    from: move.from,
+    to: move.at,
+    ...waitingLook(move.at === 'follower'),
     control: { label: 'the waiting message', press: () => make(move) },
   }))
   const links = [{ from: 'leader', to: 'follower', shape: 'wire' }] as const

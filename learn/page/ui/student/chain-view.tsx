@@ -13,6 +13,7 @@ import {
   rowIfAny,
 } from '../../drawing/picture.ts'
 import { Figure } from '../figure/figure.tsx'
+import { waitingLook } from './waiting-look.ts'
 
 interface Props {
   readonly state: ChainLabState
@@ -30,8 +31,11 @@ export function ChainLabView({ state, make }: Props) {
       const press = () => make({ type: 'deliver', at: to, from })
       const isDown = chain.indexOf(from) < chain.indexOf(to)
       return {
-        ...{ id: `${to} ${i}`, from, to, share: 0.85, hint: JSON.stringify(message) },
-        ...(isDown ? { tone: 'write', sign: '›' } : { tone: 'ack', sign: '‹' }),
+        id: `${to} ${i}`,
+        from,
+        to,
+        hint: JSON.stringify(message),
+        ...waitingLook(isDown),
         control: {
           label: `the oldest message from ${from} to ${to}`,
           isDisabled: possible.length === 0,

@@ -1,4 +1,4 @@
-/** A cluster on the real code that the reader can touch. The essay ends with it, and the board opens as it. */
+/** Shows a cluster on the real code that the reader can touch, at the essay's end and on the board. */
 import { useState } from 'preact/hooks'
 import { isLeaderless } from '../../../../protocol/replication.ts'
 import type { VisitorAction } from '../../board/action.ts'
