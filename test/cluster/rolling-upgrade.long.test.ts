@@ -10,7 +10,7 @@ import { parseChainConfigJson, protocolVersionOf } from '../../protocol/chain-co
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
-import { buildNextRelease, lineAbout, NEXT_VERSION } from './next-release.ts'
+import { buildNextRelease, lineAbout, NEXT_VERSION } from '../support/next-release.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'catenary-next-release-'))
 let nextRelease = ''

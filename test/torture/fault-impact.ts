@@ -1,7 +1,6 @@
 /** Computes the cost of faults from the recorded operations. */
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
-import type { InjectedFault, TortureFaultKind } from './faults.ts'
-import { TORTURE_FAULT_KINDS } from './faults.ts'
+import type { InjectedFault } from './faults.ts'
 
 export interface OutcomeCounts {
   readonly ok: number
@@ -10,7 +9,8 @@ export interface OutcomeCounts {
 }
 
 export interface FaultImpactStats extends OutcomeCounts {
-  readonly kind: TortureFaultKind | 'all'
+  /** A kind of fault, or `all`. */
+  readonly kind: string
   readonly count: number
   /**
    * The longest time during a fault of this kind in which no read was answered. The next field is the same
@@ -38,8 +38,8 @@ export function computeFaultImpact(
   whole: { readonly fromUs: number; readonly toUs: number },
 ): FaultImpactStats[] {
   const ends = endsOf(events)
-  const kinds = TORTURE_FAULT_KINDS.filter((kind) => inflicted.some((fault) => fault.kind === kind))
-  const row = (kind: FaultImpactStats['kind'], windows: readonly Window[]): FaultImpactStats => ({
+  const kinds = [...new Set(inflicted.map(({ kind }) => kind))].sort()
+  const row = (kind: string, windows: readonly Window[]): FaultImpactStats => ({
     kind,
     count: kind === 'all' ? inflicted.length : windows.length,
     ok: within(ends.ok, windows),
@@ -92,8 +92,8 @@ function longestStallMs(times: readonly number[], windows: readonly Window[], wh
   let longest = 0
   for (const [index, toUs] of marks.entries()) {
     const fromUs = marks[index - 1] ?? toUs
-    const isMet = windows.some((window) => window.fromUs < toUs && window.toUs > fromUs)
-    if (isMet) longest = Math.max(longest, toUs - fromUs)
+    if (toUs - fromUs > longest && windows.some((window) => window.fromUs < toUs && window.toUs > fromUs))
+      longest = toUs - fromUs
   }
   return longest / 1000
 }

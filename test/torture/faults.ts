@@ -65,7 +65,7 @@ export const haltsWholeCluster = ({ target }: PlannedFault) =>
 
 /** A fault that was injected. Its times are on the history recorder's clock. */
 export interface InjectedFault {
-  readonly kind: TortureFaultKind
+  readonly kind: string
   readonly what: string
   readonly fromUs: number
   /** The time at which the fault ended. The cluster may need longer to recover. */

@@ -1,7 +1,9 @@
 import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { HistoryEvent, HistoryOperation } from '../../sim/checker/operations.ts'
 import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { renderVerdictPage } from '../../sim/verdict-page/render.ts'
+import { writeHistoryFile } from '../../sim/write-history.ts'
 import { failedOrUnknownPartitions } from './checker.ts'
 
 /** Returns the calls and answers in the history that belong to these operations. */
@@ -23,4 +25,20 @@ export function writeVerdictPage(
   const operations = parts.reduce((sum, part) => sum + part.operations.length, 0)
   const options = { title: 'Torture', source: command }
   writeFileSync(file, renderVerdictPage({ ...verdict, operations, parts }, options))
+}
+
+/** Writes the history of each part that was not found to be linearizable, and a page that shows them. */
+export function writeDoubtfulParts(
+  out: string,
+  events: readonly HistoryEvent[],
+  verdict: LinearizabilityVerdict,
+  { seed, command }: { readonly seed: number; readonly command: string },
+): void {
+  const parts = failedOrUnknownPartitions(verdict)
+  for (const [i, { operations }] of parts.entries())
+    writeHistoryFile(join(out, `part-${i + 1}.ndjson`), eventsForOperations(events, operations), {
+      seed,
+      command,
+    })
+  if (parts.length > 0) writeVerdictPage(join(out, 'page.html'), verdict, { command })
 }

@@ -6,15 +6,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import type { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
+import { timeUs } from './clock.ts'
 import {
   describeFault,
   haltsWholeCluster,
   type InjectedFault,
-  type PartitionDirection,
   type PlannedFault,
   type TortureFaultTarget,
 } from './faults.ts'
-import type { UndoFault } from './network.ts'
+import { type UndoFault, undoAll } from './network.ts'
 import type { Testbed } from './testbed.ts'
 
 interface NemesisOptions {
@@ -22,8 +22,6 @@ interface NemesisOptions {
   readonly testbed: Pick<Testbed, 'network' | 'disks' | 'bootIds'>
   readonly operator: LocalClusterAdmin
   readonly rng: Rng
-  /** Returns the time on the clock with which the history of operations is recorded. */
-  readonly timeUs: () => number
   readonly say: (text: string) => void
 }
 
@@ -122,7 +120,7 @@ export class TortureNemesis {
   }
 
   async #suffer(fault: PlannedFault, signal: AbortSignal): Promise<void> {
-    const { timeUs, say } = this.#options
+    const { say } = this.#options
     const victims = (await this.#victims(fault.target)).filter((name) => !this.#busy.has(name))
     if (victims.length === 0) {
       this.#skipped++
@@ -199,12 +197,9 @@ export class TortureNemesis {
   ): Promise<UndoFault> {
     const { network } = this.#options.testbed
     const heals: UndoFault[] = []
-    for (const victim of victims) {
-      for (const other of this.#othersOf(victim, side))
-        for (const [from, to] of directions(victim, other, way))
-          if (network !== null) heals.push(await network.cut(from, to))
-    }
-    return all(heals)
+    for (const victim of victims)
+      if (network !== null) heals.push(await network.cutOff(victim, this.#othersOf(victim, side), way))
+    return undoAll(heals)
   }
 
   #othersOf(victim: string, side: NonNullable<PlannedFault['cut']>['side']): string[] {
@@ -229,7 +224,7 @@ export class TortureNemesis {
 
   async #slow(victims: readonly string[]): Promise<UndoFault> {
     const { network } = this.#options.testbed
-    return all(network === null ? [] : await Promise.all(victims.map((name) => network.slow(name))))
+    return undoAll(network === null ? [] : await Promise.all(victims.map((name) => network.slow(name))))
   }
 
   /**
@@ -293,7 +288,7 @@ export class TortureNemesis {
         ? 'the manager has died in the middle of a move'
         : 'the manager has died between two moves',
     )
-    return all([restart, ordered])
+    return undoAll([restart, ordered])
   }
 
   async #victims(target: TortureFaultTarget): Promise<string[]> {
@@ -345,15 +340,3 @@ export class TortureNemesis {
     }
   }
 }
-
-function directions(victim: string, other: string, way: PartitionDirection): [from: string, to: string][] {
-  const hears: [string, string] = [other, victim]
-  const speaks: [string, string] = [victim, other]
-  return way === 'both' ? [hears, speaks] : way === 'in' ? [hears] : [speaks]
-}
-
-const all =
-  (heals: readonly UndoFault[]): UndoFault =>
-  async () => {
-    for (const heal of heals) await heal()
-  }

@@ -6,6 +6,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import type { ProcessHost } from '../../launcher/local-cluster.ts'
+import type { PartitionDirection } from './faults.ts'
 import { runSystemCommand } from './system-command.ts'
 
 /** Addresses that are reserved for tests of networks (RFC 2544). */
@@ -19,6 +20,12 @@ const ip = (...args: string[]) => runSystemCommand('ip', args)
 
 /** Undoes a change. Calling it more than once does no harm. */
 export type UndoFault = () => Promise<void>
+
+export const undoAll =
+  (undos: readonly UndoFault[]): UndoFault =>
+  async () => {
+    for (const undo of undos) await undo()
+  }
 
 export class NamespaceNetwork {
   readonly #id = process.pid
@@ -148,15 +155,33 @@ export class NamespaceNetwork {
     return once(() => ip('-n', this.#hub, 'rule', 'del', ...rule))
   }
 
+  /** Cuts the links between a victim and the others, in one direction or both. */
+  async cutOff(victim: string, others: readonly string[], way: PartitionDirection): Promise<UndoFault> {
+    const undos: UndoFault[] = []
+    for (const other of others) {
+      if (way !== 'out') undos.push(await this.cut(other, victim))
+      if (way !== 'in') undos.push(await this.cut(victim, other))
+    }
+    return undoAll(undos)
+  }
+
   /** Lets the router drop the packets of all open connections from now on. New connections pass. */
-  async forgetConnections(): Promise<void> {
+  async forgetConnections(): Promise<UndoFault> {
+    const undos: UndoFault[] = []
     for (const name of this.#names) {
       const sockets = await ip('netns', 'exec', this.#namespace(name), 'ss', '-tnH', 'state', 'established')
       for (const [, own, ownPort, other, otherPort] of sockets.matchAll(/([\d.]+):(\d+) +([\d.]+):(\d+)/g)) {
         const rule = `from ${own} to ${other} ipproto tcp sport ${ownPort} dport ${otherPort} blackhole`
         await ip('-n', this.#hub, 'rule', 'add', ...rule.split(' '))
+        undos.push(once(() => ip('-n', this.#hub, 'rule', 'del', ...rule.split(' '))))
       }
     }
+    return undoAll(undos)
+  }
+
+  /** Returns the ids of all processes in the namespace of `name`. */
+  async pidsIn(name: string): Promise<number[]> {
+    return (await ip('netns', 'pids', this.#namespace(name))).match(/\d+/g)?.map(Number) ?? []
   }
 
   /**

@@ -4,7 +4,8 @@
  * is more likely to catch a stale read.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import type { ConnectOptions } from '../../client/connect.ts'
+import { parseHostPort } from '../../protocol/address.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
@@ -40,23 +41,31 @@ export class PinnedReader {
   #stopped = false
   #ended: Promise<void> = Promise.resolve()
 
-  /** Opens a reader. It reads on each call of `read`, and continuously after `start`. */
+  /**
+   * Opens a reader. It reads on each call of `read`, and continuously after `start`.
+   *
+   * @param server - one of `connect.servers`.
+   */
   static async open(
-    cluster: LocalCluster,
+    connect: ConnectOptions,
     server: string,
     options: PinnedReaderOptions,
   ): Promise<PinnedReader> {
     let reader: PinnedReader | null = null
-    const { transport: kind = 'tcp' } = cluster.options
+    const { transport: kind = 'tcp', user, password = '', tls } = connect
     const transport = await openClientTransport({
       transport: kind,
-      self: `client-pinned-${server}-${process.pid}`,
+      self: `client-pinned-${connect.servers.indexOf(server)}-${process.pid}`,
       cluster: 'catenary',
       events: { onPayload: (_, payload) => reader?.onPayload(payload), onDown: () => reader?.onDown() },
+      ...(user !== undefined && { credentials: { user, password } }),
+      ...(tls !== undefined && { tls }),
     })
-    if (kind === 'tcp')
-      transport.setAddress(server, { host: cluster.host(server), port: cluster.port(server) })
-    reader = new PinnedReader(server, options, transport)
+    // A peer named `@host:port` is whichever server answers there, also after a machine was replaced.
+    const address = kind === 'tcp' ? parseHostPort(server) : null
+    const peer = address === null ? server : `@${server}`
+    if (address !== null) transport.setAddress(peer, address)
+    reader = new PinnedReader(peer, options, transport)
     return reader
   }
 

@@ -11,7 +11,7 @@ import {
 import { truncateLongWords } from '../../sim/checker/explain/text.ts'
 import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { failedOrUnknownPartitions } from './checker.ts'
-import { runTortureTest, type TortureOptions, TortureRefusal, type TortureResult } from './torture.ts'
+import { TortureRefusal, type TortureResult, type TortureTalk } from './torture.ts'
 
 const UNKNOWN = 3
 const NOT_CHECKED =
@@ -19,18 +19,24 @@ const NOT_CHECKED =
 /** Time between progress lines if the output is not a terminal. */
 const QUIET_PROGRESS_MS = 10_000
 
-/** @returns the exit status. */
-export async function runTorture(options: TortureOptions): Promise<number> {
+/**
+ * @param command - the command line that repeats the run.
+ * @returns the exit status.
+ */
+export async function runTorture(
+  command: string,
+  run: (talk: TortureTalk) => Promise<TortureResult>,
+): Promise<number> {
   const signal = createInterruptAbortSignal()
   const screen = new Screen()
   try {
-    const result = await runTortureTest(options, {
+    const result = await run({
       say: (text) => screen.say(text),
       progress: (text) => screen.progress(text),
       signal,
     })
     screen.clear()
-    return report(result, options)
+    return report(result, command)
   } catch (error) {
     screen.clear()
     if (signal.aborted) {
@@ -41,11 +47,11 @@ export async function runTorture(options: TortureOptions): Promise<number> {
   }
 }
 
-function report({ figures, checked, problems, out }: TortureResult, { command }: TortureOptions): number {
+function report({ figures, checked, problems, out }: TortureResult, command: string): number {
   console.log(`${faultTable(figures)}\n\n${checked === null ? NOT_CHECKED : verdictTable(checked)}`)
   for (const problem of problems) console.log(`\nPROBLEM: ${problem}`)
   if (out !== null) {
-    console.log(`\nHistory and logs: ${out}\nCheck it again:   catenary check ${out}/history.ndjson`)
+    console.log(`\nThe logs and other files of this run: ${out}`)
     const doubtful = checked === null ? [] : failedOrUnknownPartitions(checked)
     for (const [i, { conclusion, name }] of doubtful.entries())
       console.log(`${conclusion}: ${truncateLongWords(name)}: catenary check ${out}/part-${i + 1}.ndjson`)

@@ -9,16 +9,18 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
-import { HistoryRecorder } from '../../sim/client/history.ts'
+import type { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
 import { writeHistoryFile } from '../../sim/write-history.ts'
-import { checkHistory, failedOrUnknownPartitions } from './checker.ts'
+import { checkHistory } from './checker.ts'
+import { newHistory, timeUs } from './clock.ts'
 import { computeFaultImpact, type FaultImpactStats } from './fault-impact.ts'
 import { TORTURE_FAULT_KINDS, type TortureFaultKind } from './faults.ts'
-import { eventsForOperations, writeVerdictPage } from './history-file.ts'
+import { writeDoubtfulParts } from './history-file.ts'
 import { TortureNemesis } from './nemesis.ts'
 import { findBugsInProcessOutput } from './process-output.ts'
+import { connectIoredisCluster } from './redis-connections.ts'
 import { planFaults } from './schedule.ts'
 import { prepareTestbed, type Testbed } from './testbed.ts'
 import { TortureWorkload } from './workload.ts'
@@ -48,7 +50,7 @@ export interface TortureOptions {
   readonly command: string
 }
 
-interface TortureTalk {
+export interface TortureTalk {
   say(text: string): void
   progress(text: string): void
   /** Aborts the run. The torture then cleans up and throws. */
@@ -64,7 +66,7 @@ export interface TortureResult {
    * does not recover.
    */
   readonly problems: readonly string[]
-  /** Directory of the history; null: nothing was written. */
+  /** Directory of the logs and the other files; null: nothing was written. */
   readonly out: string | null
 }
 
@@ -80,6 +82,13 @@ const SESSION_TIMEOUT_MS = 2000
 const REPLICATION_MAX = 3
 const WHOLE_TIMEOUT_MS = 90_000
 const PROGRESS_MS = 500
+/** Longest pause between two operations of one client. */
+const PAUSE_MS = 8
+/**
+ * In a run that is longer than this, clients pause longer between operations. That limits the memory, because
+ * all recorded operations are kept until they are checked.
+ */
+const FULL_RATE_MS = 5 * 60_000
 /** How long the clients keep working after the last fault has ended. */
 const AFTERMATH_MS = 1500
 
@@ -185,12 +194,7 @@ async function suffered(
 ): Promise<Suffered> {
   const { seed, durationMs, clients, servers, coordinators, chains } = options
   const rng = new Rng(seed)
-  const timeUs = () => Math.round(performance.now() * 1000)
-  const history = new HistoryRecorder({
-    get nowUs() {
-      return timeUs()
-    },
-  })
+  const history = newHistory()
   const plan = planFaults({
     rng: rng.fork('plan'),
     durationMs,
@@ -200,7 +204,19 @@ async function suffered(
     chains,
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
   })
-  const load = await TortureWorkload.start(cluster, { history, rng: rng.fork('load'), clients, durationMs })
+  const listeners = cluster.servers.map(({ name }) => ({
+    host: cluster.host(name),
+    port: cluster.redisPort(name),
+  }))
+  const load = await TortureWorkload.start({
+    history,
+    rng: rng.fork('load'),
+    connect: { servers: cluster.clientServers, transport: options.transport },
+    clients,
+    chains,
+    redis: new Map(['ioredis-1', 'ioredis-2'].map((name) => [name, connectIoredisCluster(listeners)])),
+    pauseMsMax: PAUSE_MS * Math.max(1, durationMs / FULL_RATE_MS),
+  })
   const operator = new LocalClusterAdmin(cluster)
   talk.signal.addEventListener('abort', () => void operator.close())
   const nemesis = new TortureNemesis({
@@ -208,7 +224,6 @@ async function suffered(
     operator,
     testbed,
     rng: rng.fork('victims'),
-    timeUs,
     say: talk.say,
   })
   const problems: string[] = []
@@ -270,12 +285,8 @@ async function checked(
   const out = options.out ?? (isClean ? null : mkdtempSync(join(tmpdir(), 'catenary-torture-out-')))
   if (out !== null) {
     mkdirSync(out, { recursive: true })
-    const about = { seed: options.seed, command: options.command }
-    const doubtful = verdict === null ? [] : failedOrUnknownPartitions(verdict)
-    writeHistoryFile(join(out, 'history.ndjson'), events, about)
-    for (const [i, { operations }] of doubtful.entries())
-      writeHistoryFile(join(out, `part-${i + 1}.ndjson`), eventsForOperations(events, operations), about)
-    if (verdict !== null && doubtful.length > 0) writeVerdictPage(join(out, 'page.html'), verdict, options)
+    writeHistoryFile(join(out, 'history.ndjson'), events, { seed: options.seed, command: options.command })
+    if (verdict !== null) writeDoubtfulParts(out, events, verdict, options)
     cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
   }
   return { figures: computeFaultImpact(events, nemesis.inflicted, whole), checked: verdict, problems, out }

@@ -1,24 +1,18 @@
 /** All clients of a torture run, from the first operation to the final read of every key. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startClientEngine } from '../../client/connect.ts'
+import { type ConnectOptions, startClientEngine } from '../../client/connect.ts'
 import type { ClientEngine } from '../../client/engine.ts'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
-import { WorkloadKeyGroupPool } from '../../sim/client/key-groups.ts'
+import { type WorkloadKeyGroup, WorkloadKeyGroupPool } from '../../sim/client/key-groups.ts'
 import { KvClientWorkload, type WorkloadClient } from '../../sim/client/workload.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
 import { PinnedReader } from './pinned-reader.ts'
 import { RecordingRedisClient } from './recording-redis-client.ts'
+import type { RedisConnection } from './redis-connections.ts'
+import { allKeysOfGroup, collectionReads, stringsRead } from './redis-operations.ts'
 
-/** Longest pause between two operations of one client. */
-const PAUSE_MS = 8
-/**
- * In a run that is longer than this, clients pause longer between operations. That limits the memory, because
- * all recorded operations are kept until they are checked.
- */
-const FULL_RATE_MS = 5 * 60_000
 /**
  * An echo is a read, by another client, of a key that is just being written. `share`: the share of writes
  * that get one. `afterMs`: the range of its delay.
@@ -38,35 +32,37 @@ const UNANSWERED_MAX = 5
 interface LoadOptions {
   readonly history: HistoryRecorder
   readonly rng: Rng
+  readonly connect: ConnectOptions
+  /** Number of native clients. */
   readonly clients: number
-  readonly durationMs: number
+  /** Number of groups of keys that are in use at a time. Each begins in another chain, if there are enough. */
+  readonly chains: number
+  /** The Redis clients by name. The workload closes them. */
+  readonly redis: ReadonlyMap<string, RedisConnection>
+  /** Longest pause between two operations of one client. */
+  readonly pauseMsMax: number
 }
 
 export class TortureWorkload {
-  readonly #cluster: LocalCluster
   readonly #options: LoadOptions
   readonly #groups: WorkloadKeyGroupPool
-  readonly #pauseMsMax: number
   readonly #engines: ClientEngine[] = []
   readonly #workloads: KvClientWorkload[] = []
-  readonly #witnesses: (PinnedReader | RecordingRedisClient)[] = []
+  readonly #pinned: PinnedReader[] = []
+  readonly #redisClients: RecordingRedisClient[]
+  /** Number of the oldest groups of keys that `retire` has deleted. */
+  #retired = 0
 
   /**
-   * Starts the clients. Half of them write with sessions. Each server also gets one reader that uses no other
-   * server. Two Redis clients are added.
+   * Starts the clients. Half of the native ones write with sessions, and a third have a cache. Each server
+   * also gets one reader that uses no other server.
    */
-  static async start(cluster: LocalCluster, options: LoadOptions): Promise<TortureWorkload> {
-    const load = new TortureWorkload(cluster, options)
+  static async start(options: LoadOptions): Promise<TortureWorkload> {
+    const load = new TortureWorkload(options)
     try {
       for (let i = 0; i < options.clients; i++) await load.#addClient(i)
-      for (const { name } of cluster.servers) {
-        const reader = await load.#pinnedAt(name)
-        load.#witnesses.push(reader)
-        reader.start()
-      }
-      for (const workload of load.#workloads) workload.start()
-      for (const name of ['ioredis-1', 'ioredis-2'])
-        load.#witnesses.push(RecordingRedisClient.start(cluster, name, load.#optionsOf(name)))
+      for (const server of options.connect.servers) load.#pinned.push(await load.#pinnedAt(server))
+      for (const client of [...load.#pinned, ...load.#workloads, ...load.#redisClients]) client.start()
       return load
     } catch (error) {
       await load.close()
@@ -74,63 +70,104 @@ export class TortureWorkload {
     }
   }
 
-  private constructor(cluster: LocalCluster, options: LoadOptions) {
-    const chains = Array.from({ length: cluster.options.chains ?? 1 }, (_, i) => asChainId(`c${i}`))
-    this.#cluster = cluster
+  private constructor(options: LoadOptions) {
     this.#options = options
-    this.#groups = new WorkloadKeyGroupPool(chains)
-    this.#pauseMsMax = PAUSE_MS * Math.max(1, options.durationMs / FULL_RATE_MS)
+    this.#groups = new WorkloadKeyGroupPool(
+      Array.from({ length: options.chains }, (_, i) => asChainId(`c${i}`)),
+    )
+    this.#redisClients = [...options.redis].map(
+      ([name, redis]) => new RecordingRedisClient(name, redis, this.#optionsOf(name)),
+    )
   }
 
   async #addClient(index: number): Promise<void> {
-    const { transport = 'tcp' } = this.#cluster.options
-    const exactlyOnce = index % 2 === 0
-    const engine = await startClientEngine({ servers: this.#cluster.clientServers, transport, exactlyOnce })
+    const { history, rng, connect, pauseMsMax } = this.#options
+    const [exactlyOnce, cache] = [index % 2 === 0, index % 3 === 2]
+    const engine = await startClientEngine({ ...connect, exactlyOnce, cache })
     this.#engines.push(engine)
-    const name = `${exactlyOnce ? 'client' : 'raw'}-${index + 1}`
-    const { history, rng } = this.#options
+    const name = `${cache ? 'caching' : exactlyOnce ? 'client' : 'raw'}-${index + 1}`
     this.#workloads.push(
       new KvClientWorkload({
         client: clientOver(engine, name),
         rng: rng.fork(name),
         history,
         groups: this.#groups,
-        thinkMs: [0, this.#pauseMsMax],
+        thinkMs: [0, pauseMsMax],
         echoes: ECHOES,
         edgeShare: EDGE_SHARE,
         committed: null,
         programs: false,
-        caches: false,
+        caches: cache,
       }),
     )
   }
 
   #pinnedAt(server: string): Promise<PinnedReader> {
-    return PinnedReader.open(this.#cluster, server, this.#optionsOf(`pinned ${server}`))
+    return PinnedReader.open(this.#options.connect, server, this.#optionsOf(`pinned ${server}`))
   }
 
-  #optionsOf(witness: string) {
-    const { history, rng } = this.#options
-    return { history, groups: this.#groups, rng: rng.fork(witness), pauseMsMax: this.#pauseMsMax }
+  #optionsOf(client: string) {
+    const { history, rng, pauseMsMax } = this.#options
+    return { history, groups: this.#groups, rng: rng.fork(client), pauseMsMax }
+  }
+
+  /** Number of groups of keys that have been used so far. */
+  get groupCount(): number {
+    return this.#groups.all.length
+  }
+
+  get #storedGroups(): readonly WorkloadKeyGroup[] {
+    return this.#groups.all.slice(this.#retired)
+  }
+
+  /**
+   * Reads the oldest `count` groups of keys for the last time, and deletes them, so that the amount of data
+   * stays the same. No client may still use these groups.
+   *
+   * @throws AbortError
+   */
+  async retire(count: number, signal: AbortSignal): Promise<void> {
+    const [[redis], [client]] = [this.#options.redis.values(), this.#redisClients]
+    for (const group of this.#groups.all.slice(this.#retired, count)) {
+      for (const read of [stringsRead(group), ...collectionReads(group)])
+        await client?.readUntilAnswered(read, signal)
+      this.#retired++
+      // The keys are not read again, so a deletion that fails only leaves them behind.
+      await redis?.call('DEL', ...allKeysOfGroup(group)).catch(() => {})
+    }
   }
 
   /** Stops the clients after their current operations. */
   async stop(): Promise<void> {
-    for (const workload of this.#workloads) workload.finish()
-    await Promise.all(this.#witnesses.splice(0).map((witness) => witness.stop()))
+    await this.#finish()
     for (const endsAt = performance.now() + ENDED_WITHIN_MS; performance.now() < endsAt; await sleep(20))
       if (this.#workloads.every(({ open }) => open === 0)) return
     throw new Error('clients wait for ever for their answers')
   }
 
+  async #finish(): Promise<void> {
+    for (const workload of this.#workloads) workload.finish()
+    await Promise.all([...this.#pinned.splice(0), ...this.#redisClients].map((client) => client.stop()))
+  }
+
   /** Reads every key once more, at the end of its history. @returns whether all of them could be read. */
   async readBack(signal: AbortSignal): Promise<boolean> {
-    const reading = this.#workloads.map((workload, i) => {
-      const share = this.#groups.all.filter((_, index) => index % this.#workloads.length === i)
-      return new Promise<void>((resolve) => workload.readAll(share, resolve))
+    const shareOf = (index: number, shares: number) =>
+      this.#storedGroups.filter((_, position) => position % shares === index)
+    const late = AbortSignal.any([signal, AbortSignal.timeout(READ_WITHIN_MS)])
+    const strings = this.#workloads.map(
+      (workload, i, { length }) =>
+        new Promise<void>((resolve) => workload.readAll(shareOf(i, length), resolve)),
+    )
+    const collections = this.#redisClients.map(async (client, i, { length }) => {
+      for (const read of shareOf(i, length).flatMap(collectionReads))
+        await client.readUntilAnswered(read, late)
     })
-    const late = sleep(READ_WITHIN_MS, false, { signal })
-    return Promise.race([Promise.all(reading).then(() => true), late])
+    const reading = Promise.all([...strings, ...collections]).then(
+      () => true,
+      () => false,
+    )
+    return Promise.race([reading, sleep(READ_WITHIN_MS, false, { signal })])
   }
 
   /**
@@ -138,11 +175,11 @@ export class TortureWorkload {
    * not answer is assumed not to be a member.
    */
   async readBackAtServers(signal: AbortSignal): Promise<void> {
-    for (const { name } of this.#cluster.servers) {
-      const reader = await this.#pinnedAt(name)
+    for (const server of this.#options.connect.servers) {
+      const reader = await this.#pinnedAt(server)
       try {
         let unanswered = 0
-        for (const group of this.#groups.all) {
+        for (const group of this.#storedGroups) {
           signal.throwIfAborted()
           if (unanswered >= UNANSWERED_MAX) break
           if (!(await reader.read(group))) unanswered++
@@ -155,11 +192,8 @@ export class TortureWorkload {
 
   /** Closes the clients without waiting, so pending operations fail. */
   async close(): Promise<void> {
-    for (const workload of this.#workloads) workload.finish()
-    await Promise.all([
-      ...this.#witnesses.splice(0).map((witness) => witness.stop()),
-      ...this.#engines.splice(0).map((engine) => engine.close()),
-    ])
+    await this.#finish()
+    await Promise.all([...this.#options.redis.values(), ...this.#engines.splice(0)].map((one) => one.close()))
   }
 }
 

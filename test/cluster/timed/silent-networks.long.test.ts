@@ -1,11 +1,11 @@
 /** Three nodes in network namespaces, on a network that drops packets without a word. This needs root. */
-import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
 import { readTrimmedFile } from '../../../launcher/node/node-directory.ts'
+import { startNameServer } from '../../support/name-server.ts'
 import { clientOf, directory, init, node, REDUNDANT, type Run, root, useNodes } from '../../support/nodes.ts'
 import { NamespaceNetwork } from '../../torture/network.ts'
 
@@ -122,7 +122,8 @@ test('writes go on when a node dies, and lookups of its name hang', async () => 
   const network = await openNetwork()
   const addresses = new Map(NODES.map((name) => [name, network.site(name).host]))
   const nameServer = network.site('clients').host
-  await startNameServer(nameServer, addresses)
+  const socket = await startNameServer(nameServer, addresses)
+  onTestFinished(() => void socket.close())
   const file = join(root, 'resolv.conf')
   writeFileSync(file, `nameserver ${nameServer}\noptions timeout:30 attempts:5\n`)
   const resolving = `unshare -m sh -c 'mount --bind ${file} /etc/resolv.conf && exec "$@"' sh`
@@ -139,22 +140,3 @@ test('writes go on when a node dies, and lookups of its name hang', async () => 
     await expect.poll(() => redis.set(name, 'v').catch(String), PATIENT).toBe('OK')
   }
 })
-
-/** Answers queries for `NAME.test`. A name that `addresses` lacks gets no answer at all. */
-async function startNameServer(host: string, addresses: ReadonlyMap<string, string>): Promise<void> {
-  const socket = createSocket('udp4')
-  socket.on('message', (query, from) => {
-    const address = addresses.get(query.toString('latin1', 13, 13 + query.readUInt8(12)))
-    if (address === undefined) return
-    const end = query.indexOf(0, 12)
-    const wantsIpv4 = query.readUInt16BE(end + 1) === 1
-    const header = [...query.subarray(0, 2), 0x81, 0x80, 0, 1, 0, wantsIpv4 ? 1 : 0, 0, 0, 0, 0]
-    const answer = wantsIpv4
-      ? [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, ...address.split('.').map(Number)]
-      : []
-    socket.send(Buffer.from([...header, ...query.subarray(12, end + 5), ...answer]), from.port, from.address)
-  })
-  socket.bind(53, host)
-  await once(socket, 'listening')
-  onTestFinished(() => void socket.close())
-}

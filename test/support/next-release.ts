@@ -10,9 +10,8 @@
  */
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { resolvePackageFilePath } from '../../launcher/package-file.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-
-const ROOT = join(import.meta.dirname, '..', '..')
 
 export const NEXT_VERSION = SUPPORTED_PROTOCOL_VERSIONS.newest + 1
 
@@ -95,9 +94,9 @@ const STAMP: readonly Patch[] = [
 
 /** Writes the next release into an empty folder. @returns the program to start. */
 export function buildNextRelease(folder: string): string {
-  cpSync(join(ROOT, 'dist'), join(folder, 'dist'), { recursive: true })
-  cpSync(join(ROOT, 'package.json'), join(folder, 'package.json'))
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
+  cpSync(resolvePackageFilePath('dist'), join(folder, 'dist'), { recursive: true })
+  cpSync(resolvePackageFilePath('package.json'), join(folder, 'package.json'))
+  symlinkSync(resolvePackageFilePath('node_modules'), join(folder, 'node_modules'))
   for (const patch of [...HINT, ...STAMP]) apply(join(folder, 'dist', patch.file), patch)
   return join(folder, 'dist', 'cli', 'bundle-entry.js') // main.js would load the bundle, which is not patched
 }

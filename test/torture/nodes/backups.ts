@@ -1,0 +1,44 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { connect } from '../../../client/connect.ts'
+import { checkLastingKeys } from './lasting-keys.ts'
+import type { NodeCluster } from './node-cluster.ts'
+
+/** This key is written just before each backup, which must therefore contain the new value. */
+const MARK = 'backup-number'
+
+/** Takes the backups of a long run, and keeps the last one. */
+export class Backups {
+  readonly #cluster: NodeCluster
+  readonly #directory: string
+  #begun = 0
+  #last = 0
+
+  constructor(cluster: NodeCluster, directory: string) {
+    this.#cluster = cluster
+    this.#directory = directory
+  }
+
+  #file(number: number): string {
+    return join(this.#directory, `${number}.backup`)
+  }
+
+  async take(): Promise<void> {
+    const number = ++this.#begun
+    await this.#cluster.command('put', MARK, String(number))
+    await this.#cluster.command('backup', this.#file(number))
+    rmSync(this.#file(this.#last), { force: true })
+    this.#last = number
+  }
+
+  /** Restores the last backup into an empty cluster. @throws if that fails, or if a key is missing there. */
+  async restoreInto(cluster: NodeCluster): Promise<void> {
+    await cluster.command('restore', this.#file(this.#last))
+    await checkLastingKeys(cluster.connectOptions)
+    const client = await connect(cluster.connectOptions)
+    const mark = await client.get(MARK).finally(() => client.close())
+    if (mark?.text() !== String(this.#last))
+      throw new Error(`backup ${this.#last} lacks the last write before it`)
+    await cluster.command('restore', this.#file(this.#last), '--tree')
+  }
+}

@@ -1,0 +1,76 @@
+/** Measures what a node and its cluster use, and decides whether any of it grows with time. */
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { formatTable } from '../../../cli/output/print.ts'
+import { medianOrZero } from '../../../compare/statistics.ts'
+import { timeUs } from '../clock.ts'
+import type { Machine } from './machine.ts'
+import type { NodeCluster } from './node-cluster.ts'
+
+const MIB = 1024 ** 2
+/** Each quantity may exceed its earlier peak by this much, because it varies with the node's role. */
+const SLACK = {
+  'server memory, MiB': 32,
+  'coordinator memory, MiB': 8,
+  'server descriptors': 8,
+  'coordinator descriptors': 4,
+  files: 6,
+  'size of files, MiB': 64,
+  znodes: 8,
+  'coordinator sessions': 2,
+  'client sessions': 8,
+} as const
+
+export type Quantity = keyof typeof SLACK
+const QUANTITIES = Object.keys(SLACK) as Quantity[]
+export type UsageSample = Readonly<Record<Quantity | 'atUs', number>>
+
+/** Measures a machine that runs a coordinator. Memory is `RssAnon`, which leaves mapped files out. */
+export async function sampleUsage(cluster: NodeCluster, machine: Machine): Promise<UsageSample> {
+  const coordinator = await cluster.coordinatorStatus(machine)
+  const servers = await Promise.all(cluster.machines.map((one) => cluster.serverStatus(one)))
+  const { pid } = JSON.parse(readFileSync(join(machine.directory.coordinatorPath, 'lock'), 'utf8'))
+  const files = readdirSync(machine.dataPath, { recursive: true, encoding: 'utf8' })
+  const bytesOf = (file: string) =>
+    statSync(join(machine.dataPath, file), { throwIfNoEntry: false })?.size ?? 0
+  return {
+    atUs: timeUs(),
+    'server memory, MiB': memoryMiB(machine.pid),
+    'coordinator memory, MiB': memoryMiB(pid),
+    'server descriptors': readdirSync(`/proc/${machine.pid}/fd`).length,
+    'coordinator descriptors': readdirSync(`/proc/${pid}/fd`).length,
+    files: files.length,
+    'size of files, MiB': files.reduce((sum, file) => sum + bytesOf(file), 0) / MIB,
+    znodes: coordinator.znodes,
+    'coordinator sessions': coordinator.sessions,
+    'client sessions': Math.max(
+      ...servers.flatMap(({ replicas }) => replicas.map(({ sessions }) => sessions)),
+    ),
+  }
+}
+
+const memoryMiB = (pid: number | null) =>
+  Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
+
+/** Returns the values of a quantity in the first, the second and the last third of the samples. */
+function thirdsOf(samples: readonly UsageSample[], quantity: Quantity): number[][] {
+  const end = (third: number) => Math.round((third * samples.length) / 3)
+  return [0, 1, 2].map((third) => samples.slice(end(third), end(third + 1)).map((sample) => sample[quantity]))
+}
+
+/** A quantity grows if its median in the last third is above its peak in the first third, and the slack. */
+export const growingQuantities = (samples: readonly UsageSample[]): Quantity[] =>
+  QUANTITIES.filter((quantity) => {
+    const [first = [], , last = []] = thirdsOf(samples, quantity)
+    return first.length > 0 && medianOrZero(last) > Math.max(...first) + SLACK[quantity]
+  })
+
+export function formatUsage(samples: readonly UsageSample[]): string {
+  const cell = (values: number[]) =>
+    `${Math.round(medianOrZero(values))} (${Math.round(Math.max(0, ...values))})`
+  return formatTable(
+    ['median (peak)', 'first third', 'second third', 'last third'],
+    QUANTITIES.map((quantity) => [quantity, ...thirdsOf(samples, quantity).map(cell)]),
+    (column) => column > 0,
+  )
+}

@@ -1,0 +1,25 @@
+/**
+ * The long run gives its nodes names, so that their lookups can fail. Its clients must use the same name
+ * server. So the whole program runs in a mount namespace in which it may replace /etc/resolv.conf.
+ */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { UsageError } from '../../../cli/options/parse-values.ts'
+
+const MARK = 'TORTURE_HAS_OWN_MOUNTS'
+
+export const hasOwnMounts = (): boolean => process.env[MARK] === '1'
+
+/** Runs this program again in a new mount namespace. @returns its exit status. */
+export async function runAgainWithOwnMounts(): Promise<number> {
+  if (process.platform !== 'linux' || process.getuid?.() !== 0)
+    throw new UsageError('--nodes needs root on Linux')
+  const child = spawn('unshare', ['-m', '--propagation', 'private', ...process.argv], {
+    stdio: 'inherit',
+    env: { ...process.env, [MARK]: '1' },
+  })
+  process.on('SIGINT', () => {}) // the terminal sends it to the child, too
+  process.on('SIGTERM', () => child.kill('SIGTERM'))
+  const [status] = await once(child, 'exit')
+  return status ?? 1
+}

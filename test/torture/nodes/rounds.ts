@@ -1,0 +1,172 @@
+/**
+ * Runs the faults of the long run in rounds. A round has one fault, or two at once. It ends when the cluster
+ * is back at full strength, and every client works again.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { HistoryRecorder } from '../../../sim/client/history.ts'
+import type { Rng } from '../../../sim/kernel/rng.ts'
+import { timeUs } from '../clock.ts'
+import type { InjectedFault } from '../faults.ts'
+import { type UndoFault, undoAll } from '../network.ts'
+import type { TortureTalk } from '../torture.ts'
+import type { Machine } from './machine.ts'
+import {
+  type FaultContext,
+  type FaultTargets,
+  MACHINE_FAULTS,
+  type MachineFaultKind,
+} from './machine-faults.ts'
+
+/** Share of the rounds that have two faults. */
+const TWO_FAULTS_SHARE = 0.35
+/** Share of the kills, pauses and power cuts that hit all machines, where the round allows it. */
+const ALL_MACHINES_SHARE = 0.2
+const LASTS_MS = [300, 20_000] as const
+const SECOND_BEGINS_MS_MAX = 3000
+const RANDOM_KINDS = (Object.keys(MACHINE_FAULTS) as MachineFaultKind[]).filter((kind) => kind !== 'upgrade')
+
+/** Matches a fatal log line, or a line of a stack trace. */
+const BUG = /^(\{"level":60.*| +at .*)$/m
+const DAMAGE = /^.*"event":"damaged".*$/m
+const COORDINATOR_ENDED = /^.*the coordinator has ended.*$/m
+
+interface RoundsOptions {
+  readonly targets: FaultTargets
+  readonly history: HistoryRecorder
+  /** Number of the clients that write. */
+  readonly writers: number
+  readonly rng: Rng
+  readonly talk: TortureTalk
+}
+
+interface Planned {
+  readonly kind: MachineFaultKind
+  readonly victims: FaultContext['victims']
+}
+
+export class Rounds {
+  readonly inflicted: InjectedFault[] = []
+  /** For each round, the time from the end of its faults to full strength. */
+  readonly recoveriesMs: number[] = []
+  readonly problems: string[] = []
+  /** The machines that the next rounds upgrade, one after the other. */
+  toUpgrade: Machine[] = []
+  /** A machine whose node no fault may restart. */
+  steady: Machine | null = null
+  readonly #options: RoundsOptions
+  /** Every kind occurs once before any occurs twice. */
+  #deck: MachineFaultKind[] = []
+
+  constructor(options: RoundsOptions) {
+    this.#options = options
+  }
+
+  /** @throws if a fault cannot be carried out, or if the cluster or a client does not recover. */
+  async runOne(): Promise<void> {
+    const { targets, rng, talk } = this.#options
+    const plan = this.#plan()
+    const untouched = targets.cluster.machines.filter(
+      (machine) => !plan.some(({ kind, victims }) => hitsMachine(kind) && victims.includes(machine)),
+    )
+    const undos: UndoFault[] = []
+    const shared = {
+      ...targets,
+      rng,
+      bystander: rng.pick(untouched.length > 0 ? untouched : targets.cluster.machines),
+      undoLater: (undo: UndoFault) => void undos.push(undo),
+      operate: <Result>(action: () => Promise<Result>) =>
+        plan.length === 1 ? action() : targets.cluster.repeat(action),
+    }
+    const ends = await Promise.allSettled(
+      plan.map(async ({ kind, victims }, index) => {
+        const lastsMs = rng.scale(...LASTS_MS)
+        const last = () => sleep(lastsMs, undefined, { signal: talk.signal })
+        await sleep(index * rng.below(SECOND_BEGINS_MS_MAX))
+        const names = hitsMachine(kind) ? ` of ${victims.map(({ name }) => name).join(', ')}` : ''
+        const what = `${index > 0 ? '  and ' : ''}${kind}${names}`
+        talk.say(what)
+        const fromUs = timeUs()
+        await MACHINE_FAULTS[kind].run({ ...shared, victims, last })
+        this.inflicted.push({ kind, what, fromUs, toUs: timeUs() })
+      }),
+    )
+    for (const end of ends) if (end.status === 'rejected') throw end.reason
+    const healedMs = performance.now()
+    await this.#untilRecovered()
+    this.recoveriesMs.push(performance.now() - healedMs)
+    talk.say(`    recovered after ${((performance.now() - healedMs) / 1000).toFixed(1)} s`)
+    await undoAll(undos)()
+    this.#readLogs(plan)
+  }
+
+  #plan(): Planned[] {
+    const { targets, rng } = this.#options
+    const { machines } = targets.cluster
+    const upgraded = this.toUpgrade.shift()
+    const kinds = [upgraded === undefined ? this.#drawKind() : 'upgrade']
+    if (rng.chance(TWO_FAULTS_SHARE)) {
+      // The files of at most one machine are damaged or lost at a time.
+      const mayJoin = (kind: MachineFaultKind) =>
+        kinds.every((first) => kind !== first && !(harmsFiles(kind) && harmsFiles(first)))
+      kinds.push(rng.pick(RANDOM_KINDS.filter(mayJoin)))
+    }
+    const taken = new Set<Machine>()
+    return kinds.map((kind): Planned => {
+      const { hits, harms } = MACHINE_FAULTS[kind]
+      const allowed = machines.filter(
+        (one) => !taken.has(one) && (harms === 'nothing' || one !== this.steady),
+      )
+      const victim = kind === 'upgrade' && upgraded !== undefined ? upgraded : rng.pick(allowed)
+      if (hitsMachine(kind)) taken.add(victim)
+      const mayHitAll =
+        hits === 'one-or-all' && allowed.length === machines.length && kinds.filter(hitsMachine).length === 1
+      const others =
+        mayHitAll && rng.chance(ALL_MACHINES_SHARE) ? allowed.filter((one) => one !== victim) : []
+      return { kind, victims: [victim, ...others] }
+    })
+  }
+
+  #drawKind(): MachineFaultKind {
+    if (this.#deck.length === 0) this.#deck = this.#options.rng.shuffled(RANDOM_KINDS)
+    return this.#deck.pop() ?? 'kill'
+  }
+
+  async #untilRecovered(): Promise<void> {
+    const { targets, history, writers } = this.#options
+    await targets.cluster.untilFullStrength()
+    const from = history.events.length
+    await targets.cluster.repeat(async () => {
+      const writing = new Map<number, string>()
+      const working = new Set<string | undefined>()
+      for (const event of history.events.slice(from)) {
+        if (event.type === 'invoke' && !event.input.f.endsWith('get'))
+          writing.set(event.op, event.process.replace(/\/.*/, ''))
+        if (event.type === 'ok' && writing.has(event.op)) working.add(writing.get(event.op))
+      }
+      if (working.size < writers)
+        throw new Error(`only these clients write again: ${[...working].join(', ')}`)
+    })
+  }
+
+  /** Looks for log lines that the faults of the round do not explain. */
+  #readLogs(plan: readonly Planned[]): void {
+    const { targets, talk } = this.#options
+    for (const machine of targets.cluster.machines) {
+      const had = (wanted: MachineFaultKind) =>
+        plan.some(({ kind, victims }) => kind === wanted && victims.includes(machine))
+      const log = machine.takeLog()
+      const signs = [
+        BUG,
+        ...(had('flipped-bit') ? [] : [DAMAGE]),
+        ...(had('disk-full') ? [] : [COORDINATOR_ENDED]),
+      ]
+      for (const line of signs.flatMap((sign) => sign.exec(log)?.[0] ?? [])) {
+        this.problems.push(`${machine.name} has logged: ${line.slice(0, 500)}`)
+        talk.say(`PROBLEM: ${this.problems.at(-1)}`)
+      }
+    }
+  }
+}
+
+const hitsMachine = (kind: MachineFaultKind) => MACHINE_FAULTS[kind].hits !== 'none'
+const harmsFiles = (kind: MachineFaultKind) => MACHINE_FAULTS[kind].harms === 'files'

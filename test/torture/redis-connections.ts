@@ -1,0 +1,102 @@
+/**
+ * Connections of real Redis clients. They must not send a write again that got no answer, because it could
+ * take effect twice. So that is turned off in each.
+ */
+import { Cluster, Redis } from 'ioredis'
+import { createSentinel } from 'redis'
+import type { Address } from '../../protocol/transport.ts'
+
+const PATIENCE_MS = 3000
+
+export interface RedisConnection {
+  readonly isReady: boolean
+  /** @throws the error reply, or `NO_REPLY` after a few seconds. */
+  call(command: string, ...words: string[]): Promise<unknown>
+  close(): Promise<void>
+}
+
+export interface SentinelLogin {
+  readonly sentinels: readonly Address[]
+  readonly username: string
+  readonly password: string
+  readonly ca: string
+}
+
+/** Connects ioredis as a client of Redis Cluster, which reads at all replicas. */
+export const connectIoredisCluster = (listeners: readonly Address[]): RedisConnection =>
+  overIoredis(
+    new Cluster([...listeners], {
+      scaleReads: 'all',
+      slotsRefreshInterval: 1000,
+      enableOfflineQueue: false,
+      retryDelayOnFailover: 0,
+      retryDelayOnClusterDown: 0,
+      redisOptions: { autoResendUnfulfilledCommands: false },
+    }),
+  )
+
+/** Connects ioredis through the sentinels, as docs/REDIS.md shows it. */
+export function connectIoredisSentinel({
+  sentinels,
+  username,
+  password,
+  ca,
+}: SentinelLogin): RedisConnection {
+  return overIoredis(
+    new Redis({
+      sentinels: [...sentinels],
+      name: 'mymaster',
+      username,
+      password,
+      tls: { ca },
+      enableTLSForSentinelMode: true,
+      sentinelUsername: username,
+      sentinelPassword: password,
+      sentinelTLS: { ca },
+      failoverDetector: true,
+      connectTimeout: 1000,
+      sentinelCommandTimeout: 1000,
+      disconnectTimeout: 100,
+      socketTimeout: 2000,
+      autoResendUnfulfilledCommands: false,
+    }),
+  )
+}
+
+function overIoredis(redis: Redis | Cluster): RedisConnection {
+  redis.on('error', () => {}) // ignored, because the affected operations fail too
+  return {
+    get isReady() {
+      return redis.status === 'ready'
+    },
+    call: (command, ...words) => inTime(redis.call(command.toLowerCase(), ...words)),
+    close: async () => redis.disconnect(),
+  }
+}
+
+/** Connects node-redis through the sentinels, as docs/REDIS.md shows it. */
+export async function connectNodeRedisSentinel(login: SentinelLogin): Promise<RedisConnection> {
+  const { sentinels, username, password, ca } = login
+  const socket = { tls: true, ca, connectTimeout: 1000, socketTimeout: 2000 } as const
+  const options = { username, password, socket, pingInterval: 1000 }
+  const redis = createSentinel({
+    sentinelRootNodes: [...sentinels],
+    name: 'mymaster',
+    nodeClientOptions: options,
+    sentinelClientOptions: options,
+    maxCommandRediscovers: 0,
+  })
+  await redis.on('error', () => {}).connect()
+  return {
+    // This client looks for a new master when it gets a command.
+    isReady: true,
+    call: (command, ...words) => inTime(redis.sendCommand(false, [command, ...words])),
+    close: () => redis.destroy(),
+  }
+}
+
+const inTime = <Answer>(answer: Promise<Answer>): Promise<Answer> =>
+  new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error('NO_REPLY')), PATIENCE_MS)
+    answer.then(resolve, reject).finally(() => clearTimeout(timer))
+  })
