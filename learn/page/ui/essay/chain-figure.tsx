@@ -10,6 +10,7 @@ import type { Layers } from '../../drawing/cluster-picture.ts'
 import { essayPicture, FIRST_CLUSTER, withoutPreparation } from '../../essay/picture.ts'
 import { type EssayScenario, OPENING_FIGURE_SCENARIO } from '../../essay/runs.ts'
 import { Figure } from '../figure/figure.tsx'
+import { StepButtons } from '../parts/step-buttons.tsx'
 import {
   prefersReducedMotion,
   useAnimationFrames,
@@ -154,19 +155,14 @@ export function InteractiveChainFigure({
         style={{ '--rested': isPlaying && restMs > 0 ? Math.min(1, restedMs / restMs) : 0 }}
       >
         {chosen !== null && <span>{isPlaying ? 'Playing step' : 'Step'}</span>}
-        {chosen !== null &&
-          stops.map(({ atMs }, i) => (
-            <button
-              key={atMs}
-              type="button"
-              class="round"
-              aria-label={`step ${i + 1}`}
-              aria-pressed={i === index}
-              onClick={() => setPlayback({ chosen, ms: atMs, restedMs: 0, isPlaying: false })}
-            >
-              {i + 1}
-            </button>
-          ))}
+        {chosen !== null && (
+          <StepButtons
+            noun="step"
+            count={stops.length}
+            at={index}
+            onGo={(to) => setPlayback({ chosen, ms: stops[to]?.atMs ?? null, restedMs: 0, isPlaying: false })}
+          />
+        )}
       </div>
     </figure>
   )

@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect } from 'preact/hooks'
 import { type ChapterSlide, type GuidePosition, slideTitle } from '../../chapters/position.ts'
 import type { Tone } from '../../drawing/picture.ts'
+import { StepButtons } from '../parts/step-buttons.tsx'
 import { prefersReducedMotion } from '../parts/use-frames.ts'
 import { usePageStore } from '../run/page.ts'
 import { currentGuidePosition, openGuidePosition, slidePositionAdjacentToCurrent } from './open-scenario.ts'
@@ -168,18 +169,7 @@ function Stops({ at, count, onGo }: Required<Pick<StopBarProps, 'at' | 'count' |
         onInput={(event) => onGo(Number(event.currentTarget.value))}
       />
     )
-  return Array.from({ length: count }, (_, i) => (
-    <button
-      key={i}
-      type="button"
-      class="round"
-      aria-label={`stop ${i + 1}`}
-      aria-pressed={i === at}
-      onClick={() => onGo(i)}
-    >
-      {i + 1}
-    </button>
-  ))
+  return <StepButtons noun="stop" count={count} at={at} onGo={onGo} />
 }
 
 /** The bar with the sentence and the step buttons, for a scenario that runs in the simulated cluster. */
