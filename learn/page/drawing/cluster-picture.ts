@@ -15,6 +15,7 @@ import {
 } from '../board/view.ts'
 import {
   boldText,
+  haveSameEnds,
   type Item,
   type Link,
   type Machine,
@@ -356,8 +357,7 @@ function coordinatorFaultRowsOf(name: string, view: DrawnCluster, { coordinators
 
 function linksOf(view: DrawnCluster, { configs, layers }: Context): Link[] {
   const { links: faults, coordinators, servers } = view
-  const between = (a: string, b: string) =>
-    faults.filter(({ from, to }) => (from === a && to === b) || (from === b && to === a))
+  const between = (from: string, to: string) => faults.filter((fault) => haveSameEnds(fault, { from, to }))
   const withFaults = (link: Link): Link => {
     const own = between(link.from, link.to)
     const slow = Math.max(1, ...own.map((fault) => fault.slow))
@@ -375,8 +375,7 @@ function linksOf(view: DrawnCluster, { configs, layers }: Context): Link[] {
   })
   const isCoordinator = (name: string) => coordinators.some((each) => each.name === name)
   const others = faults.flatMap(({ from, to }, i): Link[] => {
-    const isDrawn = ({ from: a, to: b }: Pick<Link, 'from' | 'to'>) =>
-      (a === from && b === to) || (a === to && b === from)
+    const isDrawn = (link: Pick<Link, 'from' | 'to'>) => haveSameEnds(link, { from, to })
     const other = isCoordinator(from) ? to : isCoordinator(to) ? from : null
     const isHidden = other !== null && (layers.coordinators === 'one' || commonFault(other, view) !== null)
     return isHidden || wires.some(isDrawn) || faults.slice(0, i).some(isDrawn)

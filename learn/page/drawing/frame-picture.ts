@@ -10,6 +10,7 @@ import {
 } from '../stage/frame.ts'
 import {
   boldText,
+  haveSameEnds,
   type Item,
   type Link,
   type Machine,
@@ -60,8 +61,7 @@ export function framePicture(frame: SlideshowFrame, played = Infinity): Picture 
   })
   const ways = messages.map(({ from, to, tone }): Link => ({ from, to, tone, shape: 'arrow' }))
   const links = frame.links.map(({ from, to, isCut }): Link => ({ from, to, isCut, shape: 'wire' }))
-  const isLinked = ({ from, to }: Link) =>
-    links.some((link) => [link.from, link.to].sort().join() === [from, to].sort().join())
+  const isLinked = (way: Link) => links.some((link) => haveSameEnds(link, way))
   const isRing = nodes.some(({ term }) => term !== null)
   return {
     layout: isRing ? 'ring' : nodes.some(({ znodes }) => znodes !== undefined) ? 'tree' : 'chain',

@@ -83,6 +83,12 @@ export interface Link {
   readonly texts?: readonly string[]
 }
 
+type LinkEnds = Pick<Link, 'from' | 'to'>
+
+/** Whether two links join the same two machines, in either direction. */
+export const haveSameEnds = (a: LinkEnds, b: LinkEnds): boolean =>
+  (a.from === b.from && a.to === b.to) || (a.from === b.to && a.to === b.from)
+
 /** How a message looks. Without a sign, it is a small dot. */
 export interface MessageLook {
   readonly tone: Tone
