@@ -9,24 +9,11 @@ import { join } from 'node:path'
 import type { Browser } from 'playwright-core'
 import { openAt, PAGE, withBrowser } from './built-page.ts'
 
-const SCREENS = {
-  'lecture-1080': { width: 1920, height: 1080 },
-  'lecture-720': { width: 1280, height: 720 },
-  phone: { width: 390, height: 844 },
-}
 const DESK = { width: 1280, height: 800 }
 
 const PICTURES = [
-  { name: 'not-linearizable', address: '7/old-clean/6', screen: DESK },
-  { name: 'race', address: '15/reads/3', screen: DESK },
-  { name: 'stage', address: '12/last-term/5', screen: DESK },
-  ...['7/old-clean/6', '9/lease/6', '15/slow/3'].flatMap((address) =>
-    Object.entries(SCREENS).map(([name, screen]) => ({
-      name: `chapter-${Number.parseInt(address, 10)}-${name}`,
-      address,
-      screen,
-    })),
-  ),
+  { name: 'not-linearizable', address: '7/old-clean/6' },
+  { name: 'race', address: '15/reads/3' },
 ]
 
 const FRAME_MS = 100
@@ -64,9 +51,8 @@ async function recordFirstScreen(browser: Browser): Promise<void> {
 
 await withBrowser(async (browser) => {
   await recordFirstScreen(browser)
-  for (const { name, address, screen } of PICTURES) {
-    const page = await openAt(browser, address, screen)
-    if (name.includes('lecture')) await page.keyboard.press('f')
+  for (const { name, address } of PICTURES) {
+    const page = await openAt(browser, address, DESK)
     await page.waitForFunction("document.querySelector('[aria-busy=true]') === null")
     await page.evaluate(
       'new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))',
