@@ -15,6 +15,7 @@ import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import { listen } from '../../transport/listen.ts'
 import { outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
+import { describePortHolder } from '../port-holder.ts'
 import type { JoinRequestPayload } from './join-messages.ts'
 import { NODE_PORT_OPTION_NAMES, type NodePorts } from './node-directory.ts'
 
@@ -22,6 +23,8 @@ const DIAL_MS = 5000
 const CONNECTIONS_MAX = 64
 /** The ports that other processes of the cluster connect to. A firewall may close the rest. */
 const DIALLED = ['port', 'http-port', 'coordinator-port', 'peer-port'] as const
+/** The ports of the data server. Without them a node cannot run, while it can without its coordinator. */
+const SERVER_PORTS = ['port', 'http-port', 'redis-port'] as const
 
 /** Where a node is reached, and where it listens. */
 export interface NodeListeners {
@@ -82,14 +85,39 @@ export async function withPortsListening<Result>(
   }
 }
 
+/**
+ * Checks the ports of a node that restarts. Those of its coordinator are left out: after a kill, the previous
+ * coordinator may hold them for a moment, and the new one is started again until it gets them.
+ * @throws if another process listens on a port of the data server.
+ */
+export async function checkServerPortsFree({ host, ports, binding }: NodeListeners): Promise<void> {
+  for (const name of SERVER_PORTS) {
+    const server = createServer((socket) => socket.destroy())
+    const address = boundAddress(binding, { host, port: ports[name] })
+    try {
+      await listen(server, address, () => {})
+      await new Promise((resolve) => server.close(resolve))
+    } catch (cause) {
+      // Other errors may pass before the server listens, for example when the network comes up.
+      const error = cause as NodeJS.ErrnoException
+      if (error.code === 'EADDRINUSE')
+        throw new Error(listenProblem(error, address, name, binding), { cause })
+    }
+  }
+}
+
 function listenProblem(
-  { code, message }: NodeJS.ErrnoException,
+  { code, message, address: ip }: NodeJS.ErrnoException & { readonly address?: string },
   address: Address,
   option: string,
   binding: Binding,
 ): string {
-  if (code === 'EADDRINUSE')
-    return `${formatAddress(address)} is in use. If another node runs there, give this one another --host; otherwise choose another --${option}`
+  if (code === 'EADDRINUSE') {
+    const holder =
+      describePortHolder({ host: ip ?? address.host, port: address.port }) ??
+      'another process, such as `catenary dev` or another node'
+    return `${formatAddress(address)} is in use by ${holder}. Stop that process, or give this node another --${option}. A new node can also take another --host`
+  }
   if (code === 'EADDRNOTAVAIL' && binding.host !== null)
     return `--bind ${address.host} is not an address of this machine. 0.0.0.0 stands for all of them`
   if (code === 'EADDRNOTAVAIL')

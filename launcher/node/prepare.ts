@@ -24,7 +24,13 @@ import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
 import { findFreePorts } from '../free-ports.ts'
 import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
-import { checkNodeReachesItself, classifyHost, type NodeListeners, withPortsListening } from './dial-back.ts'
+import {
+  checkNodeReachesItself,
+  checkServerPortsFree,
+  classifyHost,
+  type NodeListeners,
+  withPortsListening,
+} from './dial-back.ts'
 import { coordinatorOfNode, hasPortConflictWithNode } from './ensemble-step.ts'
 import {
   DEFAULT_NODE_PORTS,
@@ -231,6 +237,7 @@ async function reopen(
   const loss = directory.describeLostCoordinator()
   if (loss !== null) throw new Error(loss)
   directory.lock()
+  await checkServerPortsFree({ ...options, ports, tls })
   const binding = bindingText(options.binding)
   // An ordinary restart does not depend on this check, because the network may not be up yet.
   if (state.movedFrom !== null || binding !== (state.binding ?? binding))

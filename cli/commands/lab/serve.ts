@@ -1,20 +1,30 @@
 import type { LabServerOptions } from '../../../learn/page/serve/open-lab.ts'
-import { numberOptionWithDefault } from '../../options/option-kinds.ts'
+import { numberOption } from '../../options/option-kinds.ts'
 import { printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 
+/** `catenary dev` and `catenary demo` serve their pages on this port, too. */
+const USUAL_PORT = 8300
+
 export const labPortOption = {
-  port: numberOptionWithDefault(8300, 'Port of the page on 127.0.0.1; 0 takes a free one'),
+  port: {
+    ...numberOption('Port of the page on 127.0.0.1; 0 takes a free one'),
+    defaultDescription: `${USUAL_PORT}, or a free one if that is taken`,
+  },
 } as const
 
-/** Serves a page until Ctrl-C. */
-export async function serveLabPageUntilInterrupt(options: LabServerOptions): Promise<void> {
+/** Serves a page until Ctrl-C. If no port was asked for and the usual one is taken, it takes a free one. */
+export async function serveLabPageUntilInterrupt({
+  port,
+  ...options
+}: Omit<LabServerOptions, 'port'> & { readonly port: number | undefined }): Promise<void> {
   const { startLabServer } = await import('../../../learn/page/serve/open-lab.ts')
-  const lab = await startLabServer(options).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EADDRINUSE') throw error
-    throw new Error(`port ${options.port} is taken; --port names another, 0 any that is free`, {
-      cause: error,
-    })
-  })
+  const lab = await startLabServer({ port: port ?? USUAL_PORT, ...options }).catch(
+    (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EADDRINUSE') throw error
+      if (port === undefined) return startLabServer({ port: 0, ...options })
+      throw new Error(`port ${port} is taken; --port names another, 0 any that is free`, { cause: error })
+    },
+  )
   printToStdout(lab.url)
   printToStderr('The page is served until Ctrl-C.')
   await waitForInterrupt()

@@ -1,0 +1,42 @@
+/** Starts commands while another process has one of their ports. */
+import { existsSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { findFreePorts } from '../../launcher/free-ports.ts'
+import { listen } from '../../transport/listen.ts'
+import { directory, files, init, node, Run, refused, root, useNodes } from '../support/nodes.ts'
+
+useNodes()
+
+test('a node names the process that has its port, and writes nothing', async () => {
+  const [port = 0] = await findFreePorts(1)
+  expect(await init('a', { port }).status).toBe(0)
+  const dev = new Run(['dev', '--data', join(root, 'dev'), '--port', String(port)])
+  await dev.says('is ready')
+  const holder = process.platform === 'linux' ? `process ${dev.child.pid} (catenary dev)` : 'another process'
+  const message = `127.0.0.1:${port} is in use by ${holder}`
+
+  await refused(init('new', { port }), message)
+  expect(existsSync(join(root, 'new'))).toBe(false)
+  const written = () => files('a').filter(([name]) => name !== 'lock')
+  const before = written()
+  await refused(node('a'), message)
+  expect(written()).toEqual(before)
+
+  // The message advises this.
+  const [other = 0] = await findFreePorts(1)
+  await node('a', { port: other }).says('is ready')
+  expect(directory('a').state.ports.port).toBe(other)
+})
+
+test('catenary lab takes a free port if the usual one is taken, unless it was asked for', async () => {
+  // If this fails, another program has the port, which serves the test as well.
+  const server = createServer()
+  await listen(server, { host: '127.0.0.1', port: 8300 }, () => {}).catch(() => {})
+  onTestFinished(() => void server.close())
+  const lab = new Run(['lab'])
+  await lab.says('The page is served')
+  const { port } = new URL(/^http:\S+/m.exec(lab.output)?.[0] ?? '')
+  await refused(new Run(['lab', '--port', port]), `port ${port} is taken`)
+})
