@@ -11,6 +11,7 @@ import { describe, expect, test } from 'vitest'
 import { until } from '../support/cluster.ts'
 import { type Example, exampleBelow, examplesOf, FIRST_HOST, HOSTS } from '../support/examples.ts'
 import { type Reader, withReader } from '../support/reader.ts'
+import { followReadme } from '../support/readme.ts'
 
 const PATIENCE = { timeout: 1_800_000 }
 const isRoot = process.platform === 'linux' && process.getuid?.() === 0
@@ -174,10 +175,9 @@ test('each start and each scene belongs to an example', () => {
 })
 
 describe.skipIf(!isRoot)('on separate hosts', PATIENCE, () => {
-  test('README', () =>
-    withReader(async (reader) => {
-      for (const example of examplesOf('README.md').filter(isRun)) await reader.follow(example)
-    }))
+  test.for(['three machines', 'one machine'] as const)('README, with its nodes on %s', (machines) =>
+    withReader((reader) => followReadme(reader, machines)),
+  )
 
   test.for(SECTIONS)('OPERATIONS: %s', (section) =>
     withReader(async (reader) => {

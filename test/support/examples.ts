@@ -4,6 +4,7 @@
  * - A command runs on 10.0.0.1, unless it has `--host 10.0.0.N` or the comment `# on 10.0.0.N`. On a line of
  *   its own, that comment holds for the commands below it, and so does `# On every machine`. `# On every node`
  *   means the first three.
+ * - A program is saved under the name in its first line, such as `// hello.mjs`, or else as `example.js`.
  * - A block is not run if the line above it is `<!-- not run: the reason -->`.
  */
 import { readFileSync } from 'node:fs'
@@ -73,6 +74,12 @@ export function commandsOf({ code }: Example): Command[] {
   }
   return commands
 }
+
+export const fileNameOf = ({ code }: Example): string => /^\/\/ (\S+js)\n/.exec(code)?.[1] ?? 'example.js'
+
+/** Returns the lines that a program prints, according to the comments after its calls of `console.log`. */
+export const promisedOutputOf = ({ code }: Example): string =>
+  Array.from(code.matchAll(/^console\.log\(.*\) \/\/ (.*\n)/gm), ([, line]) => line).join('')
 
 /** Tells whether a command runs until it is stopped. A reader gives it a terminal of its own. */
 export const keepsRunning = (command: string): boolean =>

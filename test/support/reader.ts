@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { until } from './cluster.ts'
-import { commandsOf, type Example, FIRST_HOST, HOSTS, keepsRunning } from './examples.ts'
+import { commandsOf, type Example, FIRST_HOST, fileNameOf, HOSTS, keepsRunning } from './examples.ts'
 import { Hosts, type Job } from './hosts.ts'
 
 /** This only catches a command that hangs. `catenary compare` takes minutes. */
@@ -23,8 +23,8 @@ export class Reader {
   /** Runs an example, and returns what its commands have printed. It throws if one of them fails. */
   async follow(example: Example): Promise<string> {
     if (/^(js|javascript)$/.test(example.language)) {
-      writeFileSync(join(this.hosts.home(FIRST_HOST), 'example.mjs'), example.code)
-      return this.type('node example.mjs')
+      writeFileSync(join(this.hosts.home(FIRST_HOST), fileNameOf(example)), example.code)
+      return this.type(`node ${fileNameOf(example)}`)
     }
     if (example.language !== 'sh') throw new Error(`write this example in sh or js:\n${example.code}`)
     let output = ''
@@ -91,8 +91,6 @@ export class Reader {
 
   async #start(command: string, host: string): Promise<Job> {
     const isNode = command.includes('catenary node')
-    // The store of `catenary dev` belongs on a laptop, and uses the same ports as a node.
-    if (isNode) await Promise.all(this.running('catenary dev').map((job) => job.end('SIGINT')))
     const job = this.hosts.start(host, command)
     const untilPrinted = (text: RegExp) =>
       until(`${command} prints ${text}`, () => {
@@ -100,6 +98,7 @@ export class Reader {
         return text.test(job.output)
       })
     await untilPrinted(isNode || command.includes('catenary dev') ? /is ready|Not ready yet/ : /\S/)
+    if (command.includes('catenary lab')) await untilPrinted(/^http:\/\//m)
     if (isNode && this.running('catenary node').length === 3) await untilPrinted(/Any one node may fail/)
     return job
   }
