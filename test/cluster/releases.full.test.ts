@@ -1,17 +1,21 @@
 /** Opens the directories and backups of earlier releases. test/releases/record.mjs has recorded them. */
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, describe, expect, test } from 'vitest'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { connect } from '../../client/index.ts'
+import { type Client, connect } from '../../client/index.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
+import { NODE_PORT_OPTION_NAMES } from '../../launcher/node/node-directory.ts'
+import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { builtEntry, checkLogs, until, withCluster } from '../support/cluster.ts'
+import { clientOf, move, node, REDUNDANT, root, sessionAt, tokenOf, useNodes } from '../support/nodes.ts'
 
 /** The data of a recorded cluster. Each character of a key or value is one byte. */
 interface Contents {
@@ -24,8 +28,12 @@ interface Contents {
 
 const FOLDER = join(import.meta.dirname, '..', 'releases')
 const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(file)?.[1] ?? [])
-/** The recordings whose directories have the current format. */
-const CURRENT = [`format-${DIRECTORY_FORMAT_VERSION}`]
+/**
+ * The recordings whose directories this build refuses. From 0.3.0 on, a release must start on the directories
+ * of the one before (CHANGELOG.md), so the newest release may never be added here.
+ */
+const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b']
+const READABLE = RELEASES.filter((release) => !REFUSED.includes(release))
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
 const WAY_OUT = /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
 
@@ -61,8 +69,13 @@ const filesIn = (directory: string) =>
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
 
 async function contentsOf(cluster: LocalCluster): Promise<Contents> {
-  const contents: Contents = { strings: {}, hashes: {}, collections: {}, znodes: {} }
   const client = await connect({ servers: cluster.clientServers })
+  const tree = coordinator({ servers: cluster.coordinatorAddresses })
+  return readContents(client, tree).finally(() => Promise.all([client.close(), tree.close()]))
+}
+
+async function readContents(client: Client, tree: CoordinatorClient): Promise<Contents> {
+  const contents: Contents = { strings: {}, hashes: {}, collections: {}, znodes: {} }
   for await (const { keyBytes, type, value, expiresAt } of client.scan()) {
     const key = text(keyBytes)
     if (type === 'string')
@@ -78,19 +91,15 @@ async function contentsOf(cluster: LocalCluster): Promise<Contents> {
       contents.hashes[key] = Object.fromEntries(Array.from(fields, ([name, field]) => [name, text(field)]))
     }
   }
-  await client.close()
-  const tree = coordinator({ servers: cluster.coordinatorAddresses })
   for (const name of await tree.getChildren('/'))
     if (name !== 'catenary' && name !== 'zookeeper')
       contents.znodes[`/${name}`] = text((await tree.getData(`/${name}`)).data)
-  await tree.close()
   return contents
 }
 
-test('the newest release is recorded', () => expect(RELEASES).toContain(packageVersion()))
+test('the newest release is recorded', () => expect(READABLE).toContain(packageVersion()))
 
-// This fails if the files have changed, and the number of their format has not.
-test.each(CURRENT)('the directories of %s are read correctly', (release) =>
+test.each(READABLE)('the directories of %s are read correctly', (release) =>
   withDirectories(release, async (cluster, contents) => {
     for (const process of cluster.processes) process.start()
     await cluster.untilWhole()
@@ -99,23 +108,42 @@ test.each(CURRENT)('the directories of %s are read correctly', (release) =>
   }),
 )
 
-test.each(RELEASES.filter((release) => !CURRENT.includes(release)))(
-  'the directories of %s are refused and left untouched',
-  (release) =>
-    withDirectories(release, async (cluster) => {
-      const files = () => cluster.processes.map(({ name }) => filesIn(cluster.dataDirectory(name)))
-      const before = files()
-      for (const process of cluster.processes) process.start()
-      for (const process of cluster.processes) {
-        await until(`${process.name} has ended`, () => !process.isRunning)
-        expect(await process.exited).toBe(1)
-        expect(process.output).toMatch(WAY_OUT)
-      }
-      const own = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
-      const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...own])
-      expect(recovery.stderr).toMatch(WAY_OUT)
-      expect(files()).toEqual(before)
-    }),
+describe('catenary node', () => {
+  useNodes()
+
+  test.each(READABLE)('starts on the directory of %s, and new nodes join it', async (release) => {
+    const { directory, contents } = unpack(release)
+    renameSync(join(directory, 'node'), join(root, 'a'))
+    // Other programs may have the recorded ports.
+    const free = await findFreePorts(NODE_PORT_OPTION_NAMES.length)
+    const moved = move('a', Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name, i) => [name, free[i] ?? 0])))
+    expect(await moved.status, moved.output).toBe(0)
+    const first = node('a')
+    await first.says('is ready')
+    const client = await clientOf(['a'])
+    expect(await withTemporarySession(sessionAt('a'), (tree) => readContents(client, tree))).toEqual(contents)
+
+    const token = await tokenOf('a')
+    for (const name of ['b', 'c']) await node(name, { join: token }).says('is ready')
+    await first.says(REDUNDANT)
+  })
+})
+
+test.each(REFUSED)('the directories of %s are refused and left untouched', (release) =>
+  withDirectories(release, async (cluster) => {
+    const files = () => cluster.processes.map(({ name }) => filesIn(cluster.dataDirectory(name)))
+    const before = files()
+    for (const process of cluster.processes) process.start()
+    for (const process of cluster.processes) {
+      await until(`${process.name} has ended`, () => !process.isRunning)
+      expect(await process.exited).toBe(1)
+      expect(process.output).toMatch(WAY_OUT)
+    }
+    const own = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
+    const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...own])
+    expect(recovery.stderr).toMatch(WAY_OUT)
+    expect(files()).toEqual(before)
+  }),
 )
 
 test('the backup of every release is restored', () =>
