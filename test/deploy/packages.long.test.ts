@@ -1,10 +1,14 @@
 /** Installs the packed packages into an empty project, and uses them with tools from the registry. */
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { NODE_PORT_OPTION_NAMES } from '../../launcher/node/node-directory.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
+import { examplesOf, fileNameOf, promisedOutputOf } from '../support/examples.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const TOOLS = [
@@ -15,13 +19,26 @@ const TOOLS = [
   '@types/node@20',
   '@opentelemetry/api@1',
   '@opentelemetry/sdk-trace-node@2',
+  'publint@0.3',
+  '@arethetypeswrong/cli@0.18',
 ]
+/** The oldest and the newest Node.js that `engines` in package.json names. */
+const NODE_VERSIONS = ['20.19.0', '26']
+const PACKAGES = ['catenary', 'catenary-client']
+const STORE_URL = /catenarys?:\/\/[\w:@.]+/
 const project = mkdtempSync(join(tmpdir(), 'catenary-packages-'))
+/** The folders to delete at the end. */
+const folders = [project]
 const write = (name: string, text: string) => writeFileSync(join(project, name), text)
+const tarballOf = (name: string) => join(project, `${name}-${packageVersion()}.tgz`)
 
 /** Runs a command, and returns all its output. Fails with that output unless the command succeeds. */
-async function run([program = '', ...args]: readonly string[], cwd = project): Promise<string> {
-  const { stdout, stderr } = await promisify(execFile)(program, args, { cwd, timeout: 500_000 }).catch(
+async function run(
+  [program = '', ...args]: readonly string[],
+  cwd = project,
+  env = process.env,
+): Promise<string> {
+  const { stdout, stderr } = await promisify(execFile)(program, args, { cwd, env, timeout: 500_000 }).catch(
     (error) => Promise.reject(new Error(`${error.message}\n${error.stdout}`)),
   )
   return stdout + stderr
@@ -29,11 +46,98 @@ async function run([program = '', ...args]: readonly string[], cwd = project): P
 
 beforeAll(async () => {
   const pack = ['npm', 'pack', '--silent', '--pack-destination', project]
-  const tarballs = [await run(pack, join(ROOT, 'client')), await run([...pack, '--ignore-scripts'], ROOT)]
+  await run(pack, join(ROOT, 'client'))
+  await run([...pack, '--ignore-scripts'], ROOT)
   write('package.json', '{ "name": "application", "private": true }')
-  await run(['npm', 'install', ...tarballs.map((said) => `./${/^\S+\.tgz$/m.exec(said)?.[0]}`), ...TOOLS])
+  await run(['npm', 'install', ...PACKAGES.map(tarballOf), ...TOOLS])
 }, 900_000)
-afterAll(() => rmSync(project, { recursive: true, force: true }))
+afterAll(() => {
+  for (const folder of folders) rmSync(folder, { recursive: true, force: true })
+})
+
+describe.each(PACKAGES)('the tarball of %s', (name) => {
+  test('passes publint', () => run(['npx', '--no', '--', 'publint', '--strict', tarballOf(name)]))
+
+  test('passes attw', () => run(['npx', '--no', '--', 'attw', tarballOf(name)]))
+
+  test('has its README and licence, and no tests, source maps or hidden files', async () => {
+    const files = await run(['tar', '-tzf', tarballOf(name)])
+    for (const file of ['README.md', 'LICENSE', 'NOTICE']) expect(files).toContain(`package/${file}\n`)
+    expect(files.split('\n').filter((file) => /\/test\/|\.map$|\/\./.test(file))).toEqual([])
+  })
+})
+
+describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => {
+  const env = { ...process.env }
+  let whole = ''
+
+  async function projectWith(name: string): Promise<string> {
+    const folder = mkdtempSync(join(tmpdir(), 'catenary-empty-'))
+    folders.push(folder)
+    await run(['npm', 'init', '-y'], folder, env)
+    await run(['npm', 'install', '--engine-strict', '--no-audit', tarballOf(name)], folder, env)
+    return folder
+  }
+
+  /** Starts a command that keeps running until the test ends, and returns the URL that it prints. */
+  async function start(words: string): Promise<string> {
+    const child = spawn('node_modules/.bin/catenary', words.split(' '), { cwd: whole, env })
+    const closed = once(child, 'close')
+    onTestFinished(async () => void (await Promise.all([child.kill(), closed])))
+    let output = ''
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (text) => {
+        output += text
+      })
+    await expect.poll(() => output).toMatch(STORE_URL)
+    return STORE_URL.exec(output)?.[0] ?? ''
+  }
+
+  beforeAll(async () => {
+    const find = [
+      'npm',
+      'exec',
+      '--silent',
+      '--yes',
+      `--package=node@${version}`,
+      '--',
+      'node',
+      '-p',
+      'process.execPath',
+    ]
+    env['PATH'] = dirname((await run(find)).trim()) + delimiter + env['PATH']
+    expect(await run(['node', '--version'], project, env)).toContain(`v${version}`)
+    whole = await projectWith('catenary')
+  })
+
+  test('the programs of README run beside `catenary dev`, and the first one also with catenary-client alone', async () => {
+    const withStore = { ...env, CATENARY_URL: await start('dev --port 0') }
+    const programs = examplesOf('README.md').filter(({ language }) => language === 'js')
+    expect(programs).toHaveLength(2)
+    for (const example of programs) {
+      writeFileSync(join(whole, fileNameOf(example)), example.code)
+      expect(await run(['node', fileNameOf(example)], whole, withStore)).toBe(promisedOutputOf(example))
+    }
+
+    const small = await projectWith('catenary-client')
+    const [first = expect.fail()] = programs
+    writeFileSync(join(small, fileNameOf(first)), first.code.replace("'catenary'", "'catenary-client'"))
+    expect(await run(['node', fileNameOf(first)], small, withStore)).toBe(promisedOutputOf(first))
+    const requires = ['', '/coordinator', '/recipes'].map((entry) => `require('catenary-client${entry}')`)
+    expect(await run(['node', '-e', requires.join(';')], small, env)).toBe('')
+  })
+
+  test('a node serves over TLS', async () => {
+    const catenary = (words: string) =>
+      run(['npx', '--no', '--', 'catenary', ...words.split(' ')], whole, env)
+    const ports = NODE_PORT_OPTION_NAMES.map((name) => `--${name}=0`).join(' ')
+    await catenary(`node init --data data --host 127.0.0.1 ${ports}`)
+    const printed = await start('node --data data --host 127.0.0.1')
+    const url = printed.replace('PASSWORD', readFileSync(join(whole, 'data/app.password'), 'utf8').trim())
+    await catenary(`put greeting hello --url ${url}`)
+    expect(await catenary(`get greeting --url ${url}`)).toBe('hello\n')
+  })
+})
 
 // The package has only some files of dist/. Each of these commands needs another one of them.
 test.each([
