@@ -12,7 +12,7 @@ RUN npm run build && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
 FROM node:20-slim
 WORKDIR /catenary
-COPY --from=build /catenary/package.json ./
+COPY --from=build /catenary/package.json /catenary/LICENSE /catenary/NOTICE ./
 COPY --from=build /catenary/node_modules ./node_modules
 COPY --from=build /catenary/dist ./dist
 # A new volume takes over the owner of the folder where it is mounted.

@@ -5,6 +5,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  # release.yml runs it before it publishes.
+  workflow_call:
 
 permissions:
   contents: read
