@@ -1,4 +1,4 @@
-# Three coordinators, one on each machine, and spread over zones. See docs/OPERATIONS.md, "Large clusters".
+# Three coordinators, one on each machine, and spread over zones. See docs/LARGE-CLUSTERS.md.
 apiVersion: v1
 kind: Service
 metadata:

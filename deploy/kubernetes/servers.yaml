@@ -1,4 +1,4 @@
-# Four data servers, one of them a spare. See docs/OPERATIONS.md, "Large clusters".
+# Four data servers, one of them a spare. See docs/LARGE-CLUSTERS.md.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,15 +1,15 @@
 /**
- * Runs every example of README.md and docs/OPERATIONS.md as it is printed, on hosts in network namespaces.
- * test/support/examples.ts says how a page names the host of a command.
+ * Runs every example of README.md, docs/OPERATIONS.md and docs/LARGE-CLUSTERS.md as it is printed, on hosts in
+ * network namespaces. test/support/examples.ts says how a page names the host of a command.
  *
- * Each section of OPERATIONS gets new hosts with the three nodes of its first example, unless `STARTS` says
- * otherwise. After each example the cluster must be healthy, and must still have its data.
+ * Each section of the two runbooks gets new hosts with the three nodes of the first example, unless `STARTS`
+ * says otherwise. After each example the cluster must be healthy, and must still have its data.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { until } from '../support/cluster.ts'
-import { type Example, exampleBelow, examplesOf, FIRST_HOST, HOSTS } from '../support/examples.ts'
+import { type Example, exampleBelow, examplesOf, FIRST_HOST, HOSTS, RUNBOOKS } from '../support/examples.ts'
 import { type Reader, withReader } from '../support/reader.ts'
 import { followReadme } from '../support/readme.ts'
 
@@ -19,7 +19,7 @@ if (!isRoot) console.warn('the examples are not run, because only root on Linux 
 
 type Step = (reader: Reader) => Promise<unknown>
 
-/** Makes a step that follows the examples below these texts of OPERATIONS. */
+/** Makes a step that follows the examples below these texts of the runbooks. */
 const follow =
   (...texts: string[]): Step =>
   async (reader) => {
@@ -27,7 +27,7 @@ const follow =
   }
 
 const nothing: Step = async () => {}
-const threeNodes = follow('## Three machines', '### One address')
+const threeNodes = follow('## Three machines', '### Log in')
 const coordinators = follow('**The secret.**', '**The coordinators.**')
 const largeCluster = follow('**The secret.**', '**The coordinators.**', '**The data servers.**')
 
@@ -45,10 +45,11 @@ async function crash({ hosts }: Reader, ...addresses: string[]): Promise<void> {
 /** The cluster with which a section begins, by the section's title. */
 const STARTS: Readonly<Record<string, Step>> = {
   'Three machines': nothing,
-  'Large clusters': nothing,
+  'Separate processes': nothing,
   'Growing and shrinking': (reader) => nodes(reader, 5),
   'Adding, draining, replacing data servers': (reader) => nodes(reader, 4),
-  'Losing coordinators': largeCluster,
+  'Replacing a coordinator': largeCluster,
+  'All coordinators are lost': largeCluster,
   'Two or three sites': coordinators,
   'A chain is down': largeCluster,
   async 'Apache ZooKeeper as the ensemble'(reader) {
@@ -101,15 +102,11 @@ const SCENES: Readonly<Record<string, Scene>> = {
       await reader.type('catenary login catenarys://admin@10.0.0.1 --password-file data/admin.password')
     },
   },
-  '**Replace a coordinator**': {
+  '## Replacing a coordinator': {
     after: (reader) => reader.stop('catenary-coordinator@coordinator-3', '10.0.0.3'),
   },
   '### A majority is lost for good': {
-    async before(reader) {
-      await forgetCluster(reader)
-      await threeNodes(reader)
-      await crash(reader, '10.0.0.2', '10.0.0.3')
-    },
+    before: (reader) => crash(reader, '10.0.0.2', '10.0.0.3'),
     isUnfinished: true,
   },
   'To let n1 go on alone now': {
@@ -119,11 +116,8 @@ const SCENES: Readonly<Record<string, Scene>> = {
     },
     isUnfinished: true,
   },
-  '### All coordinators are lost': {
+  '## All coordinators are lost': {
     async before(reader) {
-      await forgetCluster(reader)
-      await reader.type('catenary logout')
-      await largeCluster(reader)
       await Promise.all(reader.running('catenary coordinator').map((job) => job.end('SIGKILL')))
       for (const host of HOSTS) await reader.type('rm -rf coordinator-?', host)
       await follow('**The coordinators.**')(reader)
@@ -166,7 +160,7 @@ const SCENES: Readonly<Record<string, Scene>> = {
 }
 
 const isRun = ({ reasonNotRun }: Example) => reasonNotRun === null
-const OPERATIONS = examplesOf('docs/OPERATIONS.md').filter(isRun)
+const OPERATIONS = RUNBOOKS.flatMap(examplesOf).filter(isRun)
 const SECTIONS = [...new Set(OPERATIONS.map(({ section }) => section))]
 
 test('each start and each scene belongs to an example', () => {
@@ -179,7 +173,7 @@ describe.skipIf(!isRoot)('on separate hosts', PATIENCE, () => {
     withReader((reader) => followReadme(reader, machines)),
   )
 
-  test.for(SECTIONS)('OPERATIONS: %s', (section) =>
+  test.for(SECTIONS)('runbook: %s', (section) =>
     withReader(async (reader) => {
       await (STARTS[section] ?? threeNodes)(reader)
       for (const example of OPERATIONS.filter((one) => one.section === section)) {

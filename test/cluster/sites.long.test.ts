@@ -1,4 +1,4 @@
-/** Runs "Two or three sites" of docs/OPERATIONS.md on real processes, with 80 ms between the sites. */
+/** Runs "Two or three sites" of docs/LARGE-CLUSTERS.md on real processes, with 80 ms between the sites. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -45,7 +45,7 @@ function optionRows(page: string): Record<string, string>[] {
 
 const WORDS: Readonly<Record<string, string>> = { on: 'true', none: 'false', empty: '' }
 
-test.each(['docs/OPERATIONS.md', 'docs/COORDINATOR.md'])('%s names real options and defaults', (page) => {
+test.each(['docs/LARGE-CLUSTERS.md', 'docs/COORDINATOR.md'])('%s names real options and defaults', (page) => {
   const rows = optionRows(page)
   expect(rows.length).toBeGreaterThan(5)
   for (const { flags = '', command = 'coordinator', default: cell = '' } of rows) {

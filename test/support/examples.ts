@@ -13,6 +13,9 @@ import { join } from 'node:path'
 export const FIRST_HOST = '10.0.0.1'
 export const HOSTS = [1, 2, 3, 4, 5].map((number) => `10.0.0.${number}`)
 
+/** The pages that tell an operator what to type. */
+export const RUNBOOKS = ['docs/OPERATIONS.md', 'docs/LARGE-CLUSTERS.md']
+
 export interface Command {
   readonly host: string
   /** The command on one line, without its comment. */
@@ -49,10 +52,11 @@ export function examplesOf(page: string): Example[] {
   return examples
 }
 
-/** Returns the first example after `text`. */
-export function exampleBelow(text: string, page = 'docs/OPERATIONS.md'): Example {
-  const example = examplesOf(page).find(({ introduction }) => introduction.includes(text))
-  if (example === undefined) throw new Error(`${page} has no example below "${text}"`)
+/** Returns the first example after `text`, on the given page or in the runbooks. */
+export function exampleBelow(text: string, page?: string): Example {
+  const pages = page === undefined ? RUNBOOKS : [page]
+  const example = pages.flatMap(examplesOf).find(({ introduction }) => introduction.includes(text))
+  if (example === undefined) throw new Error(`there is no example below "${text}" in ${pages.join(' or ')}`)
   return example
 }
 

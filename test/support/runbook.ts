@@ -1,5 +1,5 @@
 /**
- * Types commands of docs/OPERATIONS.md at a local cluster, for tests that look inside the cluster meanwhile.
+ * Types commands of the runbooks at a local cluster, for tests that look inside the cluster meanwhile.
  * reader.ts runs the same examples on separate hosts.
  */
 
@@ -13,7 +13,7 @@ import { commandsOf, exampleBelow, keepsRunning } from './examples.ts'
 
 const COMMAND_TIMEOUT_MS = 60_000
 
-/** Returns the commands of the first example after `text` in docs/OPERATIONS.md. */
+/** Returns the commands of the first example after `text` in the runbooks. */
 export const commandsBelow = (text: string): string[] =>
   commandsOf(exampleBelow(text)).map((command) => command.text)
 
