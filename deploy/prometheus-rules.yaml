@@ -1,6 +1,6 @@
 # Alerts for Prometheus, with the same conditions as `catenary health`. Name the file under `rule_files`.
 # Scrape the http ports of all processes in a job with the name `catenary`.
-# docs/METRICS.md explains every metric, and what to do when it is bad.
+# docs/METRICS.md explains every metric.
 groups:
   - name: catenary
     rules:

@@ -1,4 +1,4 @@
-/** The metrics of a coordinator. docs/METRICS.md says for each what to do when it is bad. */
+/** The metrics of a coordinator. docs/METRICS.md explains each one. */
 
 import type { LatencyHistogram } from '../../runtime/latency.ts'
 import {

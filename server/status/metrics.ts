@@ -1,4 +1,4 @@
-/** The metrics of a data server. For each metric, docs/METRICS.md says what to do about a bad value. */
+/** The metrics of a data server. docs/METRICS.md explains each one. */
 
 import { desiredChainLength } from '../../protocol/cluster.ts'
 import type { LinkHealth } from '../../protocol/health.ts'
