@@ -154,7 +154,8 @@ export class InboundConnectionLogin {
     }
     const verdict = this.#scram.onFinal(text)
     if (verdict.type === 'refused') {
-      this.#refuse(verdict.reason, verdict.code)
+      const isEarly = !this.#wasComplete && verdict.code === 'invalid-proof'
+      this.#refuse(isEarly ? 'came before this process had read its users' : verdict.reason, verdict.code)
       return null
     }
     return { principal: verdict.principal, welcome: () => connection.sendProof(verdict.text) }
