@@ -67,6 +67,11 @@ export interface WorkSign {
   readonly server: ServerId
   /** The receiver ignores the sign of any other incarnation than the one that it probes. */
   readonly incarnation: Incarnation
+  /**
+   * Set if the sender's event loop has run within the last second. The sender then answers on all its
+   * connections, so the sign is no reason to keep a silent one open.
+   */
+  readonly isResponsive?: true
 }
 
 export interface WallClockReading {

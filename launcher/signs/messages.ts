@@ -5,6 +5,8 @@ import type { TlsOptions } from '../../transport/tls-options.ts'
 
 export type SignThreadOptions = Pick<OpenTransportOptions, 'transport' | 'cluster' | 'credentials'> & {
   readonly tls: TlsOptions | null
+  /** Shared memory in which the main thread counts its ticks. */
+  readonly ticks: Int32Array
 }
 
 export type ToSignThread =
@@ -14,7 +16,8 @@ export type ToSignThread =
       readonly type: 'sign'
       readonly server: string
       readonly address: Address | null
-      readonly payload: Uint8Array
+      /** The sign in both its forms. The thread chooses one each time that it sends the sign. */
+      readonly payloads: { readonly held: Uint8Array; readonly responsive: Uint8Array }
     }
   /** These concern one connection to a coordinator, which has the number `socket`. */
   | { readonly type: 'dial'; readonly socket: number; readonly address: Address }

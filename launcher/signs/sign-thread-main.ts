@@ -1,10 +1,12 @@
 /** The program of the thread that `sign-thread.ts` starts. */
+
 import { randomBytes } from 'node:crypto'
 import { parentPort, workerData } from 'node:worker_threads'
 import { createNodejsSessionEnvironment } from '../../client/coordinator/node-platform.ts'
 import type { CoordinatorSocket } from '../../client/coordinator/platform.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { Address, Transport } from '../../protocol/transport.ts'
+import { HELD_AFTER_MS } from '../../server/health/work-signs.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 import type { FromSignThread, SignThreadOptions, ToSignThread } from './messages.ts'
 
@@ -13,7 +15,7 @@ const [REPEATS, REPEAT_EVERY_MS] = [25, 200]
 /** The CPU time that the process must have used for a sign to be repeated. A hung disk uses none. */
 const REPEAT_CPU_MS_MIN = 10
 
-const { tls: firstTls, ...options }: SignThreadOptions = workerData
+const { tls: firstTls, ticks, ...options }: SignThreadOptions = workerData
 let tls = firstTls ?? {}
 const tlsSource = firstTls === null ? null : () => tls
 const coordinators = createNodejsSessionEnvironment(tlsSource)
@@ -21,6 +23,8 @@ const sockets = new Map<number, CoordinatorSocket>()
 /** The timers that will repeat the last sign to each server, and the ping on each socket. */
 const repeats = new Map<string | number, NodeJS.Timeout>()
 let transport: Promise<Transport> | null = null
+/** The main thread's count of ticks, and when this thread first saw it. */
+let seen = { ticks: -1, atMs: 0 }
 
 const post = (message: FromSignThread) => parentPort?.postMessage(message)
 
@@ -38,8 +42,15 @@ function repeatLater(to: string | number, send: () => void, repeatsLeft = REPEAT
   repeats.set(to, setTimeout(repeat, REPEAT_EVERY_MS))
 }
 
+function isMainThreadHeld(): boolean {
+  const now = { ticks: Atomics.load(ticks, 0), atMs: performance.now() }
+  if (now.ticks !== seen.ticks) seen = now
+  return now.atMs - seen.atMs >= HELD_AFTER_MS
+}
+
 /** Sends a sign. One that cannot be sent is dropped, because the server's own links report what is wrong. */
-function sendSign({ server, address, payload }: Sign): void {
+function sendSign({ server, address, payloads }: Sign): void {
+  const payload = isMainThreadHeld() ? payloads.held : payloads.responsive
   transport ??= openClientTransport({
     ...options,
     ...(tlsSource !== null && { tls: tlsSource }),

@@ -16,6 +16,7 @@ import type {
 import { crashOnBug } from '../../client/crash-on-bug.ts'
 import { encodePeerPayloads } from '../../protocol/codec/chain-codec.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import { NO_CHAIN_ID, type WorkSign } from '../../protocol/peer-messages.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { WorkSignCarrier } from '../../server/health/work-signs.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
@@ -23,7 +24,7 @@ import { resolvePackageFilePath } from '../package-file.ts'
 import type { FromSignThread, SignThreadOptions, ToSignThread } from './messages.ts'
 
 export class SignThread {
-  readonly #options: Omit<SignThreadOptions, 'tls'>
+  readonly #options: Omit<SignThreadOptions, 'tls' | 'ticks'>
   /** The thread is started when it is first needed. */
   #worker: Worker | null = null
   #isClosed = false
@@ -32,22 +33,25 @@ export class SignThread {
   readonly #addresses = new Map<string, Address>()
   readonly #sockets = new Map<number, CoordinatorSocketEvents>()
   #lastSocket = 0
+  readonly #ticks = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
 
   /** @param tls - returns the present certificates of this process. Null without TLS. */
-  constructor(options: Omit<SignThreadOptions, 'tls'>, tls: (() => TlsOptions) | null) {
+  constructor(options: Omit<SignThreadOptions, 'tls' | 'ticks'>, tls: (() => TlsOptions) | null) {
     this.#options = options
     this.#tlsNow = tls
   }
 
   /** Returns the way of the signs to the other servers of this cluster. */
   carrier(clusterId: string): WorkSignCarrier {
+    const encode = (message: WorkSign) =>
+      new Uint8Array(encodePeerPayloads([{ chain: NO_CHAIN_ID, message }], clusterId)[0] ?? [])
     return {
       isOnlyWay: this.#tlsNow !== null || this.#options.transport !== 'tcp',
       setAddress: (server, address) => void this.#addresses.set(server, address),
-      toServer: (server, items) => {
-        const address = this.#addresses.get(server) ?? null
-        for (const payload of encodePeerPayloads(items, clusterId))
-          this.#post({ type: 'sign', server, address, payload: new Uint8Array(payload) })
+      onTick: () => void Atomics.add(this.#ticks, 0, 1),
+      send: (server, { isResponsive: _, ...sign }) => {
+        const payloads = { held: encode(sign), responsive: encode({ ...sign, isResponsive: true }) }
+        this.#post({ type: 'sign', server, address: this.#addresses.get(server) ?? null, payloads })
       },
     }
   }
@@ -82,7 +86,7 @@ export class SignThread {
 
   #start(tls: TlsOptions | null): Worker {
     const worker = new Worker(resolvePackageFilePath('dist/bundle/sign-thread-main.js'), {
-      workerData: { ...this.#options, tls } satisfies SignThreadOptions,
+      workerData: { ...this.#options, tls, ticks: this.#ticks } satisfies SignThreadOptions,
       execArgv: [],
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
     })

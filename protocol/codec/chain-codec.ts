@@ -116,7 +116,9 @@ function writeChainItem(to: FieldWriter, { chain, message }: PeerMessageWithChai
   if (isHealthProbeOrReply(message)) return writeProbe(to, message)
   if (message.type === 'work-sign') {
     to.name(message.server)
-    return to.count(message.incarnation)
+    to.count(message.incarnation)
+    if (message.isResponsive) writeAddedField(to, WORK_SIGN_RESPONSIVE, true)
+    return
   }
   if (!isChainMessage(message)) return to.bytes(message.payload)
   to.count(message.epoch)
@@ -317,6 +319,13 @@ const PROBE_REPLY_CLOCK: AddedMessageField<WallClockReading> = {
   read: (reader) => ({ wallMs: reader.millis(), trustedMs: reader.millis() }),
 }
 
+const WORK_SIGN_RESPONSIVE: AddedMessageField<true> = {
+  tag: 0,
+  isRequired: false,
+  write: () => {},
+  read: () => true,
+}
+
 function writeProbe(to: FieldWriter, message: HealthProbe | HealthProbeReply): void {
   to.millis(message.sentAt)
   to.flag(message.wasQueued)
@@ -344,6 +353,7 @@ function readPeerMessage(reader: FieldReader): PeerMessage {
       type: 'work-sign',
       server: asServerId(reader.name()),
       incarnation: asIncarnation(reader.count()),
+      ...(readAddedField(reader, WORK_SIGN_RESPONSIVE) && { isResponsive: true }),
     }
   if (kind === KIND.probe || kind === KIND['probe-reply']) return readProbe(reader, kind)
   return readChainMessage(reader, kind)

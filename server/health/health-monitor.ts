@@ -276,11 +276,13 @@ export class HealthMonitor {
     if (!this.#registered.has(from)) this.#heardUnregisteredMs.set(from, this.#nowMs)
   }
 
-  onWorkSign({ server, incarnation }: WorkSign): void {
+  onWorkSign({ server, incarnation, isResponsive }: WorkSign): void {
     const link = this.#links.get(server)
     if (link?.sensor.incarnation !== incarnation) return
     link.sensor.onHeard()
     link.receivedAtMs = this.#nowMs
+    // A server under steady load sends signs all the time. They must not keep a dead connection open.
+    if (isResponsive) return
     this.#server.outgoing.carrier.excuseSilence?.(server)
     this.#server.peers.onBusy(server)
   }

@@ -5,7 +5,7 @@
  */
 
 import type { ServerId } from '../../protocol/ids.ts'
-import { NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
+import { NO_CHAIN_ID, type WorkSign } from '../../protocol/peer-messages.ts'
 import type { DataServerComponents } from '../context.ts'
 import type { MessageSender } from '../environment.ts'
 
@@ -18,11 +18,16 @@ const LONG_MS = 50
 const [BULK_UNITS, BULK_MS] = [8000, 2000]
 /** The number of ticks after long work within which the messages that waited for it are handled. */
 const DELAYED_TICKS = 2
+/** An event loop counts as held if it has not ticked for this long. */
+export const HELD_AFTER_MS = 1000
 
 /** A second way to the other servers, which does not need this server's event loop. */
-export interface WorkSignCarrier extends Pick<MessageSender, 'toServer' | 'setAddress'> {
+export interface WorkSignCarrier extends Pick<MessageSender, 'setAddress'> {
+  send(server: ServerId, sign: WorkSign): void
   /** Set if the server's own links cannot send while its event loop is held. */
   readonly isOnlyWay: boolean
+  /** Notes that the event loop runs, so that a sign which is repeated later can say whether it is held. */
+  onTick?(): void
 }
 
 export class WorkSigns {
@@ -35,6 +40,7 @@ export class WorkSigns {
   #beganMs: number | null = null
   #sentAtMs = Number.NEGATIVE_INFINITY
   #ticksSinceLongWork = DELAYED_TICKS
+  #tickedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(server: DataServerComponents) {
     this.#server = server
@@ -74,11 +80,18 @@ export class WorkSigns {
 
   onTick(): void {
     this.#ticksSinceLongWork++
+    this.#tickedAtMs = this.#nowMs
+    this.#server.options.workSignCarrier?.onTick?.()
+  }
+
+  get #nowMs(): number {
+    const { ports } = this.#server
+    return ports.stopwatchMs?.() ?? ports.clock.nowMs()
   }
 
   #look(): void {
     const { ports, options, health } = this.#server
-    const nowMs = ports.stopwatchMs?.() ?? ports.clock.nowMs()
+    const nowMs = this.#nowMs
     this.#lookedAtUnits = this.#units
     this.#beganMs ??= nowMs
     if (nowMs - this.#beganMs >= LONG_MS) this.#ticksSinceLongWork = 0
@@ -98,9 +111,16 @@ export class WorkSigns {
     const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
     const other = isNeeded ? options.workSignCarrier : undefined
     const own = other?.isOnlyWay ? null : outgoing.carrier
-    const message = { type: 'work-sign', server: id, incarnation: replicas.incarnation } as const
-    for (const server of servers)
-      for (const carrier of [own, other]) carrier?.toServer(server, [{ chain: NO_CHAIN_ID, message }])
+    const message: WorkSign = {
+      type: 'work-sign',
+      server: id,
+      incarnation: replicas.incarnation,
+      ...(this.#nowMs - this.#tickedAtMs < HELD_AFTER_MS && { isResponsive: true }),
+    }
+    for (const server of servers) {
+      own?.toServer(server, [{ chain: NO_CHAIN_ID, message }])
+      other?.send(server, message)
+    }
     own?.flush()
   }
 }

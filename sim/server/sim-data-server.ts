@@ -19,7 +19,7 @@ import {
   type ServerId,
 } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
-import { isChainMessage } from '../../protocol/peer-messages.ts'
+import { isChainMessage, NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
 import type { ReplicationProtocolName } from '../../protocol/replication.ts'
 import { getChainReplica } from '../../replication/chain/host.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
@@ -368,7 +368,8 @@ export class SimDataServer {
         ...(this.#extension && {
           onWorkSign: () => process.inWork(() => this.#membership?.keepAlive()),
           workSignCarrier: {
-            toServer: (to, items) => process.inWork(() => server.outgoing.carrier.toServer(to, items)),
+            send: (to, message) =>
+              process.inWork(() => server.outgoing.carrier.toServer(to, [{ chain: NO_CHAIN_ID, message }])),
             setAddress: () => {},
             isOnlyWay: true,
           },
