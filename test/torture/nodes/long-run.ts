@@ -29,6 +29,7 @@ import { checkLastingKeys, writeLastingKeys } from './lasting-keys.ts'
 import { Machine } from './machine.ts'
 import type { FaultTargets } from './machine-faults.ts'
 import { NodeCluster } from './node-cluster.ts'
+import { hideNamespaces } from './own-mounts.ts'
 import { drawLongRun, type LongRunRecord } from './picture.ts'
 import { Rounds } from './rounds.ts'
 
@@ -46,6 +47,7 @@ const STEADY_MS_MIN = 10 * 60_000
 export async function runLongRun(options: LongRunOptions, talk: TortureTalk): Promise<TortureResult> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-torture-'))
   const out = options.out ?? mkdtempSync(join(tmpdir(), 'catenary-torture-out-'))
+  await hideNamespaces()
   const faults = ['partition', 'power-cut'] as const
   const testbed = await prepareTestbed({ directory, names: MACHINES, faults, transport: 'tcp' })
   try {

@@ -2,9 +2,11 @@
  * The long run gives its nodes names, so that their lookups can fail. Its clients must use the same name
  * server. So the whole program runs in a mount namespace in which it may replace /etc/resolv.conf.
  */
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { UsageError } from '../../../cli/options/parse-values.ts'
+import { runSystemCommand } from '../system-command.ts'
 
 const MARK = 'TORTURE_HAS_OWN_MOUNTS'
 
@@ -22,4 +24,9 @@ export async function runAgainWithOwnMounts(): Promise<number> {
   process.on('SIGTERM', () => child.kill('SIGTERM'))
   const [status] = await once(child, 'exit')
   return status ?? 1
+}
+
+/** Hides the names of our network namespaces from other programs, which could not open them. */
+export async function hideNamespaces(): Promise<void> {
+  await runSystemCommand('mount', ['--mkdir', '-t', 'tmpfs', 'tmpfs', '/run/netns'])
 }
