@@ -64,8 +64,7 @@ function fold(yargs: Argv, options: Table): void {
     yargs.hide(name)
     titles.add(group.replace(':', ''))
   }
-  if (titles.size > 0)
-    yargs.epilogue(`${HELP_ALL_FLAG} also shows the options for ${[...titles].join(' and ')}.`)
+  if (titles.size > 0) yargs.epilogue(`${HELP_ALL_FLAG} shows more options: ${[...titles].join(', ')}.`)
 }
 
 function namesOf(commands: readonly CommandModule[]): string {

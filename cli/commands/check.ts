@@ -1,5 +1,6 @@
 import { CHECKER_MODEL_NAMES } from '../../sim/checker/formats/ndjson.ts'
 import { defineCommand } from '../command.ts'
+import { EXPERIMENT_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import {
   flagOption,
   flagOptionDefaultOn,
@@ -20,9 +21,11 @@ export const checkHistoryCommand = defineCommand({
       choices: CHECKER_MODEL_NAMES,
       describe: 'Model of the store. Default: that of the file or its format',
     },
-    partition: flagOptionDefaultOn(
-      'Check independent keys separately; --no-partition gives the same verdict more slowly',
-    ),
+    ...inHelpGroup(EXPERIMENT_OPTION_GROUP, {
+      partition: flagOptionDefaultOn(
+        'Check independent keys separately; --no-partition gives the same verdict more slowly',
+      ),
+    }),
     html: stringOption('Write a page that shows the operations on a time line'),
     timeout: stringOption('Give up after this long: seconds, or 500ms, 10s, 5m. Default: never'),
     memory: numberOptionWithDefault(1024, 'Memory limit in MiB, after which the search gives up'),

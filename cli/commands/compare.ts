@@ -6,6 +6,7 @@ import {
 import { METRIC_NAMES } from '../../compare/description/metrics.ts'
 import { quoteForShell } from '../../runtime/shell-word.ts'
 import { defineCommand } from '../command.ts'
+import { ADVANCED_OPTION_GROUP, CONNECTION_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import { flagOption, numberOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { splitCommaList } from '../options/shared-options.ts'
 import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from '../options/unused-options.ts'
@@ -17,15 +18,9 @@ const DEFAULT_EXPERIMENT = 'chain-or-quorum'
 /** An option that may be given several times. */
 const repeated = (describe: string) => ({ ...stringOption(describe), array: true, nargs: 1 }) as const
 
-function grouped<Options extends Record<string, object>>(group: string, options: Options): Options {
-  return Object.fromEntries(
-    Object.entries(options).map(([name, option]) => [name, { ...option, group }]),
-  ) as Options
-}
-
 /** The options that say what is measured. Without any, the default experiment runs. */
 const CONDITIONS = {
-  ...grouped('Cluster:', {
+  ...inHelpGroup('Cluster:', {
     replicas: stringOption('Number of replicas. Default: 3'),
     chains: stringOption('Number of chains or groups, all on the same servers. Default: 1'),
     durability: stringOption(
@@ -35,7 +30,7 @@ const CONDITIONS = {
       'Share of a core for each replica, such as 10%. Real processes need control groups for it',
     ),
   }),
-  ...grouped('Workload:', {
+  ...inHelpGroup('Workload:', {
     reads: stringOption('Share of reads, in percent; the rest are writes. Default: 95'),
     ycsb: stringOption('A workload of YCSB, A to F, instead of --reads'),
     keys: stringOption(
@@ -44,7 +39,7 @@ const CONDITIONS = {
     records: stringOption('Number of keys. Default: 10,000, or fewer if the values are large'),
     values: stringOption('Size of a value, such as 100 or 10kB. Default: 100, or 1kB with --ycsb'),
   }),
-  ...grouped('Load:', {
+  ...inHelpGroup('Load:', {
     outstanding: stringOption('Requests in flight (a closed loop). Default: 64'),
     rate: stringOption('Offered requests a second (an open loop), instead of --outstanding'),
     clients: stringOption('Number of clients, which share the load. Default: 1'),
@@ -52,7 +47,7 @@ const CONDITIONS = {
       `Which replica a client asks: ${REQUEST_ROUTING_POLICIES.join(', ')}. Default: spread; nearest if --link delays`,
     ),
   }),
-  ...grouped('Network and faults (n1 is the head, leader or primary):', {
+  ...inHelpGroup('Network and faults (n1 is the head, leader or primary):', {
     delay: stringOption('Delay of every link, one way, such as 1ms'),
     bandwidth: stringOption('Bandwidth of each replica, such as 100Mbit'),
     site: repeated('A group of hosts, such as east=n1,n2,client1'),
@@ -63,27 +58,32 @@ const CONDITIONS = {
   }),
 }
 
-const METHOD = grouped('Measurement:', {
+const METHOD = inHelpGroup('Measurement:', {
   protocols: stringOption(
     'Protocols or stores, comma-separated; --list names them. The first also runs as the control',
   ),
   simulate: { type: 'boolean', describe: 'Run in the simulator instead of on real processes' } as const,
   vary: stringOption('The parameter of the horizontal axis, if two have several values'),
   show: stringOption(`Figures, comma-separated: ${METRIC_NAMES.join(', ')}`),
-  starts: numberOption('How often each system is started anew. Default: 3, or 2 seeds in the simulator'),
-  rounds: numberOption(
-    'Slices of each system at each point in one start. Default: 1 to 5, fewer if there are many points',
-  ),
-  seconds: numberOption('Least length of a slice. Default: 0.4, and longer with delays or faults'),
-  'warm-up': numberOption('Seconds for which each system works before it is measured. Default: 10'),
-  seed: numberOption('Seed of the workload and of the simulator. Default: 1'),
+  ...inHelpGroup(ADVANCED_OPTION_GROUP, {
+    starts: numberOption('How often each system is started anew. Default: 3, or 2 seeds in the simulator'),
+    rounds: numberOption(
+      'Slices of each system at each point in one start. Default: 1 to 5, fewer if there are many points',
+    ),
+    seconds: numberOption('Least length of a slice. Default: 0.4, and longer with delays or faults'),
+    'warm-up': numberOption('Seconds for which each system works before it is measured. Default: 10'),
+    seed: numberOption('Seed of the workload and of the simulator. Default: 1'),
+  }),
 })
 
 const { timeout: _, ...CONNECTION } = storeConnectionOptions
-const EXISTING = grouped('A cluster that is already running:', {
+const EXISTING = {
   ...CONNECTION,
-  url: stringOption('Run the load against the store with this URL, under a key prefix of its own'),
-})
+  url: {
+    ...stringOption('Run the load against the running store with this URL, under a key prefix of its own'),
+    group: CONNECTION_OPTION_GROUP,
+  },
+}
 
 export const compareCommand = defineCommand({
   command: 'compare [experiments..]',
@@ -94,7 +94,7 @@ export const compareCommand = defineCommand({
   options: {
     ...METHOD,
     ...CONDITIONS,
-    ...grouped('Output:', {
+    ...inHelpGroup('Output:', {
       out: stringOptionWithDefault(
         'catenary-comparison',
         'Folder for the charts, the tables and the raw results',
@@ -105,7 +105,7 @@ export const compareCommand = defineCommand({
       list: flagOption('List the protocols and the experiments that come with Catenary'),
       redraw: flagOption('Make charts and tables again from .results.json files; measure nothing'),
     }),
-    ...grouped('Other machines:', {
+    ...inHelpGroup('Other machines:', {
       host: repeated(
         "A machine for one replica: its address, and how to run a program there, as '10.0.0.1=ssh m1'",
       ),

@@ -1,6 +1,6 @@
-import { DURABILITY_MODES } from '../../protocol/cluster.ts'
 import { defineCommand } from '../command.ts'
-import { flagOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
+import { EXPERIMENT_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
+import { flagOption, stringOption } from '../options/option-kinds.ts'
 
 export const demoCommand = defineCommand({
   command: 'demo',
@@ -9,27 +9,23 @@ export const demoCommand = defineCommand({
   options: {
     data: stringOption('Keep the data in this new directory. Default: a temporary one, removed at the end'),
     exit: flagOption('Exit at the end; the status says whether anything was lost'),
-    durability: {
-      choices: DURABILITY_MODES,
-      default: 'sync' as const,
-      describe: 'When a write counts as durable',
-    },
-    transport: stringOptionWithDefault('tcp', 'tcp, or nats://host:port'),
-    cities: {
-      type: 'number',
-      default: Number.POSITIVE_INFINITY,
-      describe: 'Number of cities to import',
-      defaultDescription: 'all 171,075',
-    },
+    ...inHelpGroup(EXPERIMENT_OPTION_GROUP, {
+      cities: {
+        type: 'number',
+        default: Number.POSITIVE_INFINITY,
+        describe: 'Number of cities to import',
+        defaultDescription: 'all 171,075',
+      },
+    }),
   },
   examples: {
     '$0 demo': 'stays up until Ctrl-C',
     '$0 demo --exit': 'for scripts: status 0 if nothing was lost',
-    '$0 demo --data ./demo --durability memory': 'keep the data; do not wait for disks',
+    '$0 demo --data ./demo': 'keeps the data afterwards',
   },
-  handler: async ({ data, exit, durability, transport, cities }) => {
+  handler: async ({ data, exit, cities }) => {
     const { runDemo } = await import('../demo/demo.ts')
     // Exit here: if the user interrupted the demo, its clients still wait for a cluster that is gone.
-    process.exit(await runDemo({ data: data ?? null, exit, durability, transport, cities }))
+    process.exit(await runDemo({ data: data ?? null, exit, cities }))
   },
 })

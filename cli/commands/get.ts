@@ -2,6 +2,7 @@ import { READ_POLICIES } from '../../client/core/read-policy.ts'
 import type { StoredValue } from '../../client/index.ts'
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { defineCommand } from '../command.ts'
+import { ADVANCED_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import { flagOption, requiredStringListOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseConsistencyOption, UsageError } from '../options/parse-values.ts'
 import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../output/bytes-as-text.ts'
@@ -18,11 +19,13 @@ export const readConsistencyOptions = {
     'strong',
     'How fresh the value must be: strong, eventual, age:MS or versions:N',
   ),
-  'read-policy': {
-    choices: READ_POLICIES,
-    default: 'spread' as const,
-    describe: 'Replicas that answer: all (round-robin), the fastest, only the tail, or any but the tail',
-  },
+  ...inHelpGroup(ADVANCED_OPTION_GROUP, {
+    'read-policy': {
+      choices: READ_POLICIES,
+      default: 'spread' as const,
+      describe: 'Replicas that answer: all (round-robin), the fastest, only the tail, or any but the tail',
+    },
+  }),
 } as const
 
 export const getCommand = defineCommand({

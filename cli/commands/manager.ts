@@ -1,5 +1,6 @@
 import { defineCommand } from '../command.ts'
 import { allowInsecureBindOption, refuseInsecureBind } from '../options/open-binds.ts'
+import { ADVANCED_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import {
   formerSecretFileOption,
   readFormerSecretOption,
@@ -21,12 +22,14 @@ export const managerCommand = defineCommand({
   command: 'manager',
   describe: 'Run a separate manager (each coordinator has one already; Apache ZooKeeper has none)',
   options: {
-    name: {
-      type: 'string',
-      default: `manager-${process.pid}`,
-      describe: 'Name of this manager in logs and in the election',
-      defaultDescription: 'manager-<pid>',
-    },
+    ...inHelpGroup(ADVANCED_OPTION_GROUP, {
+      name: {
+        type: 'string',
+        default: `manager-${process.pid}`,
+        describe: 'Name of this manager in logs and in the election',
+        defaultDescription: 'manager-<pid>',
+      },
+    }),
     ...httpListenerOptions,
     ...coordinatorOptionWithLocalDefault,
     ...newClusterOptions,

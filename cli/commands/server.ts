@@ -4,6 +4,7 @@ import { packageVersion } from '../../runtime/package-version.ts'
 import { defineCommand } from '../command.ts'
 import { bindOptions, parseBindOptions } from '../options/bind-options.ts'
 import { allowInsecureBindOption, refuseInsecureBind } from '../options/open-binds.ts'
+import { ADVANCED_OPTION_GROUP, EXPERIMENT_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import {
   flagOption,
   flagOptionDefaultOn,
@@ -40,37 +41,41 @@ export const serverCommand = defineCommand({
     'redis-port': numberOption(
       'Port for clients of Redis Cluster; 0 takes a free one. Default: no such port',
     ),
-    'redis-replica-port': numberOption(
-      'Second port of the Redis listener, only in a cluster of several chains: there clients read the chains that this server follows. Default: 10000 above --redis-port',
-    ),
     'redis-proxy': flagOption(
       'Let the Redis port also answer for other servers, instead of MOVED, for clients without cluster support',
     ),
     ...bindOptions,
     zone: stringOptionWithDefault('', 'Failure domain: a chain is spread over zones'),
     site: stringOption('Data centre or region: a chain keeps the members of one site next to each other'),
-    'session-timeout': numberOption(
-      'Milliseconds without contact to the coordinators after which this server leaves its chains. Default: as the cluster has it when this server starts (catenary settings)',
-    ),
-    'delegation-time': numberOptionWithDefault(
-      CHAIN_LIMITS.delegationMs,
-      'Milliseconds for which a client may answer reads from its cache. While clients cache, a failover takes up to this much longer',
-    ),
-    'group-commit-ms': numberOptionWithDefault(
-      CHAIN_LIMITS.batchIntervalMsMax,
-      'Milliseconds for which the head of a chain that is busy with reads may collect writes; 0 sends each write at once. Only craq and chain collect writes. Give all servers the same',
-    ),
-    'fast-path': flagOptionDefaultOn(
-      'Answer reads of clean keys on a shorter way. Only craq and chain have it, so a fair comparison of protocols needs --no-fast-path',
-    ),
-    'store-delay-ms': numberOptionWithDefault(
-      5000,
-      'Milliseconds after which changes are copied from memory to the store at the latest. They are in the log already, so a longer time loses nothing, but a restart takes longer',
-    ),
-    'join-rate': numberOptionWithDefault(
-      10,
-      'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
-    ),
+    ...inHelpGroup(ADVANCED_OPTION_GROUP, {
+      'session-timeout': numberOption(
+        'Milliseconds without contact to the coordinators after which this server leaves its chains. Default: as the cluster has it when this server starts (catenary settings)',
+      ),
+      'redis-replica-port': numberOption(
+        'Second port of the Redis listener, only in a cluster of several chains: there clients read the chains that this server follows. Default: 10000 above --redis-port',
+      ),
+      'delegation-time': numberOptionWithDefault(
+        CHAIN_LIMITS.delegationMs,
+        'Milliseconds for which a client may answer reads from its cache. While clients cache, a failover takes up to this much longer',
+      ),
+      'group-commit-ms': numberOptionWithDefault(
+        CHAIN_LIMITS.batchIntervalMsMax,
+        'Milliseconds for which the head of a chain that is busy with reads may collect writes; 0 sends each write at once. Only craq and chain collect writes. Give all servers the same',
+      ),
+      'store-delay-ms': numberOptionWithDefault(
+        5000,
+        'Milliseconds after which changes are copied from memory to the store at the latest. They are in the log already, so a longer time loses nothing, but a restart takes longer',
+      ),
+      'join-rate': numberOptionWithDefault(
+        10,
+        'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
+      ),
+    }),
+    ...inHelpGroup(EXPERIMENT_OPTION_GROUP, {
+      'fast-path': flagOptionDefaultOn(
+        'Answer reads of clean keys on a shorter way. Only craq and chain have it, so a fair comparison of protocols needs --no-fast-path',
+      ),
+    }),
     ...coordinatorOptionWithLocalDefault,
     ...clusterNameOption,
     ...transportAndNatsOptions,

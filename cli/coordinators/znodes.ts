@@ -4,7 +4,7 @@ import type { MultiStep } from '../../client/coordinator/api.ts'
 import type { CoordinatorClient, Znode } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
-import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
+import { requiredStringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { bytesToJsonField } from '../records/json-records.ts'
 import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
@@ -28,22 +28,6 @@ export const znodeCommandOptions = {
 export const znodePathPositional = {
   path: requiredStringOption('Path of the znode, such as /catenary/chains/c0'),
 } as const
-
-export const localReadOption = {
-  local: flagOption('Show the state of one coordinator, which may be old, without synchronizing first'),
-} as const
-
-/**
- * Waits until our coordinator has caught up with the Raft leader, so that the next read is not stale. Does
- * nothing if `local` is set.
- */
-export const syncUnlessLocalRead = async (
-  client: CoordinatorClient,
-  local: boolean,
-  path: string,
-): Promise<void> => {
-  if (!local) await client.sync(path)
-}
 
 /** Reads a path. `/a/b/` means `/a/b`. */
 export function parseZnodePath(text: string): string {

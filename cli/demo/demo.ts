@@ -13,7 +13,6 @@ import { type Client, connect } from '../../client/index.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import { resolvePackageFilePath } from '../../launcher/package-file.ts'
 import type { RunningLabServer } from '../../learn/page/serve/open-lab.ts'
-import type { Durability } from '../../protocol/cluster.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { EXIT_CODE_INTERRUPTED, printToStdout } from '../output/print.ts'
 import { type CityRecord, loadCities } from './cities.ts'
@@ -35,8 +34,6 @@ interface DemoOptions {
   /** Directory for the data, or null for a temporary one that is removed at the end. */
   readonly data: string | null
   readonly exit: boolean
-  readonly durability: Durability
-  readonly transport: string
   /** Number of cities to import. */
   readonly cities: number
 }
@@ -65,8 +62,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     printToStdout(`${DEMO_INTRODUCTION_TEXT}\n`)
     printToStdout(`Data and logs: ${directory}${options.data === null ? ' (removed at the end)' : ''}`)
     const entry = resolvePackageFilePath('dist/cli/main.js')
-    const { durability, transport } = options
-    cluster = await prepareLocalCluster({ directory, entry, durability, transport, redis: 'cluster' })
+    cluster = await prepareLocalCluster({ directory, entry, redis: 'cluster' })
     for (const process of cluster.processes) process.start()
     const cities = (await loadCities()).slice(0, options.cities)
     await cluster.untilWhole()
@@ -92,15 +88,15 @@ export async function runDemo(options: DemoOptions): Promise<number> {
 }
 
 async function story(cluster: LocalCluster, cities: readonly CityRecord[]): Promise<DemoVerdict> {
-  const { transport = 'tcp', durability } = cluster.options
   const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
   printToStdout(`Started a chain of 3 servers, ${members.join(' -> ')}, and 3 coordinators that repair it.`)
-  const open = () => connect({ servers: cluster.clientServers, transport, timeoutMs: 20_000 })
+  const open = () => connect({ servers: cluster.clientServers, timeoutMs: 20_000 })
   const clients = await Promise.all([open(), ...Array.from({ length: CLIENTS - 1 }, open)])
   try {
     await importCities(clients, cities)
-    const where = durability === 'sync' ? 'on the disks of all 3 servers' : 'at all 3 servers'
-    printToStdout(`Stored ${formatCount(cities.length)} cities from GeoNames, each ${where}.`)
+    printToStdout(
+      `Stored ${formatCount(cities.length)} cities from GeoNames, each on the disks of all 3 servers.`,
+    )
     const load = new DemoWorkload(clients, cities)
     load.start(PAIRS_PER_CLIENT)
     printToStdout(`${CLIENTS} clients now read and write all the time, while we:`)

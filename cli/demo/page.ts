@@ -27,7 +27,6 @@ export async function serveDemoWebPage(
     health: () =>
       collectHealthForLiveView(
         resolveClusterTarget({
-          transport: cluster.options.transport ?? 'tcp',
           timeout: '3s',
           servers: cluster.clientServers.join(','),
           coordinator: cluster.coordinatorAddresses.join(','),

@@ -3,7 +3,6 @@
 import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import { withoutUrlLogin } from '../../protocol/url-login.ts'
 import { formatShortDuration } from '../output/print.ts'
 import type { DemoVerdict } from './verify.ts'
 import type { FaultImpactOnRequests } from './workload.ts'
@@ -49,12 +48,7 @@ export function formatDemoSuggestions(
   cluster: LocalCluster,
   { page, key }: { page: string; key: string },
 ): string {
-  const { transport = 'tcp' } = cluster.options
-  const servers = cluster.clientServers
-  const address =
-    transport === 'tcp'
-      ? `--url ${formatStoreUrl({ servers })}`
-      : `--servers ${servers.join(',')} --transport ${withoutUrlLogin(transport)}`
+  const address = `--url ${formatStoreUrl({ servers: cluster.clientServers })}`
   return `The cluster runs until you press Ctrl-C. Watch it, and kill servers yourself:
   ${page}
 Read a city, in another terminal:

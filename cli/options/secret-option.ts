@@ -1,7 +1,7 @@
 /** Options for the cluster's secret. */
 
 import { type ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
-import { CONNECTION_OPTION_GROUP, inHelpGroup } from './option-groups.ts'
+import { ADVANCED_OPTION_GROUP, CONNECTION_OPTION_GROUP, inHelpGroup } from './option-groups.ts'
 import { stringOption } from './option-kinds.ts'
 
 export const secretFileOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
@@ -13,7 +13,7 @@ export const secretFileOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
 })
 
 /** The option for replacing the cluster's secret. Only commands that may run the chain manager accept it. */
-export const formerSecretFileOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+export const formerSecretFileOption = inHelpGroup(ADVANCED_OPTION_GROUP, {
   'former-secret-file': stringOption(
     'With a new --secret-file: file with the previous secret, which still protects the coordinators’ tree',
   ),

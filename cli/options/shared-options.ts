@@ -5,7 +5,13 @@ import { parseHostPort } from '../../protocol/address.ts'
 import { DEFAULT_SERVER_SILENCE_TIMEOUT_MS, DURABILITY_MODES } from '../../protocol/cluster.ts'
 import { REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { CONNECTION_OPTION_GROUP, inHelpGroup, NATS_OPTION_GROUP } from './option-groups.ts'
+import {
+  ADVANCED_OPTION_GROUP,
+  CONNECTION_OPTION_GROUP,
+  EXPERIMENT_OPTION_GROUP,
+  inHelpGroup,
+  NATS_OPTION_GROUP,
+} from './option-groups.ts'
 import { numberOptionWithDefault, stringOption, stringOptionWithDefault } from './option-kinds.ts'
 import { UsageError } from './parse-values.ts'
 import { checkPlacementFitsReplicaCount, parsePlacement } from './placement.ts'
@@ -27,7 +33,7 @@ export function splitCommaList(text: string | readonly string[]): string[] {
   return joined.split(',').filter((part) => part !== '')
 }
 
-export const clusterNameOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+export const clusterNameOption = inHelpGroup(ADVANCED_OPTION_GROUP, {
   cluster: stringOptionWithDefault(
     'catenary',
     'Name of the cluster; processes with different names refuse each other',
@@ -68,9 +74,9 @@ export const keyPrefixOption = {
   prefix: { type: 'string', default: '', requiresArg: true, describe: 'Only keys with this prefix' },
 } as const
 
-export const recordsInFlightOption = {
+export const recordsInFlightOption = inHelpGroup(ADVANCED_OPTION_GROUP, {
   outstanding: stringOptionWithDefault('2048', 'Number of records that may wait for an answer'),
-} as const
+})
 
 export const logLevelOption = {
   'log-level': {
@@ -90,26 +96,30 @@ export const newClusterOptions = {
   placement: stringOption(
     'For a new cluster: members of a chain in each site, such as a:2,b:1. The head is in the first site',
   ),
-  replication: {
-    choices: REPLICATION_PROTOCOL_NAMES,
-    default: 'craq' as const,
-    describe:
-      'For a new cluster: replication protocol. All but craq exist for comparison; abd-no-write-back is NOT linearizable',
-  },
+  ...inHelpGroup(EXPERIMENT_OPTION_GROUP, {
+    replication: {
+      choices: REPLICATION_PROTOCOL_NAMES,
+      default: 'craq' as const,
+      describe:
+        'For a new cluster: replication protocol. All but craq exist for comparison; abd-no-write-back is NOT linearizable',
+    },
+  }),
   durability: {
     choices: DURABILITY_MODES,
     default: 'sync' as const,
     describe:
       'For a new cluster: where a write has to be at each member before it is acknowledged: on the disk, on the disk after the next regular sync, or in memory',
   },
-  'session-timeout': numberOptionWithDefault(
-    2000,
-    'Milliseconds after which the session of a silent manager ends. For a new cluster, also those of data servers; `catenary settings` changes them later',
-  ),
-  'silence-timeout': numberOptionWithDefault(
-    DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
-    'For a new cluster: milliseconds after which a member that does not answer the others leaves its chains',
-  ),
+  ...inHelpGroup(ADVANCED_OPTION_GROUP, {
+    'session-timeout': numberOptionWithDefault(
+      2000,
+      'Milliseconds after which the session of a silent manager ends. For a new cluster, also those of data servers; `catenary settings` changes them later',
+    ),
+    'silence-timeout': numberOptionWithDefault(
+      DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
+      'For a new cluster: milliseconds after which a member that does not answer the others leaves its chains',
+    ),
+  }),
 } as const
 
 /** @throws if the options contradict each other. */

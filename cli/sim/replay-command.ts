@@ -1,4 +1,5 @@
 import { basename, relative } from 'node:path'
+import { quoteForShell } from '../../runtime/shell-word.ts'
 import { truncateLongWords } from '../../sim/checker/explain/text.ts'
 import type { SimulationFailure } from '../../sim/result.ts'
 import type { SimulationOptions } from '../../sim/simulate.ts'
@@ -20,7 +21,7 @@ export function replayCommandLine(
   if (options.replication !== undefined) words.push(`--replication ${options.replication}`)
   if (options.redis !== undefined) words.push(options.redis ? '--redis' : '--no-redis')
   if (options.faultSeconds !== undefined) words.push(`--duration ${options.faultSeconds}`)
-  if (planFile !== null) words.push(`--plan ${shellWord(planFile)}`)
+  if (planFile !== null) words.push(`--plan ${quoteForShell(planFile)}`)
   return words.join(' ')
 }
 
@@ -31,11 +32,8 @@ export function replayCommandLine(
 export function cliInvocationCommand(script = 'catenary'): string {
   if (basename(script) !== 'main.js') return 'npx catenary'
   const path = relative('', script)
-  return `node ${shellWord(path.startsWith('..') ? script : path)}`
+  return `node ${quoteForShell(path.startsWith('..') ? script : path)}`
 }
-
-const shellWord = (text: string) =>
-  /^[\w./:@%+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 
 /** Formats a simulation failure for the terminal: what failed, at which simulated time, and its details. */
 export function formatSimulationFailure({

@@ -16,7 +16,6 @@ export const clusterTargetOptions = inHelpGroup(CONNECTION_OPTION_GROUP, {
   ),
   ...transportAndNatsOptions,
   ...clusterNameOption,
-  'cluster-id': stringOption('Only use the cluster with this id; `catenary status --json` shows it'),
   ...secretFileOption,
   user: stringOption('User name, if the cluster has users and the URL names none'),
   'password-file': stringOption('File with the password of the user'),
@@ -37,7 +36,6 @@ export interface ClusterTargetArguments extends SecretArguments, TlsArguments {
   readonly coordinator?: string | undefined
   readonly transport?: string | undefined
   readonly cluster?: string | undefined
-  readonly 'cluster-id'?: string | undefined
   readonly user?: string | undefined
   readonly 'password-file'?: string | undefined
   readonly timeout: string

@@ -112,7 +112,7 @@ function combined(args: ClusterTargetArguments, url: StoreUrl, source: Source): 
     if (rank === source.rank && args[name] !== inUrl) throw contradiction(args, name, source)
     return inUrl
   }
-  const clusterId = choose('cluster-id', url.clusterId)
+  const { clusterId } = url
   const files = Object.entries({
     ca: choose('tls-ca', url.tls?.ca),
     cert: choose('tls-cert', url.tls?.cert),

@@ -97,6 +97,15 @@ test('help shows the options of the command first, and those for TLS and NATS on
   expect(await completions('put', 'k', 'v')).toEqual(expect.arrayContaining(['--if-absent', '--tls-ca']))
 })
 
+test.each([
+  ['server', /--fast-path|--group-commit-ms/],
+  ['coordinator', /--replication|--tick-time/],
+  ['compare', /--warm-up|--nats-user/],
+])('only --help-all of %s shows the options for tuning and experiments', async (command, options) => {
+  expect((await catenary([command, '--help'])).stdout).not.toMatch(options)
+  expect((await catenary([command, '--help-all'])).stdout).toMatch(options)
+})
+
 test.each<[args: string[], says: RegExp]>([
   [['get', 'k', '--consistency', 'fresh'], /strong, eventual, age:MILLISECONDS or versions:COUNT/],
   [['get', 'k', '--timeout', '10'], /and a unit/],

@@ -26,7 +26,7 @@ import { clusterTargetOptions } from '../../target/options.ts'
 import { resolveClusterTarget } from '../../target/target.ts'
 
 /** A recovery finds nothing by itself: the operator names the servers and the new coordinators. */
-const { url: _url, servers: _servers, 'cluster-id': _clusterId, ...loginOptions } = clusterTargetOptions
+const { url: _url, servers: _servers, ...loginOptions } = clusterTargetOptions
 
 const options = {
   'from-servers': {

@@ -14,6 +14,7 @@ import { parseEnsembleMembers } from '../../coordinators/ensemble-members.ts'
 import { bindOptions, parseBindOptions } from '../../options/bind-options.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
 import { allowInsecureBindOption, refuseInsecureBind } from '../../options/open-binds.ts'
+import { ADVANCED_OPTION_GROUP, inHelpGroup, ZOOKEEPER_OPTION_GROUP } from '../../options/option-groups.ts'
 import {
   flagOption,
   flagOptionDefaultOn,
@@ -59,43 +60,47 @@ const options = {
     'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one',
   ),
   ...bindOptions,
-  'tick-time': numberOptionWithDefault(
-    500,
-    'ZooKeeper’s tickTime in milliseconds. A session timeout has at least 2 ticks',
-  ),
-  'min-session-timeout': numberOption('Shortest session timeout in milliseconds [default: 2 ticks]'),
-  'max-session-timeout': numberOption(
-    'Longest session timeout in milliseconds [default: 20 ticks, and at least 40000]',
-  ),
-  'max-client-connections': numberOptionWithDefault(
-    60,
-    'ZooKeeper’s maxClientCnxns: connections of one address; 0 means any number',
-  ),
-  'jute-max-buffer': numberOptionWithDefault(
-    1_048_575,
-    'ZooKeeper’s jute.maxbuffer: longest packet of a client in bytes, at most 16777216. It must be the same at all members',
-  ),
-  'four-letter-words': stringOptionWithDefault(
-    DEFAULT_ENABLED_ADMIN_COMMANDS.join(','),
-    'ZooKeeper’s 4lw.commands.whitelist: answered words, comma-separated; * means all',
-  ),
-  'super-digest': stringOption(
-    'ZooKeeper’s superDigest: user:digest of an administrator who may do everything [default: nobody]',
-  ),
-  'extended-types': flagOptionDefaultOn('ZooKeeper’s extendedTypesEnabled: clients may create TTL znodes'),
-  'container-check-interval': numberOptionWithDefault(
-    60_000,
-    'ZooKeeper’s znode.container.checkIntervalMs: interval for deleting unused containers and TTL znodes',
-  ),
-  'max-tree-bytes': numberOptionWithDefault(
-    536_870_912,
-    'Memory limit for all znodes in bytes. Beyond it, only the cluster itself can add data',
-  ),
-  manager: flagOptionDefaultOn('Take part in the election of the manager'),
-  'gather-time': numberOptionWithDefault(
-    DEFAULT_PLANNER_LIMITS.gatherMs,
-    'For a new cluster: milliseconds for which the manager waits for more servers before it creates the chains',
-  ),
+  ...inHelpGroup(ZOOKEEPER_OPTION_GROUP, {
+    'tick-time': numberOptionWithDefault(
+      500,
+      'ZooKeeper’s tickTime in milliseconds. A session timeout has at least 2 ticks',
+    ),
+    'min-session-timeout': numberOption('Shortest session timeout in milliseconds [default: 2 ticks]'),
+    'max-session-timeout': numberOption(
+      'Longest session timeout in milliseconds [default: 20 ticks, and at least 40000]',
+    ),
+    'max-client-connections': numberOptionWithDefault(
+      60,
+      'ZooKeeper’s maxClientCnxns: connections of one address; 0 means any number',
+    ),
+    'jute-max-buffer': numberOptionWithDefault(
+      1_048_575,
+      'ZooKeeper’s jute.maxbuffer: longest packet of a client in bytes, at most 16777216. It must be the same at all members',
+    ),
+    'four-letter-words': stringOptionWithDefault(
+      DEFAULT_ENABLED_ADMIN_COMMANDS.join(','),
+      'ZooKeeper’s 4lw.commands.whitelist: answered words, comma-separated; * means all',
+    ),
+    'super-digest': stringOption(
+      'ZooKeeper’s superDigest: user:digest of an administrator who may do everything [default: nobody]',
+    ),
+    'extended-types': flagOptionDefaultOn('ZooKeeper’s extendedTypesEnabled: clients may create TTL znodes'),
+    'container-check-interval': numberOptionWithDefault(
+      60_000,
+      'ZooKeeper’s znode.container.checkIntervalMs: interval for deleting unused containers and TTL znodes',
+    ),
+    'max-tree-bytes': numberOptionWithDefault(
+      536_870_912,
+      'Memory limit for all znodes in bytes. Beyond it, only the cluster itself can add data',
+    ),
+  }),
+  ...inHelpGroup(ADVANCED_OPTION_GROUP, {
+    manager: flagOptionDefaultOn('Take part in the election of the manager'),
+    'gather-time': numberOptionWithDefault(
+      DEFAULT_PLANNER_LIMITS.gatherMs,
+      'For a new cluster: milliseconds for which the manager waits for more servers before it creates the chains',
+    ),
+  }),
   ...newClusterOptions,
   ...clusterNameOption,
   ...transportAndNatsOptions,
@@ -116,8 +121,6 @@ export const runCoordinatorCommand = defineCommand({
       'the first of three; the others take their own --id, --data and --http-port',
     '$0 coordinator run --id coordinator-1 --data ./c1 --members coordinator-1=127.0.0.1:2881:2181':
       'a single one',
-    '$0 coordinator run --id coordinator-1 --data ./c1 --members coordinator-1=127.0.0.1:2881:2181 --tick-time 2000 --four-letter-words "srvr,ruok,mntr" --max-client-connections 0':
-      'with ZooKeeper’s tick, a monitor’s words, and any number of clients of one address',
   },
   handler: async (args) => {
     if (!args.manager)

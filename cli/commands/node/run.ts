@@ -2,6 +2,7 @@ import { accessSync, constants } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { serverOutput } from '../../../runtime/server-output.ts'
 import { defineCommand } from '../../command.ts'
+import { ADVANCED_OPTION_GROUP, inHelpGroup } from '../../options/option-groups.ts'
 import { stringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { logLevelOption } from '../../options/shared-options.ts'
@@ -23,9 +24,11 @@ export const runNodeCommand = defineCommand({
     'token-file': stringOption('File in which this node keeps a valid token, for the --join-file of others'),
     zone: stringOptionWithDefault('', 'Failure domain: a chain is spread over zones'),
     site: stringOption('Data centre or region: a chain keeps the members of one site next to each other'),
-    'former-secret-file': stringOption(
-      'After cluster.secret in --data was replaced: file with the previous secret',
-    ),
+    ...inHelpGroup(ADVANCED_OPTION_GROUP, {
+      'former-secret-file': stringOption(
+        'After cluster.secret in --data was replaced: file with the previous secret',
+      ),
+    }),
     ...serverTlsOptions,
     'log-level': {
       choices: logLevelOption['log-level'].choices,

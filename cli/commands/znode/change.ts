@@ -6,12 +6,10 @@ import { defineCommand } from '../../command.ts'
 import { formatAcl, formatPermissions, parseAclText } from '../../coordinators/acl-text.ts'
 import {
   listDescendants,
-  localReadOption,
   nullIfNoNode,
   parseDataVersionOption,
   parseZnodePath,
   statToJson,
-  syncUnlessLocalRead,
   znodeCommandOptions,
   znodePathPositional,
 } from '../../coordinators/znodes.ts'
@@ -144,7 +142,6 @@ export const aclZnodeCommand = defineCommand({
   },
   options: {
     version: stringOption('Change it only if this is its aclVersion'),
-    ...localReadOption,
     ...znodeCommandOptions,
   },
   examples: {
@@ -159,7 +156,7 @@ export const aclZnodeCommand = defineCommand({
     const next = args.acl === undefined ? null : parseAclText(args.acl)
     return withDiscoveredCoordinatorSession(args, async (client) => {
       if (next !== null) await client.setAcl(path, next, version)
-      else await syncUnlessLocalRead(client, args.local, path)
+      else await client.sync(path)
       const { acl, stat } = await client.getAcl(path)
       const entries = acl.map(({ perms, id }) => ({ ...id, permissions: formatPermissions(perms) }))
       if (args.json) printJson({ path, aclVersion: stat.aversion, acl: entries })

@@ -4,10 +4,8 @@ import { defineCommand } from '../../command.ts'
 import {
   formatZnodeStat,
   listDescendants,
-  localReadOption,
   parseZnodePath,
   statToJson,
-  syncUnlessLocalRead,
   znodeCommandOptions,
   znodePathPositional,
   znodeToJson,
@@ -25,7 +23,6 @@ export const lsZnodeCommand = defineCommand({
   },
   options: {
     recursive: { ...flagOption('Also list everything below, with full paths'), alias: 'R' },
-    ...localReadOption,
     ...znodeCommandOptions,
   },
   examples: {
@@ -35,7 +32,7 @@ export const lsZnodeCommand = defineCommand({
   handler: async (args) => {
     const path = parseZnodePath(args.path)
     return withDiscoveredCoordinatorSession(args, async (client) => {
-      await syncUnlessLocalRead(client, args.local, path)
+      await client.sync(path)
       const lines = new BufferedLineWriter()
       const list = args.recursive
         ? listDescendants(client, path)
@@ -50,7 +47,7 @@ export const getZnodeCommand = defineCommand({
   command: 'get <path>',
   describe: 'Print the data of a znode',
   positionals: znodePathPositional,
-  options: { ...localReadOption, ...znodeCommandOptions },
+  options: znodeCommandOptions,
   examples: {
     '$0 znode get /catenary/chains/c0': 'the configuration of a chain',
     '$0 znode get /catenary/cluster --json': 'with its Stat',
@@ -58,7 +55,7 @@ export const getZnodeCommand = defineCommand({
   handler: async (args) => {
     const path = parseZnodePath(args.path)
     return withDiscoveredCoordinatorSession(args, async (client) => {
-      await syncUnlessLocalRead(client, args.local, path)
+      await client.sync(path)
       const znode = await client.getData(path)
       if (args.json) printJson(znodeToJson(path, znode))
       else printToStdout(escapeForTerminal(znode.data))
@@ -70,7 +67,7 @@ export const statZnodeCommand = defineCommand({
   command: 'stat <path>',
   describe: 'Show versions, times and owner of a znode; status 1 if there is none',
   positionals: znodePathPositional,
-  options: { ...localReadOption, ...znodeCommandOptions },
+  options: znodeCommandOptions,
   examples: {
     '$0 znode stat /catenary/servers/n1': 'whose session it is, and when it last renewed',
     '$0 znode stat /catenary/chains/c0 --json': 'dataVersion: for znode set --version',
@@ -78,7 +75,7 @@ export const statZnodeCommand = defineCommand({
   handler: async (args) => {
     const path = parseZnodePath(args.path)
     return withDiscoveredCoordinatorSession(args, async (client) => {
-      await syncUnlessLocalRead(client, args.local, path)
+      await client.sync(path)
       const stat = await client.exists(path)
       if (stat === null) return printErrorAndSetExitCode(`there is no znode ${path}`)
       if (args.json) printJson({ path, ...statToJson(stat) })

@@ -1,14 +1,7 @@
 import type { CoordinatorClient, Znode } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { defineCommand } from '../../command.ts'
-import {
-  childPath,
-  localReadOption,
-  parseZnodePath,
-  syncUnlessLocalRead,
-  znodeCommandOptions,
-  znodeToJson,
-} from '../../coordinators/znodes.ts'
+import { childPath, parseZnodePath, znodeCommandOptions, znodeToJson } from '../../coordinators/znodes.ts'
 import { stringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { parseWholeNumber } from '../../options/parse-values.ts'
 import { escapeToOneLine } from '../../output/bytes-as-text.ts'
@@ -24,7 +17,6 @@ export const treeZnodeCommand = defineCommand({
   options: {
     depth: { ...stringOption('Number of levels to show'), defaultDescription: 'all' },
     width: stringOptionWithDefault('60', 'Characters of data to show of each; 0 shows none'),
-    ...localReadOption,
     ...znodeCommandOptions,
   },
   examples: {
@@ -37,7 +29,7 @@ export const treeZnodeCommand = defineCommand({
       args.depth === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.depth, '--depth', 0)
     const width = parseWholeNumber(args.width, '--width', 0)
     return withDiscoveredCoordinatorSession(args, async (client) => {
-      await syncUnlessLocalRead(client, args.local, path)
+      await client.sync(path)
       const lines = new BufferedLineWriter()
       for await (const branch of walkZnodeTree(client, path, depth)) {
         const { znode } = branch
