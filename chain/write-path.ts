@@ -49,7 +49,7 @@ function evaluateAndAppend(replica: Replica, write: ClientWrite, out: ReplicaOut
   if (change === null) return
 
   appendAtHead(replica, change, out)
-  // Mutant: never-unsaid
+  // Mutant: refuses-before-commit
   deferReplyUntilCommit(replica, replica.log.last, { request: write.request, result: outcome.result })
   replica.counters.writes++
 }

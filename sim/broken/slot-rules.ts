@@ -122,7 +122,7 @@ export const BREAKABLE_SLOT_MOVE_RULES = {
       noticed: { exploring: `${ALONE} --moves 2` },
     },
   },
-  'never-unsaid': {
+  'refuses-before-commit': {
     rule: 'a chain says that it refuses a write in doubt only once that has committed',
     mutant: { change: settlingAtOnce, noticed: { exploring: '--targets 1 --crashes 0' } },
   },
