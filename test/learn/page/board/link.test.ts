@@ -49,7 +49,8 @@ describe('links and scenarios', () => {
         const recording = {
           options: { ...DEFAULT_BOARD_OPTIONS, seed },
           actions,
-          untilMs: (actions.at(-1)?.atMs ?? 0) + 1.5,
+          // A link stores whole microseconds.
+          untilMs: Math.round((actions.at(-1)?.atMs ?? 0) * 1000 + 1500) / 1000,
         }
         expect(decodeRunRecordingFromUrl(encodeRunRecordingForUrl(recording))).toEqual(recording)
         expect(parseScenario(serializeScenario(recording, { verdict, hash: 'abc' }))).toMatchObject(recording)
