@@ -58,7 +58,7 @@ function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: Replic
   const hasLed =
     replica.serving && previous.wasHead && previous.config?.epoch === (replica.config?.epoch ?? 0) - 1
   if (member === null) {
-    leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
+    leaveChain(replica, isJoiner(replica) ? 'joins again' : 'is no longer a member of the chain', out)
   } else if (replica.isOvertaken) {
     if (replica.serving) leaveChain(replica, 'was overtaken as the head', out)
     // Report `failed`, so that the manager removes this replica. Skip the report if the replica is already
@@ -95,7 +95,7 @@ function beginServing(replica: Replica, out: ReplicaOutbox): void {
   const first = replica.log.last === 0 && replica.store.meta.memberEpoch === NO_EPOCH
   if ((!sole && !first) || replica.incoming !== null) {
     replica.reportState = 'failed'
-    out.note(`is named a serving member of epoch ${config.epoch}, but was not handed off to: does not serve`)
+    out.note(`is named a serving member of epoch ${config.epoch}, but got no handoff: does not serve`)
     return
   }
   replica.unreadable = null // an operator has accepted its data as it is

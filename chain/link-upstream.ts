@@ -343,7 +343,7 @@ function caughtUp(replica: Replica, out: ReplicaOutbox): void {
     out.persist({ type: 'member', epoch: config.epoch })
     replica.store.setMeta({ memberEpoch: config.epoch })
     out.note(
-      `was handed off to by ${upstream.server} at seq ${upstream.target}, epoch ${config.epoch}: serves`,
+      `got the handoff from ${upstream.server} at seq ${upstream.target}, epoch ${config.epoch}: serves`,
     )
   }
 }

@@ -23,8 +23,8 @@ export async function runCommandLine(given: readonly string[], commands: Command
     .locale('en')
     .updateStrings({
       'Not enough non-option arguments: got %s, need at least %s': {
-        one: 'Something is missing: %s given, at least %s needed',
-        other: 'Something is missing: %s given, at least %s needed',
+        one: 'Missing arguments: %s given, at least %s needed',
+        other: 'Missing arguments: %s given, at least %s needed',
       } as never,
     })
     .version(packageVersion())
@@ -33,12 +33,15 @@ export async function runCommandLine(given: readonly string[], commands: Command
       [unescapeDashArguments, ignoreUnrelatedEnvVariables, addNatsOptionsToTransportUrl] as never,
       true,
     )
-    .config('config', 'A JSON file with any of the options; flags and environment (CATENARY_...) come first')
+    .config(
+      'config',
+      'A JSON file with any of the options; flags and environment variables (CATENARY_...) override it',
+    )
     .check(refuseRepeatedOptions as never, true)
     .check(validateNumericOptions as never, true)
     .check(refuseUnusedNatsOptions as never, true)
     .completion('completion', 'Print a completion script for bash or zsh')
-    .demandCommand(1, 'Which command?')
+    .demandCommand(1, 'Name a command')
     .recommendCommands()
     .strict()
     .alias('h', 'help')

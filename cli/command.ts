@@ -40,7 +40,7 @@ function build(yargs: Argv, definition: Definition<Table, Table>): Argv {
   else if (commands.length === 0) yargs.hide('version')
   for (const module of commands) yargs.command(module)
   const hasDefault = handler !== undefined || commands.some(({ aliases }) => aliases?.includes('$0'))
-  if (!hasDefault) yargs.demandCommand(1, `Which of ${namesOf(commands)}?`)
+  if (!hasDefault) yargs.demandCommand(1, `Name a subcommand: ${namesOf(commands)}`)
   for (const [name, positional] of Object.entries(positionals)) yargs.positional(name, positional as never)
   // yargs prints groups in the order in which it hears of them.
   const own = Object.keys(options).filter((name) => options[name]?.group === undefined)
@@ -69,5 +69,5 @@ function fold(yargs: Argv, options: Table): void {
 
 function namesOf(commands: readonly CommandModule[]): string {
   const names = commands.map(({ command }) => String(command).replace(/ .*/, ''))
-  return `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
+  return `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`
 }

@@ -22,18 +22,18 @@ const TASKS = [
   {
     task: 'Copy data',
     rows: [
-      [['backup', 'restore'], 'Copy everything into one file; bring it back'],
+      [['backup', 'restore'], 'Back up everything into one file; restore it'],
       [['export', 'import'], 'Write and read JSON lines; move from or to Redis'],
     ],
   },
   {
-    task: 'Look after a cluster',
+    task: 'Operate a cluster',
     rows: [
       [['login', 'logout'], 'Save the address and the user for all commands'],
-      [['health', 'status'], 'Say what is wrong; show the chains and members'],
+      [['health', 'status'], 'Report problems; show the chains and members'],
       [['user', 'secret'], 'Manage users; make the secret of a cluster'],
       [['scale', 'settings'], 'Change replicas and chains; change settings'],
-      [['rebalance', 'compact', 'scrub'], 'Even out servers; free disk space; find damage'],
+      [['rebalance', 'compact', 'scrub'], 'Balance servers; free disk space; find damage'],
       [['chain', 'slots', 'znode'], 'See and change members, slots and znodes by hand'],
     ],
   },

@@ -27,8 +27,8 @@ export async function runServerUntilSignal(
   const asked = new Promise<string>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
     // If the demo or a test has started this process, stop when that parent process exits.
-    process.once('disconnect', () => resolve('the parent is gone'))
-    if (process.connected === false) resolve('the parent is gone')
+    process.once('disconnect', () => resolve('the parent process has ended'))
+    if (process.connected === false) resolve('the parent process has ended')
     process.channel?.unref() // the IPC channel must not keep a stopped process alive
   })
   const running = await Promise.race([start(logger), asked])

@@ -78,14 +78,14 @@ export function parsePrefixArgument(prefix: Bytes): Key {
 function toByteString(text: Bytes, what: string): string {
   if (typeof text === 'string') return ASCII.test(text) ? text : Buffer.from(text, 'utf8').toString('latin1')
   if (isBytes(text)) return Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString('latin1')
-  throw badArgumentError(`${what} is a string or a Uint8Array, not ${typeof text}`)
+  throw badArgumentError(`${what} must be a string or a Uint8Array, not ${typeof text}`)
 }
 
 /** @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
 export function parseValueArgument(value: Bytes): Uint8Array {
   if (typeof value !== 'string' && !isBytes(value)) {
     const help = typeof value === 'object' && value !== null ? '; `client.view` stores objects' : ''
-    throw badArgumentError(`a value is a string or a Uint8Array, not ${typeof value}${help}`)
+    throw badArgumentError(`a value must be a string or a Uint8Array, not ${typeof value}${help}`)
   }
   const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : value
   if (bytes.length <= VALUE_BYTES_MAX) return bytes

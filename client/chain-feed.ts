@@ -84,7 +84,7 @@ export interface ChainFeedStartPosition {
   readonly snapshot: boolean
 }
 
-const BEGIN_AGAIN = 'start again with what there is now (watch with snapshot: true), and forget what you had'
+const BEGIN_AGAIN = 'discard your copy, and watch again with snapshot: true'
 const PAGE_CHANGES = 1_000
 /**
  * How many members of a collection, such as fields of a hash, are buffered at a time while the snapshot is

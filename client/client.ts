@@ -176,7 +176,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * const [name, mail] = await client.getMany(['{user:42}.name', '{user:42}.mail'])
    */
   async getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(StoredValue | null)[]> {
-    if (!Array.isArray(keys)) throw badArgumentError('getMany: the keys are an array')
+    if (!Array.isArray(keys)) throw badArgumentError('getMany: the keys must be an array')
     return runTracedOperation('getMany', keys[0], async () => {
       checkOptionFields('getMany', options, GET_OPTION_FIELDS)
       throwIfAborted('getMany', options.signal)

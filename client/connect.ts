@@ -214,7 +214,7 @@ function dialler(options: ConnectOptions): OpenTransport {
   const self = `client-${randomBytes(8).toString('hex')}`
   const proof = proofOf(options)
   if (tls !== undefined && transport !== 'tcp')
-    throw badArgumentError('tls is for tcp: over nats, ask the broker for it (nats://host:port?ca=FILE)')
+    throw badArgumentError('tls is for tcp: over nats, put it into the transport (nats://host:port?ca=FILE)')
   const security = { ...proof, ...(tls !== undefined && { tls }) }
   // An idle client keeps one connection open, to receive updates of the cluster map. `unref` lets the process
   // exit although that connection is open.
@@ -290,7 +290,7 @@ export async function startClientEngine(
       throw new StoreError(code, message, { outcome: 'definite', cause: lastFailure })
     }
     const why = lastFailure === undefined ? '' : ` (${lastFailure.message})`
-    const message = `connect: none of ${servers} has told of any chain in ${connectTimeoutMs} ms${why}`
+    const message = `connect: none of ${servers} reported any chain within ${connectTimeoutMs} ms${why}`
     throw new StoreError('TIMEOUT', message, { outcome: 'definite', cause: lastFailure })
   } catch (error) {
     await engine.close()
@@ -319,9 +319,9 @@ function proofOf({ user, password, transport = 'tcp' }: ConnectOptions): {
 } {
   if (user === undefined && password === undefined) return {}
   if (user === undefined || password === undefined || user === '')
-    throw badArgumentError('user and password belong together: give both, or neither')
+    throw badArgumentError('user and password must be given together')
   if (transport !== 'tcp')
-    throw badArgumentError('user and password are for tcp: over nats, say who you are to the broker')
+    throw badArgumentError('user and password are for tcp: over nats, log in at the broker')
   return { credentials: { user, password } }
 }
 

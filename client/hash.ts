@@ -14,7 +14,7 @@ import { addFieldValueMethods, type FieldValue } from './value-formats.ts'
 export type HashFields = Readonly<Record<string, Bytes>> | Iterable<readonly [Bytes, Bytes]>
 
 const NO_OPTIONS = {}
-const FIELDS_ARE = 'the fields of a hash are an object, a Map, or pairs of a name and a value'
+const FIELDS_ARE = 'the fields of a hash must be an object, a Map, or pairs of a name and a value'
 
 /**
  * A hash: fields with values under one key, as in Redis. A small hash is stored as one value, and a large one
@@ -88,7 +88,7 @@ export class Hash {
   ): Promise<number> {
     const isOne = typeof first === 'string' || isBytes(first)
     const fields: HashFields = isOne ? [[first, second as Bytes]] : first
-    if (!isOne && third !== NO_OPTIONS) throw badArgumentError('set: the options follow the fields')
+    if (!isOne && third !== NO_OPTIONS) throw badArgumentError('set: give the options after the fields')
     const options = isOne ? third : (second as CallOptions)
     return (await this.#commands.write([setting(fields)], options)) as number
   }

@@ -118,7 +118,7 @@ export async function* scanCollectionMembers(
 ): AsyncGenerator<Member, void, void> {
   if (!COLLECTION_TYPES.includes(type))
     throw badArgumentError(
-      `members: the type is one of ${COLLECTION_TYPES.join(', ')}, not ${JSON.stringify(type)}`,
+      `members: the type must be one of ${COLLECTION_TYPES.join(', ')}, not ${JSON.stringify(type)}`,
     )
   checkOptionFields('members', given, MEMBERS)
   const { pageSize = PAGE_SIZE, ...options } = given

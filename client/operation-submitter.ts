@@ -283,7 +283,7 @@ export class OperationSubmitter {
     const names = `${JSON.stringify(first)} and ${JSON.stringify(other)}`
     throw new StoreError(
       'CROSS_CHAIN',
-      `transaction: ${names} are of different chains; give all keys one {tag}`,
+      `transaction: ${names} belong to different chains; give all keys one {tag}`,
     )
   }
 }

@@ -56,7 +56,9 @@ function toCompare(compare: TransactionCompare): KeyCondition {
   const condition: WriteCondition | null =
     ifValue === undefined ? other : { type: 'value', value: parseValueArgument(ifValue) }
   if (condition === null || (ifValue !== undefined && other !== null)) {
-    throw badArgumentError('a compare of a transaction has one of ifValue, ifVersion, ifAbsent and ifPresent')
+    throw badArgumentError(
+      'a compare of a transaction needs one of ifValue, ifVersion, ifAbsent and ifPresent',
+    )
   }
   return { key: parseKeyArgument(compare.key), condition }
 }

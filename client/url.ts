@@ -130,7 +130,7 @@ function parseQuery(query: string): UrlTlsOptions & Pick<StoreUrl, 'clusterId'> 
     if (value === '' || name in options) throw bad(`give the option ${name} exactly one value`)
     options[name] = decodeURIComponent(value)
   }
-  if ('cert' in options !== 'key' in options) throw bad('cert and key belong together: give both, or neither')
+  if ('cert' in options !== 'key' in options) throw bad('cert and key must be given together')
   return options
 }
 

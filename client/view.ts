@@ -105,7 +105,7 @@ export class View<Value> {
   /** Applications do not call this constructor. They call `client.view`. @internal */
   constructor(prefix: string, options: ViewOptions<Value>, ports: { store: Store; startWatch: StartWatch }) {
     if (typeof prefix !== 'string')
-      throw badArgumentError(`view: the prefix is a string, not ${typeof prefix}`)
+      throw badArgumentError(`view: the prefix must be a string, not ${typeof prefix}`)
     checkOptionFields('view', options, VIEW)
     this.prefix = prefix
     this.#store = ports.store
@@ -132,7 +132,7 @@ export class View<Value> {
 
   /** Reads several values, in the order of `keys`. An absent key gives null. */
   async getMany(keys: readonly string[], options?: GetOptions): Promise<(Value | null)[]> {
-    if (!Array.isArray(keys)) throw badArgumentError('getMany: the keys are an array')
+    if (!Array.isArray(keys)) throw badArgumentError('getMany: the keys must be an array')
     const wholeKeys = keys.map((key) => this.#whole(key))
     const found = await this.#store.getMany(wholeKeys, options)
     return found.map((stored, i) => stored && this.#decode(wholeKeys[i] ?? '', stored.type, stored.value))
@@ -220,7 +220,7 @@ export class View<Value> {
   #whole(key: string): string {
     if (typeof key === 'string') return this.prefix + key
     throw badArgumentError(
-      `view ${JSON.stringify(this.prefix)}: a key or prefix is a string, not ${typeof key}`,
+      `view ${JSON.stringify(this.prefix)}: a key or prefix must be a string, not ${typeof key}`,
     )
   }
 
@@ -258,6 +258,6 @@ function toCodec<Value>(codec: 'json' | Codec<Value>): Codec<Value> {
     return { encode: (value) => JSON.stringify(value), decode: (bytes) => parseJsonBytes(bytes) as Value }
   if (typeof codec.encode === 'function' && typeof codec.decode === 'function') return codec
   throw badArgumentError(
-    "view: the codec is 'json', or an object with encode and decode; for MessagePack, `import * as msgpackr from 'msgpackr'` and give that",
+    "view: the codec must be 'json', or an object with encode and decode; for MessagePack, `import * as msgpackr from 'msgpackr'` and give that",
   )
 }

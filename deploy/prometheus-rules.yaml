@@ -17,7 +17,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The coordinators have no leader, so no member of a chain can be replaced
-          action: Start most of the coordinators. If they are lost for good, see catenary coordinator recover.
+          action: Start a majority of the coordinators. If they are lost for good, see catenary coordinator recover.
       # The data servers report this, so it also fires if all coordinators are down, or are Apache ZooKeeper.
       - alert: CatenaryNoCoordinators
         expr: max(catenary_hears_coordinators) == 0

@@ -235,7 +235,7 @@ export class LocalCluster {
     const deadline = Date.now() + timeoutMs
     while (!(await this.isWhole(options.members))) {
       if (Date.now() > deadline)
-        throw new Error(`the cluster is not whole after ${timeoutMs} ms; logs are in ${this.logDirectory}`)
+        throw new Error(`the cluster is not complete after ${timeoutMs} ms; logs are in ${this.logDirectory}`)
       await sleep(50)
     }
   }

@@ -500,14 +500,14 @@ async function clusterOptions(
       if (isLate && remembered !== null) {
         options.logger.warn(
           { coordinators: options.coordinators },
-          'no coordinator answers: started by what this server remembers of its cluster. It serves nothing until they admit it',
+          'no coordinator answers: this server started with its saved cluster options. It serves nothing until they admit it',
         )
         return remembered
       }
       if (found !== null && found.stat.version !== complainedOf) {
         complainedOf = found.stat.version
         options.logger.error(
-          `${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options: waiting until somebody corrects it`,
+          `${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options: waiting until it is corrected`,
         )
       }
       await new Promise((resolve) => setTimeout(resolve, 100))

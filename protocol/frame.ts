@@ -210,8 +210,7 @@ export function encodeHello(hello: Hello): Uint8Array {
 export function decodeHello(payload: Uint8Array): Hello {
   if (payload.length < FIXED_BYTES || readU32(payload, 0) !== MAGIC) throw new FrameError('not a hello')
   const flags = payload[5] ?? 0
-  if ((flags & ~(FLAGS.listens | FLAGS.scram)) !== 0)
-    throw new FrameError('hello has flags that nobody knows')
+  if ((flags & ~(FLAGS.listens | FLAGS.scram)) !== 0) throw new FrameError('hello has unknown flags')
   const texts: string[] = []
   let at = FIXED_BYTES
   while (texts.length < 3) {

@@ -181,14 +181,14 @@ export class ScramClient {
     const [, nonce = '', saltText = '', count] =
       /^r=([\x21-\x2b\x2d-\x7e]+),s=([^,]+),i=([1-9]\d{0,9})$/.exec(text) ?? []
     const salt = fromBase64(saltText)
-    if (salt === null || salt.length === 0) throw malformed('it is no challenge')
+    if (salt === null || salt.length === 0) throw malformed('the server sent an invalid SCRAM challenge')
     if (!nonce.startsWith(this.#nonce) || nonce.length === this.#nonce.length)
-      throw malformed('it answers another challenge')
+      throw malformed('the SCRAM nonce does not match')
     const iterations = Number(count)
     if (iterations < this.#iterationsMin || iterations > PBKDF2_ITERATIONS_MAX)
       throw malformed(
-        `it asks for a proof at ${iterations} iterations, and ${this.#iterationsMin} to ${PBKDF2_ITERATIONS_MAX} are allowed: ` +
-          'it is no server of the cluster, or the password was stored by another program and has to be set again',
+        `the server asks for ${iterations} SCRAM iterations, but only ${this.#iterationsMin} to ${PBKDF2_ITERATIONS_MAX} are allowed: ` +
+          'it is not a server of the cluster, or the password was stored by another program and has to be set again',
       )
     this.#challenge = text
     this.#wholeNonce = nonce
@@ -214,9 +214,13 @@ export class ScramClient {
     throwRefusal(text)
     const signature = fromBase64(/^v=(.+)$/.exec(text)?.[1] ?? '')
     const expected = this.#expected
-    if (signature === null || expected === null) throw malformed('it is no verdict')
+    if (signature === null || expected === null)
+      throw malformed('the server sent an invalid final SCRAM message')
     if (signature.length !== expected.length || !this.#primitives.areEqual(signature, expected))
-      throw new ScramError('invalid-proof', 'it has not proved that it knows this user')
+      throw new ScramError(
+        'invalid-proof',
+        'the server’s SCRAM signature is wrong, so it may not be a server of this cluster',
+      )
   }
 }
 
@@ -270,7 +274,7 @@ export class ScramServer {
         text.startsWith(header) ? text.slice(header.length) : '',
       ) ?? []
     const user = fromSaslName(name)
-    if (user === null || theirs === '') throw malformed('it does not begin a proof')
+    if (user === null || theirs === '') throw malformed('the first SCRAM message is malformed')
     this.#user = user
     const found = users.find(user)
     // Compute the fake password record, which only an unknown user needs, for known users too. Then the
@@ -291,8 +295,9 @@ export class ScramServer {
     const found = this.#found
     const [, final = '', bound, nonce, proofText = ''] = /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(text) ?? []
     const proof = fromBase64(proofText)
-    if (found === null || proof?.length !== found.storedKey.length) throw malformed('it is no proof')
-    if (nonce !== this.#wholeNonce) throw malformed('it answers another challenge')
+    if (found === null || proof?.length !== found.storedKey.length)
+      throw malformed('the final SCRAM message is malformed')
+    if (nonce !== this.#wholeNonce) throw malformed('the SCRAM nonce does not match')
     if (bound !== this.#binding || (isEncrypted && nonce.startsWith(PLAIN_NONCE)))
       return { type: 'refused', code: 'channel-bindings-dont-match', reason: INTERCEPTED }
     const message = utf8(`${this.#firstBare},${this.#challenge},${final}`)

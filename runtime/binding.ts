@@ -27,7 +27,7 @@ export function checkBoundPorts({ ports }: Binding, advertised: readonly number[
   for (const [port, bound] of ports) {
     if (!advertised.includes(port))
       throw new Error(
-        `--bind-ports ${port}:${bound}: ${port} is none of the advertised ports, ${advertised.join(', ')}. Those are set by options such as --port, and come first in each pair`,
+        `--bind-ports ${port}:${bound}: ${port} is not one of the advertised ports, ${advertised.join(', ')}. Those are set by options such as --port, and come first in each pair`,
       )
     if (advertised.includes(bound) && !ports.has(bound))
       throw new Error(`--bind-ports ${port}:${bound}: another listener of this process has port ${bound}`)

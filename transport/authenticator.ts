@@ -134,7 +134,7 @@ export class InboundConnectionLogin {
     try {
       return this.#onText(new TextDecoder().decode(payload))
     } catch (error) {
-      throw error instanceof ScramError ? new FrameError(`no proof: ${error.message}`) : error
+      throw error instanceof ScramError ? new FrameError(`invalid login message: ${error.message}`) : error
     }
   }
 

@@ -53,7 +53,9 @@ export class BufferMemoryLimit {
     while (this.#total > this.#bytesMax) {
       const [most] = [...this.#holders].reduce((a, b) => (b[1] > a[1] ? b : a))
       this.forget(most)
-      most.giveUp(`holds most of the ${this.#bytesMax} bytes that may wait on all connections together`)
+      most.giveUp(
+        `has the largest buffer, and all connections together may buffer only ${this.#bytesMax} bytes`,
+      )
     }
   }
 }

@@ -53,12 +53,12 @@ export class CertificateAuthenticator {
    */
   principalOf(socket: Socket): Principal | string {
     const subject = subjectShown(socket)
-    if (subject === null) return 'has shown no certificate'
+    if (subject === null) return 'sent no certificate'
     if (isMembers(subject)) return CLUSTER_MEMBER_PRINCIPAL
     const { CN } = subject
-    if (typeof CN !== 'string') return 'its certificate names nobody: neither OU=member nor one CN'
+    if (typeof CN !== 'string') return 'its certificate has neither OU=member nor exactly one CN'
     const found = this.users?.find(CN) ?? null
     if (found !== null) return found.principal
-    return `its certificate is that of "${CN}", who is no user here: \`catenary user add\` makes one`
+    return `its certificate names the unknown user "${CN}": add that user with \`catenary user add\``
   }
 }

@@ -70,7 +70,7 @@ export class OutboundConnectionLogin {
       this.#scram.onVerdict(text)
       return this.#events.onProved()
     }
-    if (this.#waitsFor === 'key') throw new FrameError('says more than it was asked')
+    if (this.#waitsFor === 'key') throw new FrameError('sent an unexpected message during the login')
     const challenge = this.#scram.onChallenge(text)
     this.#waitsFor = 'key'
     // This promise has no error handler on purpose. No input from the network can make it fail, so a failure

@@ -154,6 +154,6 @@ function mismatchOf(theirs: Hello, own: Hello): string | null {
     return describeVersionMismatch(own.versions, theirs.from, theirs.versions)
   if (theirs.auth === own.auth) return null
   return own.auth === 'scram'
-    ? 'offers no proof of who it is: it has neither credentials nor the secret of the cluster'
-    : 'asks for a proof, and this node has no secret to prove anything by: start it with --secret-file'
+    ? 'did not log in: it needs a user and a password, or the secret of the cluster'
+    : 'wants to log in, but this server has no secret and so no logins: start it with --secret-file'
 }

@@ -59,8 +59,8 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
     return await connectNearOrFar(settings, options.timeoutMs ?? TIMEOUT_MS)
   } catch (cause) {
     const said = cause instanceof Error ? cause.message : String(cause)
-    const why = said === 'tls' ? 'it offers no TLS, which was asked for' : said
-    const message = `transport nats://${found.servers}: no broker (${why}); is it running, and does it admit us?`
+    const why = said === 'tls' ? 'TLS is required, but the broker does not offer it' : said
+    const message = `transport nats://${found.servers}: no broker (${why}); is it running, and does it accept our credentials?`
     throw new StoreError('CONNECTION_LOST', message, { cause })
   }
 }
@@ -93,7 +93,7 @@ function authenticatorOf({ user, password, token, files = {} }: ParsedNatsUrl): 
   if (kinds.length > 1)
     throw new StoreError(
       'BAD_ARGUMENT',
-      'to a NATS broker, be one: give creds, nkey, a token or a user, not several',
+      'a NATS broker takes one kind of login: give creds, nkey, a token or a user, not several',
     )
   if (creds !== undefined) return reading(creds, (bytes) => credsAuthenticator(bytes))
   if (nkey !== undefined) return reading(nkey, (bytes) => nkeyAuthenticator(Buffer.from(lineOf(bytes))))

@@ -80,7 +80,7 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
   const start = FIXED_BYTES + (bytes[2] ?? 0)
   const versions = { oldest: bytes[27] ?? 0, newest: bytes[0] ?? 0 }
   if (bytes.length < start || versions.oldest > versions.newest)
-    throw new FrameError('not an envelope, or one of a release before 0.3.0')
+    throw new FrameError('not a Catenary message, or one from a release before 0.3.0')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const [incarnation, id] = [view.getFloat64(3), view.getFloat64(11)]
   const [index, count] = [view.getUint32(19), view.getUint32(23)]

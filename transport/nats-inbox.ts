@@ -138,7 +138,7 @@ export class NatsInbox {
       sender.incarnation = incarnation
     }
     if (sender.interrupted) this.#events.onUp(from)
-    else if (lost) this.#events.onDown(from, restarted ? 'it began anew' : 'messages were lost', false)
+    else if (lost) this.#events.onDown(from, restarted ? 'it restarted' : 'messages were lost', false)
     sender.interrupted = false
   }
 

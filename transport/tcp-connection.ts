@@ -165,7 +165,7 @@ export class TcpConnection {
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))
     // If the peer aborts a TLS handshake, the `error` event comes only after `end`. So read the error here.
     socket.on('end', () =>
-      this.#fail(socket.errored === null ? 'closed by the remote' : outboundTlsFailureText(socket.errored)),
+      this.#fail(socket.errored === null ? 'closed by the peer' : outboundTlsFailureText(socket.errored)),
     )
     socket.on('error', (error) => this.#fail(outboundTlsFailureText(error)))
     socket.on('close', () => this.#fail('closed'))

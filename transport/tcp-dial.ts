@@ -132,7 +132,8 @@ export class OutboundTcpTransport implements Transport {
     if (old !== undefined && address !== null && sameAddress(old.address, address)) return
     if (!isAlias(peer)) checkClusterNodeOrSiteName('node', peer)
     if (old !== undefined) {
-      if (old.busy) this.#reportDown(peer, address === null ? 'it was forgotten' : 'its address changed')
+      if (old.busy)
+        this.#reportDown(peer, address === null ? 'its address was removed' : 'its address changed')
       old.drop()
       this.links.delete(peer)
     }

@@ -188,15 +188,16 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
         (this.#options.unauthenticatedMax ?? unidentifiedConnectionsMax(UNAUTHENTICATED_MAX)) &&
       oldest !== undefined
     )
-      oldest.connection.refuse('too many connections have not told who they are')
+      oldest.connection.refuse('too many connections have not identified themselves')
   }
 
   #refusalOf(hello: Hello): string | null {
     const { self, cluster } = this.#options
     if (hello.cluster !== cluster) return `belongs to cluster "${hello.cluster}", not "${cluster}"`
-    if (hello.to !== '' && hello.to !== self) return `wants "${hello.to}"; this is "${self}"`
-    if (!isValidNodeId(hello.from)) return 'has no usable id'
-    if (hello.from === self) return 'takes the name of whom it speaks to'
+    if (hello.to !== '' && hello.to !== self)
+      return `wants to connect to "${hello.to}", but this is "${self}"`
+    if (!isValidNodeId(hello.from)) return 'sent an invalid id'
+    if (hello.from === self) return 'uses the same id as this process'
     return null
   }
 
@@ -208,13 +209,13 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     // Without authentication, everybody has the rights of a member. A server then differs only by listening.
     const isOfCluster = principal.member && (this.#asks || listens)
     if (!isOfCluster && !takeClientDescriptor(socket))
-      return 'clients have all the file descriptors that they may: raise the limit of open files (ulimit -n)'
+      return 'no file descriptors are left for clients: raise the limit of open files (ulimit -n)'
     if (principal.member) return null
     if (listens || this.links.has(peer))
-      return `user "${principal.name}" comes in the name of a server: only the servers of the cluster may`
+      return `user "${principal.name}" connects as a server, which only the servers of the cluster may do`
     const older = this.#inbound.get(peer)
     if (older !== undefined && older.principal.name !== principal.name)
-      return `user "${principal.name}" takes the name of another's connection`
+      return `user "${principal.name}" uses the client id of another user's connection`
     if (!this.#asks) return null
     if (!this.#addresses.admits(socket)) return TOO_MANY
     const owner = sessionOwnerName(principal)
@@ -241,7 +242,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   #sendAway(principal: Principal): void {
     for (const inbound of [...this.#inbound.values()])
       if (inbound.principal === principal)
-        inbound.connection.refuse(`user "${principal.name}" is gone, or has another password now`)
+        inbound.connection.refuse(`user "${principal.name}" was removed, or has a new password`)
   }
 
   #onClosed(inbound: InboundConnection, reason: string): void {

@@ -16,7 +16,7 @@ const begins = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1
  */
 export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
   if (begins(firstChunk, HANDSHAKE))
-    return 'it speaks TLS, and here nobody does: --tls-cert and --tls-key would'
+    return 'it uses TLS, but this port does not: --tls-cert and --tls-key turn TLS on'
   if (begins(firstChunk, ALERT))
     return 'the server speaks TLS: begin the URL with catenarys://, or give --tls-ca'
   return null
@@ -61,32 +61,36 @@ const DIALLED: readonly (readonly [pattern: RegExp, advice: string, lasts: boole
   ],
   [
     /before secure TLS connection/,
-    'the server has hung up during the handshake: perhaps it does not speak TLS',
+    'the server closed the connection during the handshake: perhaps it does not speak TLS',
     false,
   ],
   [/CERT_HAS_EXPIRED/, 'the server’s certificate has expired', true],
   [
     /UNABLE_TO_|SELF_SIGNED|CERT_SIGNATURE/,
-    'the server’s certificate is signed by nobody whom --tls-ca names',
+    'the server’s certificate is not signed by a trusted CA: check --tls-ca',
     true,
   ],
-  [/ALTNAME_INVALID/, 'the server’s certificate bears other names than the one that was dialled', true],
+  [
+    /ALTNAME_INVALID/,
+    'the server’s certificate is not valid for the host name or address that was used',
+    true,
+  ],
   [/has no OU=/, 'the server’s certificate is not that of a process of the cluster', true],
   [
     /CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE/,
     'the server asks for a certificate: give --tls-cert and --tls-key',
     true,
   ],
-  [/ALERT_UNKNOWN_CA/, 'the server does not know who has signed our certificate', true],
+  [/ALERT_UNKNOWN_CA/, 'the server does not trust the CA of our certificate', true],
   [/ALERT_CERTIFICATE_EXPIRED/, 'our certificate has expired', true],
 ]
 
 const LISTENED: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [
     /WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG|UNSUPPORTED_PROTOCOL/,
-    'it does not speak TLS, and this port does: its user needs catenarys:// or --tls-ca',
+    'it does not speak TLS, but this port does: the client needs catenarys:// or --tls-ca',
   ],
-  [/DID_NOT_RETURN_A_CERTIFICATE/, 'it has no certificate: its user has to give --tls-cert and --tls-key'],
-  [/ALERT_UNKNOWN_CA/, 'it does not know who has signed our certificate'],
+  [/DID_NOT_RETURN_A_CERTIFICATE/, 'it has no certificate: the client needs --tls-cert and --tls-key'],
+  [/ALERT_UNKNOWN_CA/, 'it does not trust the CA of our certificate'],
   [/ALERT_(BAD_CERTIFICATE|CERTIFICATE_)/, 'it does not accept our certificate'],
 ]

@@ -182,10 +182,10 @@ const lost = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
   const isDiscarded = seq < log.base.seq
   const why = isDiscarded
     ? `${self} keeps the changes of ${chain} from seq ${log.base.seq + 1} on, and no longer from ${seq + 1} on`
-    : `the log of ${chain} was set back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
+    : `the log of ${chain} was rolled back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
   return newFailure(
     isDiscarded ? 'POSITION_LOST' : 'LOG_SET_BACK',
-    `watch: ${why}; start again with what there is now (watch with snapshot: true), and forget what you had`,
+    `watch: ${why}; discard your copy, and watch again with snapshot: true`,
   )
 }
 

@@ -140,7 +140,7 @@ export function onWriteReleased(replica: Replica, request: RequestId, out: Repli
   // A write that has timed out may take effect at any time. But it should not undo its client's next write.
   // Mutant: abandoned-write-overtakes
   const isGivenUp = replica.heldWrites.isGivenUp(held)
-  if (isGivenUp) out.reply(request, newFailure('OUT_OF_ORDER', 'the client has given this write up'))
+  if (isGivenUp) out.reply(request, newFailure('OUT_OF_ORDER', 'the client gave up on this write'))
   else onWrite(replica, held.write, out)
   if (!held.isReleased) return // it is held again
   replica.heldWrites.delete(held)

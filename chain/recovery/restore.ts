@@ -84,7 +84,7 @@ function setAsideIfStoreLostEntries(replica: Replica, replayed: Replayed, out: R
   if (dropped <= applied.seq) return
   out.setStoreAside?.('unopenable', entries)
   out.reportDamage?.(
-    `the store was deleted or set back: it ends at seq ${applied.seq}, but the log begins after ${dropped}`,
+    `the store was deleted or rolled back: it ends at seq ${applied.seq}, but the log begins after ${dropped}`,
   )
 }
 

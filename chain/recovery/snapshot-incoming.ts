@@ -98,7 +98,7 @@ export function flushSnapshotIfComplete(replica: Replica, out: ReplicaOutbox): v
 export function onStoreFlushed(replica: Replica, out: ReplicaOutbox): void {
   replica.flushesPending = Math.max(0, replica.flushesPending - 1)
   if (replica.incoming?.flushing !== true || replica.flushesPending > 0) return
-  out.note(`holds a whole snapshot, ${replica.store.keyCount} keys at seq ${replica.log.commit.seq}`)
+  out.note(`has a complete snapshot, ${replica.store.keyCount} keys at seq ${replica.log.commit.seq}`)
   if (replica.incoming.isRebuild) {
     replica.damage = null
     out.reportRepair?.()

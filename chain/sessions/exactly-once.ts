@@ -37,7 +37,7 @@ export function answerWriteIfRetried(
   if (dirtySessions.isExpiring(session) || sessionOwner !== owner) {
     // The session may have expired, may never have existed, or may belong to another user. Give the same
     // reply in all three cases, so that a user cannot discover other users' sessions.
-    const message = `client session ${session} is unknown to ${replica.chain}: it expired after being idle, or never was yours`
+    const message = `client session ${session} is unknown to ${replica.chain}: it expired after being idle, or is not yours`
     answerBehindEntry(replica, write, newFailure('SESSION_EXPIRED', message), out)
     return true
   }

@@ -83,7 +83,7 @@ export function validateSessionNotFull(
   if (!isFull || requestNumber === answeredBelow) return null
   return newFailure(
     'OVERLOADED',
-    `${chain}: ${count} results with ${bytes} bytes of values are kept for client session ${session}, which has not said that they arrived`,
+    `${chain}: ${count} results with ${bytes} bytes of values are kept for client session ${session}, which has not acknowledged them`,
   )
 }
 

@@ -57,7 +57,8 @@ export class BackupWriter {
 
   /** @throws if the file already exists. */
   static async create(path: string, head: BackupHeader): Promise<BackupWriter> {
-    if (existsSync(path)) throw new Error(`${path} exists: name another file, or move that one away`)
+    if (existsSync(path))
+      throw new Error(`${path} already exists: name another file, or move the existing one`)
     const partial = join(dirname(path), `.${basename(path)}.${process.pid}.partial`)
     const writer = new BackupWriter(path, partial, await open(partial, 'w'))
     await writer.write(BACKUP_MAGIC_BYTES)
@@ -103,7 +104,9 @@ export class BackupWriter {
       await link(this.#partial, this.path) // unlike a rename, a link never overwrites a file
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
-      throw new Error(`${this.path} has appeared meanwhile; the backup is in ${this.#partial}`)
+      throw new Error(
+        `${this.path} was created by another program in the meantime; the backup is in ${this.#partial}`,
+      )
     }
     await rm(this.#partial)
     const directory = await open(dirname(this.path), 'r')
@@ -150,7 +153,7 @@ export async function readAndVerifyBackup(
   const file = await open(path, 'r')
   const { bytesRead } = await file.read(magic, 0, BACKUP_MAGIC_BYTES.length, 0).finally(() => file.close())
   if (bytesRead < BACKUP_MAGIC_BYTES.length || !magic.equals(BACKUP_MAGIC_BYTES))
-    throw new BackupDamagedError(`${path} is no backup of catenary: it begins otherwise`)
+    throw new BackupDamagedError(`${path} is not a Catenary backup: its first bytes are wrong`)
   hash.update(magic)
   let bytes = BACKUP_MAGIC_BYTES.length
   const stream: AsyncIterable<Buffer> = createReadStream(path, {
@@ -189,17 +192,17 @@ class Order {
 
   /** @returns the number of keys in the block. */
   take(block: BackupBlock, sha256: () => string): number {
-    if (this.#end !== null) throw new BackupDamagedError('something follows its end')
+    if (this.#end !== null) throw new BackupDamagedError('there is data after its end')
     if ((block.type === 'head') !== (this.#head === null))
-      throw new BackupDamagedError('its head is not where it must be')
+      throw new BackupDamagedError('its header is missing or misplaced')
     if ((block.type === 'items' || block.type === 'chain-end') !== (this.#chain !== null))
-      throw new BackupDamagedError(`a block "${block.type}" stands where none may be`)
+      throw new BackupDamagedError(`a block "${block.type}" is misplaced`)
     switch (block.type) {
       case 'head':
         this.#head = headOf(block)
         return 0
       case 'znodes':
-        if (this.#chains.length > 0) throw new BackupDamagedError('znodes stand behind a chain')
+        if (this.#chains.length > 0) throw new BackupDamagedError('znodes come after the data of a chain')
         this.#znodes += parseJsonBlock(savedZnodesSchema, block).length
         return 0
       case 'chain':
@@ -218,7 +221,7 @@ class Order {
       case 'end':
         this.#end = parseJsonBlock(backupTrailerSchema, block)
         if (this.#end.sha256 !== sha256() || this.#end.items !== this.#items)
-          throw new BackupDamagedError('its SHA-256, or the number of its items, is not what was written')
+          throw new BackupDamagedError('its SHA-256 or its number of items is wrong')
         return 0
     }
   }

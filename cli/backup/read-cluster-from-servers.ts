@@ -12,7 +12,7 @@ export async function fetchBackupClusterInfoFromServers(target: ClusterTarget): 
   const options = newestClusterOptions(heard.flatMap(({ cluster }) => cluster ?? []))
   if (options === null)
     throw new Error(
-      `no data server has told of its cluster: ${asked.map(({ address, error }) => `${address}: ${error}`).join('; ')}`,
+      `no data server reported its cluster: ${asked.map(({ address, error }) => `${address}: ${error}`).join('; ')}`,
     )
   const names = chainIdsForCount(options.chainCount)
   const { configurations } = recoverChainConfigs(names, heard.map(toCoordinatorRecoveryReport))

@@ -136,7 +136,7 @@ interface Copy {
 async function copyChain(writer: BackupWriter, copy: Copy): Promise<BackupChainHeader> {
   const { chain, look, told } = copy
   writer.beginChain()
-  let problem = 'no member of it serves'
+  let problem = 'none of its members is serving'
   for (let tries = 0; tries < TRIES; tries++) {
     if (tries > 0) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (tries - 1)))
     const tree = await look()
@@ -153,7 +153,7 @@ async function copyChain(writer: BackupWriter, copy: Copy): Promise<BackupChainH
       }
     }
   }
-  throw new Error(`${chain} could not be copied. The last try, ${problem}`)
+  throw new Error(`${chain} could not be copied. Last attempt: ${problem}`)
 }
 
 interface Source {
@@ -202,7 +202,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
     if (block.type !== 'chain-end') continue
     const end = parseJsonBlock(backupChainTrailerSchema, block)
     if (head === null || end.items !== items || head.keys !== keys)
-      throw new BackupDamagedError(`${items} items came, of ${end.items}`)
+      throw new BackupDamagedError(`only ${items} of ${end.items} items arrived`)
     writer.addItems(items)
     return head
   }
@@ -217,7 +217,7 @@ export async function httpRequestToDataServer(
 ): Promise<IncomingMessage> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = httpGet({ host, port, path, authorization, tls }, resolve)
-    request.setTimeout(SILENT_MS, () => request.destroy(new Error(`nothing came for ${SILENT_MS} ms`)))
+    request.setTimeout(SILENT_MS, () => request.destroy(new Error(`no data arrived for ${SILENT_MS} ms`)))
     request.on('error', (error) => reject(new Error(httpFailureText(error, tls), { cause: error })))
   })
   if (response.statusCode === 200) return response

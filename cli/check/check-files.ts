@@ -122,7 +122,7 @@ function whyUnreadable(error: unknown): string {
     case 'EACCES':
       return 'permission denied'
     case 'ERR_STRING_TOO_LONG':
-      return 'is too large: half a gigabyte is the limit'
+      return 'is too large: the limit is half a gigabyte'
     default:
       return error.message
   }

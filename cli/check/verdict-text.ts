@@ -69,7 +69,7 @@ export function verdictToJson(
 
 function nilWords({ count, taken }: NonNullable<ParsedHistory['nilReads']>): string {
   const other = taken === 'absent' ? 'unknown' : 'absent'
-  const means = taken === 'absent' ? 'nothing was there' : 'nobody knows what was there'
+  const means = taken === 'absent' ? 'the key was absent' : 'the value is unknown'
   return `${counted(count, 'read')} returned nil, taken to mean that ${means}; see --nil ${other}`
 }
 

@@ -215,7 +215,7 @@ function remarksOf(picture: ReportedChain, server: string, replica: HostedReplic
     ...(isJoining ? ['joining'] : []),
     ...(member !== undefined && !replica.serving ? ['not serving'] : []),
     ...(member?.leaving || replica.leaving ? ['leaving'] : []),
-    ...(replica.epoch < picture.epoch ? ['has not heard of the newest epoch'] : []),
+    ...(replica.epoch < picture.epoch ? ['does not know the newest epoch yet'] : []),
     ...(replica.receivingSnapshot ? ['receives a snapshot'] : []),
     ...(compactedShare === null ? [] : [`compacting: ${percentText(compactedShare)}`]),
     ...(replica.suspects ? [`suspects ${replica.suspects}`] : []),
@@ -263,7 +263,7 @@ export function listClusterAlarms(
   const versions = new Set(running.map(({ version }) => version))
   if (versions.size > 1)
     alarms.push(
-      `several versions run: ${running.map(({ server, version }) => `${server} ${version}`).join(', ')}`,
+      `several versions are running: ${running.map(({ server, version }) => `${server} ${version}`).join(', ')}`,
     )
   return alarms
 }
@@ -283,13 +283,13 @@ function withoutCoordinators(
     return [`${picture.chain} takes no writes until ${silent.join(' and ')}, or the coordinators, are back`]
   })
   return [
-    'no server hears a majority of the coordinators: no member can be replaced, and servers that were restarted serve nothing. `catenary coordinator list` tells who answers',
+    'no server reaches a majority of the coordinators: no member can be replaced, and servers that were restarted serve nothing. `catenary coordinator list` shows which ones answer',
     ...stuck,
     ...chains
       .filter(({ rows }) => rows.some(({ replica }) => replica.hasGivenSlotsUp))
       .map(
         ({ chain }) =>
-          `${chain} has given slots up in a move: they are not served until the coordinators are back`,
+          `${chain} has given up slots in a move: they are unavailable until the coordinators are back`,
       ),
   ]
 }

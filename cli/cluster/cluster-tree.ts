@@ -44,7 +44,7 @@ export async function readClusterMetadata(client: CoordinatorClient): Promise<Cl
   const options = clusterOptionsFromJson((await textAt(client, CLUSTER_ZNODE_PATHS.cluster)) ?? '')
   if (options === null) {
     throw new Error(
-      `${CLUSTER_ZNODE_PATHS.cluster} holds no cluster: has a manager run with these coordinators? --coordinator names others`,
+      `${CLUSTER_ZNODE_PATHS.cluster} does not exist or is not valid: has a manager run with these coordinators? To use others, give --coordinator`,
     )
   }
   // Read the pending requests to move slots (orders) before reading the chains. The chain manager deletes a
@@ -117,7 +117,7 @@ export const underReplicatedChainNames = ({ chains, options }: ClusterMetadata):
 export function requireChainByName({ chains }: ClusterMetadata, name: string): ChainZnode {
   const found = chains.find(({ chain }) => chain === name)
   if (found !== undefined) return found
-  throw new Error(`there is no chain ${name}; there are ${chains.map(({ chain }) => chain).join(', ')}`)
+  throw new Error(`there is no chain ${name}; the chains are ${chains.map(({ chain }) => chain).join(', ')}`)
 }
 
 /**
@@ -132,4 +132,6 @@ export const describeChainProgress = (
 }
 
 export const describeRegisteredServers = (tree: ClusterMetadata): string =>
-  tree.servers.size === 0 ? 'none is' : `registered are ${[...tree.servers.keys()].join(', ')}`
+  tree.servers.size === 0
+    ? 'no servers are registered'
+    : `registered servers: ${[...tree.servers.keys()].join(', ')}`

@@ -47,7 +47,12 @@ export async function rebalanceSlots(
     printToStdout(`${i + 1}. slots ${formatSlotRanges(slots)} go from ${from} to ${to}, with ${text(slots)}`)
   if (args.plan) return
   await client.multi(moves.map(slotMoveOrderCreateOp))
-  if (!args.wait) return printToStdout('the manager does it; `catenary slots list` shows how far it is')
-  await waitForClusterState(client, createPendingSlotMovesDescriber(), 'The manager goes on by itself')
+  if (!args.wait)
+    return printToStdout('the manager continues in the background; `catenary slots list` shows the progress')
+  await waitForClusterState(
+    client,
+    createPendingSlotMovesDescriber(),
+    'The manager continues in the background',
+  )
   printToStdout('the slots have moved')
 }

@@ -36,7 +36,7 @@ export async function requestChainCount(
   const countMax = SLOT_COUNT - tree.removed.length
   if (count > countMax)
     throw new Error(
-      `a cluster has ${SLOT_COUNT} names for chains, and those of removed chains are not used again, so this one can have at most ${countMax} chains: nothing was changed`,
+      `a cluster has ${SLOT_COUNT} chain names, and the names of removed chains are not reused, so this one can have at most ${countMax} chains: nothing was changed`,
     )
   try {
     return await submitChainCountOrder(client, count)

@@ -34,7 +34,7 @@ export async function fetchChainSlotSizes(
   tree: ClusterMetadata,
   chain: string,
 ): Promise<SlotSizes> {
-  let problem = 'no member of it serves'
+  let problem = 'none of its members is serving'
   for (const source of listBackupSourceServers(tree, chain)) {
     try {
       return await ask(target, source, `/slot-sizes?chain=${chain}`, slotSizesSchema)
@@ -69,7 +69,7 @@ export async function fetchRequestRatePerSlot(
 ): Promise<number[]> {
   const asked = [...servers.values()].map((server) =>
     ask(target, server, '/slot-load', countPerSlotSchema).catch(({ message }: Error) => {
-      throw new Error(`${server.server} does not tell its load: ${message.trim()}`)
+      throw new Error(`${server.server} did not report its load: ${message.trim()}`)
     }),
   )
   const counts = await Promise.all(asked)

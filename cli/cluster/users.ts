@@ -30,7 +30,7 @@ export const grantsPositional = {
 } as const
 
 export const GRANTS_HELP = [
-  'Roles: read; write, which includes read; admin, which includes both. With admin: a user may also take backups, see and close the connections of others, and delete everything.',
+  'Roles: read; write, which includes read; admin, which includes both. A user with the grant "admin:" may also take backups, see and close the connections of others, and delete everything.',
   'A grant applies to the keys that begin with its prefix.',
 ].join(' ')
 
@@ -53,7 +53,7 @@ export async function withUserAdminSession<Result>(
   if (target.user !== null)
     throw new Error(`the user ${target.user.user} may not see or change users: that needs the grant admin:`)
   throw new UsageError(
-    'users belong to a cluster with a secret: log in as an admin, or give --secret-file FILE, the file that its servers were started with (`catenary secret` makes one), or where they know each other by --tls-mutual, a member’s --tls-cert',
+    'users need a cluster with a secret. Log in as an admin, or give --secret-file with the file that the servers were started with (`catenary secret` makes one). If the servers use --tls-mutual instead, give a member’s --tls-cert',
   )
 }
 
@@ -144,7 +144,7 @@ export async function changeUser(
     const znode = userFromJson(new TextDecoder().decode(data))
     if (znode === null)
       throw new Error(
-        `${userZnodePath(name)} holds no user: \`catenary user remove ${name}\`, and add it again`,
+        `${userZnodePath(name)} is not a valid user record: run \`catenary user remove ${name}\`, and add the user again`,
       )
     const next = change(znode)
     try {
@@ -169,9 +169,9 @@ function jsonOf(znode: UserZnode): string {
   const json = userToJson(znode)
   if (userFromJson(json) !== null) return json
   throw new UsageError(
-    `a user has at most ${GRANTS_PER_USER_MAX} grants, each of a prefix that a key can begin with: grant shorter prefixes, and fewer of them`,
+    `a user has at most ${GRANTS_PER_USER_MAX} grants, and no prefix may be longer than a key: use fewer grants or shorter prefixes`,
   )
 }
 
 const noSuchUser = (name: string) =>
-  new Error(`there is no user ${name}: \`catenary user list\` shows who there is`)
+  new Error(`there is no user ${name}: \`catenary user list\` shows the users`)

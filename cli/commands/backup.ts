@@ -4,10 +4,10 @@ import { verifyBackupCommand } from './backup/verify.ts'
 
 export const backupCommand = defineCommand({
   command: 'backup',
-  describe: 'Copy everything into one file while the cluster serves; or check such a file',
+  describe: 'Back up a running cluster into one file, or check such a file',
   commands: [takeBackupCommand, verifyBackupCommand],
   examples: {
-    '$0 backup /backups': 'into catenary-20300131T120000Z.backup there',
-    '$0 backup verify monday.backup': 'is it whole and undamaged?',
+    '$0 backup /backups': 'writes catenary-20300131T120000Z.backup in that directory',
+    '$0 backup verify monday.backup': 'checks that it is complete and undamaged',
   },
 })

@@ -13,21 +13,21 @@ export const casCommand = defineCommand({
     next: { type: 'string', describe: 'The new value' },
   },
   options: {
-    version: stringOption('Expect this version instead of a value; then only give KEY and NEXT'),
+    version: stringOption('Expect this version instead of a value; then give only KEY and NEXT'),
     ...jsonOption,
     ...storeConnectionOptions,
   },
   examples: {
-    '$0 cas light red green': 'green, if it was red',
-    '$0 cas light green --version 17': 'green, if version 17 is the newest',
-    '$0 put light red --if-absent': 'where no value is expected',
+    '$0 cas light red green': 'sets green if the value is red',
+    '$0 cas light green --version 17': 'sets green if the version is 17',
+    '$0 put light red --if-absent': 'use put if the key must be absent',
   },
   handler: async (args) => {
     const { key, version } = args
     if (version === undefined && args.next === undefined)
       throw new UsageError('cas KEY EXPECTED NEXT: NEXT is missing')
     if (version !== undefined && args.next !== undefined)
-      throw new UsageError('cas KEY NEXT --version N: the version stands for EXPECTED')
+      throw new UsageError('cas KEY NEXT --version N: --version replaces EXPECTED, so leave that out')
     const expected = version === undefined ? args.expected : parseWholeNumber(version, '--version', 1)
     const next = args.next ?? args.expected
     const outcome = await withStoreClient(args, (client) => client.compareAndSet(key, expected, next))

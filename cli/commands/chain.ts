@@ -8,7 +8,7 @@ import { resetChainCommand } from './chain/reset.ts'
 
 export const chainCommand = defineCommand({
   command: 'chain',
-  describe: 'See the chains as the coordinators have them; move servers out of them, and back',
+  describe: 'List the chains; move servers out of them, and back in',
   commands: [
     listChainsCommand,
     drainCommand,
@@ -18,7 +18,7 @@ export const chainCommand = defineCommand({
     resetChainCommand,
   ],
   examples: {
-    '$0 chain list': 'members of every chain, and servers that stand by',
+    '$0 chain list': 'shows the members of every chain, and the spare servers',
     '$0 chain drain n1': 'before n1 is stopped for good',
     '$0 chain move-head c0 --to n2': 'n2 takes the writes of c0 from then on',
   },

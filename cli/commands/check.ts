@@ -34,17 +34,17 @@ export const checkHistoryCommand = defineCommand({
       default: 'absent' as const,
       describe: 'Meaning of a read that returned nil in Jepsen’s histories; Knossos takes it as unknown',
     },
-    json: flagOption('Print one JSON object a file'),
+    json: flagOption('Print one JSON object per file'),
   },
   examples: {
-    '$0 check history.ndjson': 'the verdict, and what is wrong where something is',
-    '$0 check --html wrong.html history.ndjson': 'a page to look at',
+    '$0 check history.ndjson': 'prints the verdict, and explains any violation',
+    '$0 check --html wrong.html history.ndjson': 'also writes a page with a timeline',
     '$0 check store/latest/history.edn --json': 'Jepsen’s histories of registers, too',
     'gunzip -c big.ndjson.gz | $0 check --timeout 60 -': 'for a minute at most',
   },
   epilogue: [
     'It recognizes our format (docs/CHECKER.md), and Jepsen’s history.edn, history.txt and jepsen.log.',
-    'Exit status 0: linearizable. 1: not. 2: a file cannot be read, or is no history. 3: unknown, because a limit was reached.',
+    'Exit status 0: linearizable. 1: not. 2: a file cannot be read, or is not a history. 3: unknown, because a limit was reached.',
     'With several files, the worst one decides: 1, then 2, then 3.',
   ].join('\n'),
   handler: async ({ files, model, partition, html, timeout, memory, nil, json }) => {

@@ -48,7 +48,7 @@ const ANSWER_MS_MIN = 3000
 
 export const compactCommand = defineCommand({
   command: 'compact',
-  describe: 'Give the free space in the files of the stores back to the disks, while they serve',
+  describe: 'Shrink the store files of a running cluster, to free disk space',
   options: {
     chain: stringOption('Only the stores of this chain, such as c0'),
     server: stringOption('Only the stores of this server, such as n1'),
@@ -133,7 +133,7 @@ function storesOf(
 /** Orders the compaction of one store, and shows its progress until it has ended. */
 async function compactStore(client: CoordinatorClient, store: Store, patienceMs: number): Promise<Outcome> {
   const registration = (await readClusterMetadata(client)).servers.get(store.server)
-  if (registration === undefined) return { state: 'failed', reason: `${store.server} does not run` }
+  if (registration === undefined) return { state: 'failed', reason: `${store.server} is not running` }
   const path = await client.create(compactionOrderPathPrefix(store), null, {
     ephemeral: true,
     sequential: true,
@@ -169,7 +169,11 @@ async function reportOf(
     const isAlive = (await client.exists(incarnationPath(server, incarnation))) !== null
     const order = await nullIfNoNode(client.getData(path))
     if (order === null)
-      return { state: 'failed', reason: 'the order has ended with our session, or was deleted; repeat' }
+      return {
+        state: 'failed',
+        reason:
+          'the request was deleted, or this command lost its session with the coordinators; repeat the command',
+      }
     const report = compactionReportFromJson(new TextDecoder().decode(order.data))
     if (isAlive || report?.state === 'done') return report
     return { state: 'failed', reason: `${server} has stopped, or has lost the coordinators` }

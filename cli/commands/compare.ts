@@ -41,7 +41,7 @@ const CONDITIONS = {
   }),
   ...inHelpGroup('Load:', {
     outstanding: stringOption('Requests in flight (a closed loop). Default: 64'),
-    rate: stringOption('Offered requests a second (an open loop), instead of --outstanding'),
+    rate: stringOption('Offered requests per second (an open loop), instead of --outstanding'),
     clients: stringOption('Number of clients, which share the load. Default: 1'),
     route: stringOption(
       `Which replica a client asks: ${REQUEST_ROUTING_POLICIES.join(', ')}. Default: spread; nearest if --link delays`,
@@ -66,11 +66,13 @@ const METHOD = inHelpGroup('Measurement:', {
   vary: stringOption('The parameter of the horizontal axis, if two have several values'),
   show: stringOption(`Figures, comma-separated: ${METRIC_NAMES.join(', ')}`),
   ...inHelpGroup(ADVANCED_OPTION_GROUP, {
-    starts: numberOption('How often each system is started anew. Default: 3, or 2 seeds in the simulator'),
+    starts: numberOption('How often each system is restarted. Default: 3, or 2 seeds in the simulator'),
     rounds: numberOption(
-      'Slices of each system at each point in one start. Default: 1 to 5, fewer if there are many points',
+      'Measured time slices per system, point and start. Default: 1 to 5, fewer if there are many points',
     ),
-    seconds: numberOption('Least length of a slice. Default: 0.4, and longer with delays or faults'),
+    seconds: numberOption(
+      'Minimum length of a time slice in seconds. Default: 0.4, and longer with delays or faults',
+    ),
     'warm-up': numberOption('Seconds for which each system works before it is measured. Default: 10'),
     seed: numberOption('Seed of the workload and of the simulator. Default: 1'),
   }),
@@ -127,11 +129,11 @@ export const compareCommand = defineCommand({
     )
     const { experiments: given = [], out } = args
     if (args.list) {
-      refuseOptionsExcept(['list'], 'does nothing beside --list')
+      refuseOptionsExcept(['list'], 'has no effect with --list')
       return printExperimentsAndProtocols()
     }
     if (args.redraw) {
-      refuseOptionsExcept(['redraw', 'out'], 'does nothing beside --redraw')
+      refuseOptionsExcept(['redraw', 'out'], 'has no effect with --redraw')
       return regenerateReports(given, out)
     }
     // CATENARY_URL and the profile are meant for other commands, and must not direct a load at a cluster.

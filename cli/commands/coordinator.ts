@@ -20,6 +20,6 @@ export const coordinatorCommand = defineCommand({
     recoverCoordinatorsCommand,
   ],
   examples: {
-    '$0 coordinator list': 'who belongs to the ensemble',
+    '$0 coordinator list': 'shows the members of the ensemble',
   },
 })

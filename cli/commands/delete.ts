@@ -12,7 +12,7 @@ const OUTSTANDING = 256
 export const deleteCommand = defineCommand({
   command: 'delete <keys..>',
   aliases: ['del'],
-  describe: 'Delete keys; a missing key is no error',
+  describe: 'Delete keys; a missing key is not an error',
   positionals: { keys: requiredStringListOption('Keys to delete') },
   options: {
     'if-version': stringOption('Only delete this version; for one key'),
@@ -20,8 +20,8 @@ export const deleteCommand = defineCommand({
     ...storeConnectionOptions,
   },
   examples: {
-    '$0 delete user:1 user:2': 'each on its own: not one transaction',
-    '$0 del lock --if-version 17': 'only if it is still mine',
+    '$0 delete user:1 user:2': 'deletes each key separately, not in one transaction',
+    '$0 del lock --if-version 17': 'only if the key still has version 17',
     '$0 scan --prefix tmp: --keys-only | xargs $0 delete --': 'all that begin with tmp:',
   },
   handler: async (args) => {
@@ -29,7 +29,7 @@ export const deleteCommand = defineCommand({
     const [key = ''] = args.keys
     if (ifVersion === undefined)
       return await withStoreClient(args, (client) => deleteAll(client, args.keys, args.json))
-    if (args.keys.length > 1) throw new UsageError('--if-version speaks of one key: name one')
+    if (args.keys.length > 1) throw new UsageError('--if-version works with only one key')
     const version = parseWholeNumber(ifVersion, '--if-version', 1)
     const outcome = await withStoreClient(args, (client) => client.delete(key, { ifVersion: version }))
     printConditionalWriteResult('deleted', { key, json: args.json }, outcome)

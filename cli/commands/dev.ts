@@ -22,7 +22,7 @@ export const devCommand = defineCommand({
   options: {
     data: stringOptionWithDefault(
       './catenary-data',
-      'Folder for the data. A store that is in it starts again',
+      'Folder for the data. If it contains a store, that store is started',
     ),
     replicas: numberOption(
       `Members of the chain, 1 to ${LOCAL_STORE_REPLICAS_MAX}. Default: as at the last start, or 1`,

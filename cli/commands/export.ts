@@ -29,13 +29,13 @@ export const exportCommand = defineCommand({
   },
   examples: {
     '$0 export all.ndjson': 'everything',
-    '$0 export - --prefix user: | gzip > users.ndjson.gz': 'a part, compressed',
+    '$0 export - --prefix user: | gzip > users.ndjson.gz': 'only some keys, compressed',
     '$0 export --format resp | redis-cli -h new --pipe': 'into a Redis',
   },
   epilogue: [
-    'Strong reads, page by page, in the order of the keys. Each page of a chain is a snapshot, the whole is not: what is written',
-    'meanwhile may be in it or not. Whatever was acknowledged before the export began, and not changed since, is in it.',
-    'With --format resp, the keys that begin with redis-db-1/ go to database 1, and so on. Each replaces the key of its name.',
+    'It uses strong reads, page by page, in key order. Each page of a chain is a snapshot, but the whole export is not: writes made',
+    'during the export may or may not be in it. Whatever was acknowledged before the export began, and not changed since, is in it.',
+    'With --format resp, the keys that begin with redis-db-1/ go to database 1, and so on. Existing keys with the same names are replaced.',
   ].join(' '),
   handler: async (args) => {
     const { file, prefix } = args

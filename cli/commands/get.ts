@@ -23,7 +23,8 @@ export const readConsistencyOptions = {
     'read-policy': {
       choices: READ_POLICIES,
       default: 'spread' as const,
-      describe: 'Replicas that answer: all (round-robin), the fastest, only the tail, or any but the tail',
+      describe:
+        'Replicas that answer: all (round-robin), the fastest, only the head, only the tail, or any but the tail',
     },
   }),
 } as const
@@ -40,7 +41,7 @@ export const getCommand = defineCommand({
   },
   examples: {
     '$0 get greeting': 'its value; bytes that are not UTF-8 are shown as \\x00',
-    '$0 get user:1 user:2 --json': 'one JSON object a line, with version and committed',
+    '$0 get user:1 user:2 --json': 'one JSON object per line, with version and committed',
     '$0 get photo --raw > photo.jpg': 'the bytes as they are stored',
     '$0 get greeting --consistency age:500': 'at most 500 ms behind; may answer without asking the tail',
     '$0 get -- -x': 'a key that begins with a dash',

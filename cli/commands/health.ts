@@ -17,7 +17,7 @@ import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 
 export const healthCommand = defineCommand({
   command: 'health',
-  describe: 'Look at all processes, and say what is wrong and what to do about it',
+  describe: 'Check all processes, and report each problem with what to do about it',
   options: {
     ...jsonOption,
     ...coordinatorConnectionOptions,
@@ -28,7 +28,7 @@ export const healthCommand = defineCommand({
     "$0 health --json | jq -r '.problems[]'": 'for other programs',
   },
   epilogue: [
-    'One address is enough: it finds and asks every data server and every coordinator: versions, disks, leader, leases, lag, members, certificates, clocks, damage, scrubs. deploy/prometheus-rules.yaml has the',
+    'One address is enough: the command finds every data server and coordinator, and checks versions, disks, leader, leases, lag, members, certificates, clocks, damage, scrubs. deploy/prometheus-rules.yaml has the',
     'same conditions as alerts, and `catenary lab --connect` shows them on a page. `catenary status` shows more about the chains.',
   ].join(' '),
   handler: async (args) => {

@@ -22,16 +22,16 @@ import { storeConnectionOptions, withStoreClient } from '../target/connect-store
 
 export const importCommand = defineCommand({
   command: 'import <file>',
-  describe: 'Store what a file of JSON lines, or an RDB file of Redis or Valkey holds',
+  describe: 'Import a file of JSON lines, or an RDB file of Redis or Valkey',
   positionals: { file: requiredStringOption('File to read, or - for standard input') },
   options: {
     ...recordsInFlightOption,
     'skip-bad': flagOption(
-      'Report wrong lines, or keys of an RDB file that cannot be stored here, and do not fail',
+      'Report invalid lines, or keys of an RDB file that cannot be stored here, and do not fail',
     ),
     'from-line': stringOptionWithDefault('1', 'Begin with this line, or key of an RDB file'),
     db: stringOption(
-      'For an RDB file: import only this database. Default: all, each into the one of its number',
+      'For an RDB file: import only this database. Default: all, each into the database with the same number',
     ),
     follow: { type: 'boolean', hidden: true },
     ...storeConnectionOptions,
@@ -39,15 +39,15 @@ export const importCommand = defineCommand({
   examples: {
     '$0 import users.ndjson': 'with a progress bar on a terminal',
     '$0 export - --servers old:7001 | $0 import - --servers new:7001': 'from one cluster to another',
-    '$0 import users.ndjson --from-line 50000': 'go on where an import was interrupted',
+    '$0 import users.ndjson --from-line 50000': 'continues an interrupted import',
     '$0 import dump.rdb': 'what Redis has saved, or `redis-cli --rdb dump.rdb` has fetched',
   },
   epilogue: [
-    'One JSON object a line. Bytes that are not UTF-8: keyBase64, valueBase64. Optional: expiresAt, as 2030-01-31T12:00:00Z.',
+    'One JSON object per line. Bytes that are not UTF-8: keyBase64, valueBase64. Optional: expiresAt, as 2030-01-31T12:00:00Z.',
     'A hash: {"key": ..., "type": "hash", "fields": {"name": "value"}}; lines with "more": true add fields to it. `export` shows the other types.',
-    'Each line is acknowledged by its whole chain; of lines with the same key the last one wins.',
-    'When it ends early, it says from which line on to go on. To import lines again does no harm: it stores the same values again',
-    '(at least once), over whatever was written meanwhile.',
+    'Each line is acknowledged by its whole chain; if several lines have the same key, the last one wins.',
+    'If the import ends early, it prints the line to continue from. Importing lines again stores the same values again',
+    '(at least once), and overwrites anything that was written to those keys in the meantime.',
     'An RDB file is checked as a whole before anything is stored. Keys that cannot be stored here are named, and the exit status is 1.',
   ].join(' '),
   handler: async (args) => {
@@ -119,10 +119,10 @@ async function importAll(client: Client, run: Run): Promise<void> {
   await importer.drain()
   progress.records(importer.stored)
   progress.stop()
-  printToStderr(`imported ${progress.summary}${bad === 0 ? '' : `; bad lines passed over: ${bad}`}`)
+  printToStderr(`imported ${progress.summary}${bad === 0 ? '' : `; invalid lines skipped: ${bad}`}`)
   if (importer.error !== null) problem = `${source.name}: ${importer.error.message}`
   const { storedBelow } = importer
-  const goOn = `All lines before ${storedBelow} are stored; go on with --from-line ${storedBelow}`
+  const goOn = `All lines before ${storedBelow} are stored; continue with --from-line ${storedBelow}`
   if (problem !== null) throw new Error(`${problem}\n${goOn}`)
   if (signal === null) return
   printToStderr(goOn)
@@ -145,7 +145,7 @@ async function importLines(
     if (typeof record === 'string') {
       const complaint = `${source.name}:${line.number}: ${record}`
       if (!skipBad) throw new Error(complaint)
-      printToStderr(`catenary: passed over ${complaint}`)
+      printToStderr(`catenary: skipped ${complaint}`)
       bad++
     } else if (record !== null) await importer.put(line.number, record)
     progress.records(importer.stored)

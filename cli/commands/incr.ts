@@ -13,7 +13,7 @@ export const incrCommand = defineCommand({
   },
   options: { ...jsonOption, ...storeConnectionOptions },
   examples: {
-    '$0 incr visits': 'adds 1; retries included, it adds once',
+    '$0 incr visits': 'adds 1, exactly once even if it has to retry',
     '$0 incr stock -5': 'takes 5 away',
   },
   handler: async (args) => {

@@ -23,7 +23,7 @@ const options = {
   connect: {
     type: 'string',
     describe:
-      'Also show a running cluster. Without a value: the one that all commands use. Or its URL, or the http ports of its processes, host:port,...',
+      'Also show a running cluster. Give its URL, or the http addresses of its processes (host:port,...). Without a value, it shows the cluster that other commands use',
   },
   export: stringOption('Folder to write the page and the guide into, as a site that any web server can host'),
   ...coordinatorConnectionOptions,
@@ -39,7 +39,7 @@ export const labCommand = defineCommand({
   options,
   examples: {
     '$0 lab': 'the page, with the real code in the browser',
-    '$0 lab --connect': 'and a running cluster, live',
+    '$0 lab --connect': 'also shows a running cluster, live',
     '$0 lab --export site': 'files for the web server of a course',
   },
   epilogue: 'One data server is enough: the page finds the other members, also those that join later.',
@@ -50,7 +50,7 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
   if (directory === '') throw new UsageError('--export: name a folder')
   if (connect !== undefined)
     throw new UsageError('--export writes files, which cannot show a cluster; leave out --connect')
-  refuseOptionsExcept(['export'], 'does nothing beside --export')
+  refuseOptionsExcept(['export'], 'has no effect with --export')
   const { exportSite } = await import('../../learn/page/serve/export-site.ts')
   printToStdout(`Wrote ${await exportSite(directory, { umask: restoreUmask() })} files to ${directory}.`)
   printToStderr('index.html is the page. guide/index.html is the guide, which needs no JavaScript.')
@@ -59,7 +59,7 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
 async function serve(args: Arguments): Promise<void> {
   const { port, connect = optionsOnCommandLine().includes('url') ? '' : undefined } = args
   if (connect === undefined) {
-    refuseOptionsExcept(['port'], 'is for --connect')
+    refuseOptionsExcept(['port'], 'needs --connect')
     return serveLabPageUntilInterrupt({ port })
   }
   if (connect !== '')
@@ -88,7 +88,7 @@ async function serveNamed(args: Arguments, addresses: readonly string[]): Promis
   // No native port may be known, so there is no ticket. The http listeners get the password itself.
   if (target.user !== null && target.tls === null)
     throw new UsageError(
-      '--connect: whoever listens at these addresses would get the password. Give a URL instead, or --tls-ca',
+      '--connect: the password would be sent to these addresses without verifying them. Give a URL instead, or --tls-ca',
     )
   const access = target.user
     ? { authorization: buildBasicAuthHeader(target.user), tls: target.tls }

@@ -33,7 +33,7 @@ export const loginCommand = defineCommand({
   },
   epilogue: [
     'The profile is the file catenary/profile.json in $XDG_CONFIG_HOME or ~/.config. It holds the password, and only you can read it.',
-    'It also remembers the other processes, so commands work while this server is down. --url and CATENARY_URL come first.',
+    'It also remembers the other processes, so commands work while this server is down. --url and CATENARY_URL override the profile.',
   ].join(' '),
   handler: async (args) => {
     const settings = await withPassword(connectionSettingsFromUrl(args, args.address))
@@ -56,7 +56,7 @@ export const loginCommand = defineCommand({
     )
     for (const name of ['CATENARY_URL', 'CATENARY_SERVERS', 'CATENARY_COORDINATOR'])
       if (process.env[name])
-        printToStderr(`catenary: ${name} is set, and comes first: unset it to use the profile`)
+        printToStderr(`catenary: ${name} is set, and overrides the profile: unset it to use the profile`)
   },
 })
 

@@ -10,7 +10,7 @@ import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 
 const options = {
   broker: stringOption(
-    'Where plain NATS clients are: nats://host:port, with ?creds=FILE&ca=FILE. Default: that of --transport',
+    'Broker that the plain NATS clients use: nats://host:port, with ?creds=FILE&ca=FILE. Default: that of --transport',
   ),
   feed: flagOption(
     'Also publish every change on catenary.<cluster>.feed.<chain>; use it at one gateway only',
@@ -27,16 +27,16 @@ export const natsGatewayCommand = defineCommand({
   describe: 'Serve plain NATS clients in any language: JSON subjects, as a NATS micro service',
   options,
   examples: {
-    '$0 nats-gateway --transport nats://127.0.0.1:4222': 'of a cluster over this broker',
-    '$0 nats-gateway --broker nats://127.0.0.1:4222': 'of a cluster over tcp',
+    '$0 nats-gateway --transport nats://127.0.0.1:4222': 'for a cluster that uses this broker',
+    '$0 nats-gateway --broker nats://127.0.0.1:4222': 'for a cluster that uses tcp',
     '$0 nats-gateway --broker nats://127.0.0.1:4222 --user web --password-file web.password':
-      'everybody at the broker may do what the user web may',
-    [`nats req catenary.catenary.kv.get '{"key":"greeting"}'`]: 'what it answers; see docs/NATS.md',
+      'every client of the broker gets the rights of the user web',
+    [`nats req catenary.catenary.kv.get '{"key":"greeting"}'`]: 'a request to the gateway; see docs/NATS.md',
   },
   handler: async (args) => {
     const url = args.broker ?? args.transport
     if (!url.startsWith('nats:'))
-      throw new UsageError('which broker? Name it by --broker nats://host:port, or by --transport')
+      throw new UsageError('no broker was given: use --broker nats://host:port, or --transport')
     const target = resolveClusterTarget(args)
     const rights = rightsOfAskers(target, args.insecure)
     return runServerUntilSignal(args['log-level'], async (logger) => {
@@ -56,7 +56,7 @@ export const natsGatewayCommand = defineCommand({
         host: args['http-host'],
         port: args['http-port'],
       })
-      logger.warn({}, `whoever may publish on catenary.${cluster}.kv.> at the broker may ${rights}`)
+      logger.warn({}, `anyone who can publish on catenary.${cluster}.kv.> at the broker can ${rights}`)
       logger.info({ subjects: gateway.subjects, feed, http: http.port }, 'the gateway is up')
       return {
         stop: async () => {
@@ -82,12 +82,12 @@ function rightsOfAskers({ transport, user, secret, tls, profile }: ClusterTarget
   // An admin's profile was saved for that person's commands, and not for everybody at the broker.
   const isSavedAdmin = Boolean(profile?.ticket?.treeId) && profile?.ticket?.user === user?.user
   if (user !== null && !isSavedAdmin)
-    return `do what the user ${user.user} may: \`catenary user list\` shows it`
+    return `act as the user ${user.user}: \`catenary user list\` shows its grants`
   const isOperator = isSavedAdmin || secret !== null || tls?.unit === MEMBER_CERTIFICATE_OU
   if (isOperator && !insecure)
     throw new UsageError(
-      'everybody at the broker could read, change and delete everything in the name of the operator. Give --user NAME --password-file FILE instead: ' +
-        'the grants of that user bound what they may do. --insecure serves them all the same',
+      'every client of the broker could read, change and delete everything with the operator’s rights. Give --user NAME --password-file FILE instead, ' +
+        'to limit them to the grants of that user, or --insecure to serve them anyway',
     )
-  return isOperator || tls?.cert === undefined ? EVERYTHING : 'do what the user of --tls-cert may'
+  return isOperator || tls?.cert === undefined ? EVERYTHING : 'act as the user of --tls-cert'
 }

@@ -19,7 +19,7 @@ import { describePendingReplicaScaling } from './scale.ts'
 export const rebalanceCommand = defineCommand({
   command: 'rebalance',
   describe:
-    'Even out members, bytes, heads and tails over servers and zones, or slots over chains, while they serve',
+    'Balance a running cluster: members, bytes, heads and tails over servers and zones, or slots over chains',
   options: {
     plan: flagOption('Only show what would be moved, and why'),
     by: {
@@ -36,10 +36,10 @@ export const rebalanceCommand = defineCommand({
     '$0 rebalance --by load': 'counts requests for three seconds, and moves slots away from busy chains',
   },
   epilogue:
-    'One member moves at a time, and only while all chains are well. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile, unless a head needs more than a second for that: then it may leave and join again. After catenary settings --auto-balance on, the manager moves members by itself.',
+    'One member moves at a time, and only while all chains are healthy. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile, unless a head needs more than a second for that: then it may leave and join again. After catenary settings --auto-balance on, the manager moves members by itself.',
   handler: async (args) => {
     const { by, plan, wait } = args
-    if (plan) refuseOptionsIfGiven(['wait'], 'does nothing beside --plan, which changes nothing')
+    if (plan) refuseOptionsIfGiven(['wait'], 'has no effect with --plan, which changes nothing')
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client, target) => {
       if (by !== undefined) return rebalanceSlots(client, target, by, args)
       const tree = await readClusterMetadata(client)
@@ -48,9 +48,12 @@ export const rebalanceCommand = defineCommand({
       if (plan) return printToStdout(formatRebalancePlan(tree))
       await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
       await submitChainManagerOrder(client, BALANCE_ORDER_PATH, null)
-      if (!wait) return printToStdout('the manager does it; `catenary chain list` shows how far it is')
-      await waitForClusterState(client, stillUneven, 'The manager goes on by itself')
-      printToStdout('the work of the servers is as even as it can be')
+      if (!wait)
+        return printToStdout(
+          'the manager continues in the background; `catenary chain list` shows the progress',
+        )
+      await waitForClusterState(client, stillUneven, 'The manager continues in the background')
+      printToStdout('the servers are as balanced as possible')
     })
   },
 })
@@ -64,7 +67,7 @@ function stillUneven(tree: ClusterMetadata): string | null {
   return (
     describePendingReplicaScaling(tree, undefined) ??
     movesOf(tree)[0]?.reason ??
-    'the manager looks once more'
+    'waiting for the manager to check again'
   )
 }
 
@@ -76,7 +79,7 @@ export function formatRebalancePlan(tree: ClusterMetadata): string {
   const moves = movesOf(tree).map(({ reason }, i) => `${i + 1}. ${reason}`)
   const first = describePendingReplicaScaling(tree, undefined)
   return [
-    ...(first === null ? [] : [`nothing is moved before all chains are well: ${first}`]),
-    ...(moves.length === 0 ? ['nothing to move: the work of the servers is as even as it can be'] : moves),
+    ...(first === null ? [] : [`nothing is moved until all chains are healthy: ${first}`]),
+    ...(moves.length === 0 ? ['nothing to move: the servers are as balanced as possible'] : moves),
   ].join('\n')
 }

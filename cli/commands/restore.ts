@@ -41,25 +41,25 @@ type Arguments = InferredOptionTypes<typeof options & typeof positionals>
 
 export const restoreCommand = defineCommand({
   command: 'restore <file>',
-  describe: 'Store everything of a backup in an empty cluster',
+  describe: 'Restore a backup into an empty cluster',
   positionals,
   options,
   examples: {
     '$0 restore monday.backup': 'checks the whole file first',
-    '$0 restore monday.backup --overwrite': 'goes on where a restore was interrupted',
+    '$0 restore monday.backup --overwrite': 'continues an interrupted restore',
     '$0 restore monday.backup --tree': 'users and znodes',
   },
   epilogue: [
-    'Keys, values and moments of expiry are as they were; what has expired since is left out. Versions are new: they count the writes of a',
+    'Keys, values and expiry times are restored unchanged; keys that have expired since are left out. Versions are new: they count the writes of a',
     'chain. The cluster may have another number of chains, or of members, than the one that was copied.',
   ].join(' '),
   handler: async (args) => {
     if (args.tree) refuseOptionsIfGiven(['outstanding'], 'is for keys, and --tree restores znodes')
-    else refuseOptionsIfGiven(['auth'], 'is for --tree')
+    else refuseOptionsIfGiven(['auth'], 'needs --tree')
     const outstandingMax = parseWholeNumber(args.outstanding, '--outstanding', 1)
     const { chains, head } = await verifyBackupFile(args.file)
     const { znodes = 0 } = head
-    printToStderr(`${args.file} is whole: ${countBackupKeys(chains)} keys, ${znodes} znodes`)
+    printToStderr(`${args.file} is intact: ${countBackupKeys(chains)} keys, ${znodes} znodes`)
     if (args.tree) return restoreTree(args)
     await withStoreClientForTarget(
       await completeTargetWithDataServers(resolveClusterTarget(args)),
@@ -90,11 +90,11 @@ async function restoreTree(args: Arguments): Promise<void> {
   )
   const { created, replaced, kept, refused } = restored
   printToStderr(
-    `restored ${created} znodes${replaced > 0 ? `, replaced ${replaced}` : ''}; ${kept} were there`,
+    `restored ${created} znodes${replaced > 0 ? `, replaced ${replaced}` : ''}; ${kept} already existed`,
   )
   if (refused.length > 0)
     printErrorAndSetExitCode(
-      `${refused.join(', ')}: their access lists do not let us write. Name who may, by --auth, and repeat`,
+      `${refused.join(', ')}: their access lists do not let us write. Use --auth to log in as a user who may, and repeat`,
     )
 }
 
@@ -107,7 +107,7 @@ async function restore(
     for await (const { keyBytes } of client.scan({ prefix: '' }))
       throw new Error(
         `the cluster is not empty: it holds ${JSON.stringify(Buffer.from(keyBytes).toString())}, for example. ` +
-          '--overwrite stores over what is there',
+          '--overwrite replaces existing keys',
       )
   }
   const progress = new ProgressIndicator('restoring', statSync(file).size)
@@ -117,7 +117,7 @@ async function restore(
     printToStderr(`restored ${stored} keys${expired > 0 ? `; ${expired} had expired` : ''}`)
   } catch (error) {
     throw new Error(
-      `${(error as Error).message}\nA part of it is stored; to go on, restore again with --overwrite`,
+      `${(error as Error).message}\nPart of the backup is restored; to continue, restore again with --overwrite`,
       { cause: error },
     )
   } finally {

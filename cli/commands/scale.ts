@@ -29,12 +29,12 @@ import {
 import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
 
 const options = {
-  replicas: numberOption('Number of members that each chain is to have'),
+  replicas: numberOption('Number of members that each chain should have'),
   chain: stringOption('Change the members of this chain only, such as c2'),
   placement: stringOption(
     'In a cluster with sites: how the new number is shared among them, such as a:3,b:2',
   ),
-  chains: numberOption('Number of chains that the cluster is to have; each gets its share of the slots'),
+  chains: numberOption('Number of chains that the cluster should have; each gets its share of the slots'),
   wait: flagOption('Wait until it is done'),
   ...confirmWeakerDurabilityOption,
   ...coordinatorConnectionOptions,
@@ -47,7 +47,7 @@ const COMMON_TAG =
 
 export const scaleCommand = defineCommand({
   command: 'scale',
-  describe: 'Change how many members the chains have, or how many chains there are, while they serve',
+  describe: 'Change the number of members per chain, or the number of chains, in a running cluster',
   options,
   examples: {
     '$0 scale --replicas 5': 'more reads: spare servers join every chain, one at a time',
@@ -58,18 +58,17 @@ export const scaleCommand = defineCommand({
     '$0 scale --chains 2': 'the newest chains give their slots to the others, and are removed',
   },
   epilogue: [
-    'More members answer more reads, and a write waits for all of them. More chains share writes and data. The order is kept by the coordinators: the manager',
-    'carries it out, also if this command ends. Where there are too few servers, it goes on as soon as others are started. `catenary status` shows how far it is.',
+    'More members answer more reads, and a write waits for all of them. More chains share writes and data. The coordinators store the request, and the manager',
+    'carries it out even if this command ends. If there are too few servers, it continues as soon as others are started. `catenary status` shows the progress.',
     'With several chains, the keys of one command, transaction or script need a common {tag}.',
   ].join(' '),
   handler: async (args) => {
     const { replicas, chains, chain } = args
-    if (replicas === undefined && chains === undefined)
-      throw new UsageError('say what is to change: --replicas or --chains')
-    if (replicas === undefined && chain !== undefined) throw new UsageError('--chain belongs to --replicas')
+    if (replicas === undefined && chains === undefined) throw new UsageError('give --replicas or --chains')
+    if (replicas === undefined && chain !== undefined) throw new UsageError('--chain needs --replicas')
     if (args.placement !== undefined && (replicas === undefined || chain !== undefined))
       throw new UsageError(
-        '--placement belongs to --replicas of all chains; `catenary settings` changes it alone',
+        '--placement needs --replicas, without --chain. To change only the placement, use `catenary settings`',
       )
     const placed = args.placement === undefined ? {} : { placement: parsePlacement(args.placement) }
     await withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client, target) => {
@@ -88,10 +87,15 @@ async function scaleChains(
   const before = await readClusterMetadata(client)
   const names = await requestChainCount(client, chains, chooseCoordinatorLoginAndAcl(target).acl)
   const counted = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
-  printToStdout(`the cluster is to have ${counted}: the slots are shared out among ${names.join(', ')}`)
+  printToStdout(`the cluster will have ${counted}: the slots are divided among ${names.join(', ')}`)
   if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG)
-  if (!wait) return printToStdout('the manager does it; `catenary slots list` shows how far it is')
-  await waitForClusterState(client, createPendingSlotMovesDescriber(), 'The manager goes on by itself')
+  if (!wait)
+    return printToStdout('the manager continues in the background; `catenary slots list` shows the progress')
+  await waitForClusterState(
+    client,
+    createPendingSlotMovesDescriber(),
+    'The manager continues in the background',
+  )
   printToStdout(`the cluster has ${counted}`)
 }
 
@@ -110,17 +114,18 @@ async function scaleMembers(
   checkPlacementFitsReplicaCount(after)
   refuseUnconfirmedWeakerDurability(tree.options, after, yes)
   await changeClusterOptions(client, (now) => ({ ...withReplicationFactor(now, replicas, chain), ...placed }))
-  printToStdout(`${chain ?? 'every chain'} is to have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
+  printToStdout(`${chain ?? 'every chain'} will have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
   const usable = [...tree.servers.keys()].filter((server) => !tree.drains.includes(server)).length
   if (usable < replicas)
     printToStderr(
-      `only ${usable} ${usable === 1 ? 'server runs' : 'servers run'}: the manager goes on when others are started, with catenary server`,
+      `only ${usable} ${usable === 1 ? 'server runs' : 'servers run'}: the manager continues when you start more with catenary server`,
     )
-  if (!wait) return printToStdout('the manager does it; `catenary status` shows how far it is')
+  if (!wait)
+    return printToStdout('the manager continues in the background; `catenary status` shows the progress')
   await waitForClusterState(
     client,
     (now) => describePendingReplicaScaling(now, chain),
-    'The manager goes on by itself',
+    'The manager continues in the background',
   )
   printToStdout(`${chain ?? 'every chain'} has ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
 }
@@ -143,7 +148,7 @@ export function describePendingReplicaScaling(
 ): string | null {
   const stories = tree.chains.flatMap(({ chain, config }) => {
     if (only !== undefined && chain !== only) return []
-    if (config === null) return [`${chain}: its znode holds no configuration`]
+    if (config === null) return [`${chain}: its znode has no valid configuration`]
     const { members, joining } = config
     const isWell = joining === null && members.every(({ serving, leaving }) => serving && !leaving)
     const wanted = desiredChainLength(tree.options, config.chain)

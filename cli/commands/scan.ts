@@ -25,10 +25,10 @@ export const scanCommand = defineCommand({
   examples: {
     '$0 scan --prefix user: --limit 10': 'key, tab, value',
     '$0 scan --keys-only | wc -l': 'how many keys there are',
-    '$0 scan --prefix user: --json': 'one JSON object a line, with version and committed',
+    '$0 scan --prefix user: --json': 'one JSON object per line, with version and committed',
   },
   epilogue:
-    'Each page of a chain is a snapshot; the whole is not: what is written meanwhile may show or not.',
+    'Each page of a chain is a snapshot, but the whole scan is not: it may or may not show writes made while it runs.',
   handler: async (args) => {
     const limit =
       args.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.limit, '--limit', 1)

@@ -39,7 +39,7 @@ export const scrubCommand = defineCommand({
   },
   epilogue: [
     'Each chain also scrubs itself slowly, once a day. This scrub is faster, but slows down while the servers have many requests. A damaged member is rebuilt from a good one by itself; `catenary health` shows when that is done.',
-    'After Ctrl-C, the scrub goes on slowly in the background.',
+    'After Ctrl-C, the scrub continues slowly in the background.',
   ].join('\n'),
   handler: (args) =>
     withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session) => {
@@ -50,7 +50,7 @@ export const scrubCommand = defineCommand({
         Promise.race([waitForInterrupt(), scrubNow(session, client, chains, patienceMs)]),
       )
       if (typeof ended === 'string') {
-        printToStderr('the scrub goes on slowly in the background; `catenary health` shows its result')
+        printToStderr('the scrub continues slowly in the background; `catenary health` shows its result')
         await session.close()
         return exitWithSignalStatus(ended)
       }

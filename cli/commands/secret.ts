@@ -21,7 +21,8 @@ export const secretCommand = defineCommand({
     '$0 secret cluster.secret': 'for the --secret-file of every process',
     '$0 secret app.password': 'for the --password-file of a user',
   },
-  epilogue: 'Coordinators, data servers and managers of one cluster share it. Who has it can do everything.',
+  epilogue:
+    'Coordinators, data servers and managers of one cluster share it. Anyone who has it can do everything.',
   handler: ({ file }) => {
     const secret = randomBytes(SECRET_BYTES).toString('base64url')
     if (file === undefined || file === '-') print(secret)

@@ -49,10 +49,10 @@ export const serverCommand = defineCommand({
     site: stringOption('Data centre or region: a chain keeps the members of one site next to each other'),
     ...inHelpGroup(ADVANCED_OPTION_GROUP, {
       'session-timeout': numberOption(
-        'Milliseconds without contact to the coordinators after which this server leaves its chains. Default: as the cluster has it when this server starts (catenary settings)',
+        'Milliseconds without contact to the coordinators after which this server leaves its chains. Default: the cluster’s setting when this server starts (catenary settings)',
       ),
       'redis-replica-port': numberOption(
-        'Second port of the Redis listener, only in a cluster of several chains: there clients read the chains that this server follows. Default: 10000 above --redis-port',
+        'Second Redis port, only in a cluster of several chains: it serves reads of the chains in which this server is not the head. Default: 10000 above --redis-port',
       ),
       'delegation-time': numberOptionWithDefault(
         CHAIN_LIMITS.delegationMs,
@@ -60,7 +60,7 @@ export const serverCommand = defineCommand({
       ),
       'group-commit-ms': numberOptionWithDefault(
         CHAIN_LIMITS.batchIntervalMsMax,
-        'Milliseconds for which the head of a chain that is busy with reads may collect writes; 0 sends each write at once. Only craq and chain collect writes. Give all servers the same',
+        'Milliseconds for which the head of a chain that is busy with reads may collect writes; 0 sends each write at once. Only craq and chain collect writes. Give all servers the same value',
       ),
       'store-delay-ms': numberOptionWithDefault(
         5000,
@@ -68,12 +68,12 @@ export const serverCommand = defineCommand({
       ),
       'join-rate': numberOptionWithDefault(
         10,
-        'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
+        'Percent of its time that this server uses to copy data to a new member while it also serves clients',
       ),
     }),
     ...inHelpGroup(EXPERIMENT_OPTION_GROUP, {
       'fast-path': flagOptionDefaultOn(
-        'Answer reads of clean keys on a shorter way. Only craq and chain have it, so a fair comparison of protocols needs --no-fast-path',
+        'Answer reads of clean keys on a faster code path. Only craq and chain have it, so a fair comparison of protocols needs --no-fast-path',
       ),
     }),
     ...coordinatorOptionWithLocalDefault,

@@ -43,7 +43,7 @@ export const settingsCommand = defineCommand({
       'Milliseconds after which a member that does not answer the others leaves',
     ),
     'alone-after': stringOption(
-      'Milliseconds after which the only member that has returned to a chain goes on alone, or never',
+      'Milliseconds after which the only member that has returned to a chain continues alone, or "never"',
     ),
     placement: stringOption(
       'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
@@ -81,9 +81,9 @@ export const settingsCommand = defineCommand({
     '$0 settings --session-timeout 5000': 'applies to each server from its next start',
   },
   epilogue: [
-    'placement, auto-balance, demote-slow and alone-after: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
+    'When a change takes effect: placement, auto-balance, demote-slow and alone-after: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
-    'silence-timeout and auto-compact: at each server as soon as it hears of the change. Four round trips are added to the timeout.',
+    'silence-timeout and auto-compact: at each server as soon as it learns of the change. Four round trips are added to the timeout.',
     'plain-redis and zookeeper-apps: at once, also for open connections.',
     'catenary scale changes the number of replicas.',
     'A change that makes acknowledged writes less safe needs --yes.',
@@ -116,7 +116,7 @@ export const settingsCommand = defineCommand({
           await waitForClusterState(
             client,
             describePendingDurabilityChange,
-            'The servers that run follow by themselves',
+            'Running servers apply the change by themselves',
           )
       }
       const tree = await readClusterMetadata(client)
@@ -148,7 +148,7 @@ function checkPortChange(
   if (!hasNodes && (plainRedis ?? zookeeperApps) !== undefined)
     throw new Error('--plain-redis and --zookeeper-apps are for `catenary node`: nothing was changed')
   if (!usesTls && (plainRedis === false || zookeeperApps === 'tls'))
-    throw new Error('this cluster has no TLS, so it cannot demand it: nothing was changed')
+    throw new Error('this cluster has no TLS, so it cannot require TLS: nothing was changed')
 }
 
 /**

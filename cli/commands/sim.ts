@@ -32,7 +32,7 @@ const options = {
   },
   duration: numberOption('Virtual seconds with faults. Default: random for each seed'),
   plan: stringOption('File with the faults, instead of those of the seed'),
-  workers: numberOptionWithDefault(1, 'Threads'),
+  workers: numberOptionWithDefault(1, 'Number of worker threads'),
   trace: flagOption('Print every event of the run, up to the failure'),
   shrink: flagOption('Find the fewest faults with which a failing seed still fails'),
   'go-on': flagOption('Do not stop at the first failure'),
@@ -75,10 +75,10 @@ function toChoice(argv: SimArguments): SimCommandOptions {
   if (argv.seed !== undefined && (argv.seeds !== undefined || argv.minutes !== undefined))
     throw new UsageError('--seed runs one seed; --seeds and --minutes run many: give one of them')
   if (argv.seed === undefined)
-    refuseOptionsIfGiven(['trace', 'shrink', 'plan'], 'is for one run: name its --seed')
+    refuseOptionsIfGiven(['trace', 'shrink', 'plan'], 'is for a single run, so it needs --seed')
   else refuseOptionsIfGiven(['from', 'workers', 'go-on'], 'is for many runs, and --seed runs one')
   if (argv.plan !== undefined)
-    refuseOptionsIfGiven(['faults'], 'does nothing beside --plan, which names the faults')
+    refuseOptionsIfGiven(['faults'], 'has no effect with --plan, which names the faults')
   return {
     options: {
       ...(argv.clients === undefined
@@ -128,7 +128,7 @@ function toAmount(argv: SimArguments) {
   const { seeds, minutes } = argv
   const from = requireIntegerInRange(argv.from, '--from', 0, SEED_MAX)
   if (seeds === undefined && minutes === undefined)
-    throw new UsageError('how much? --seed N, --seeds COUNT or --minutes MINUTES')
+    throw new UsageError('give --seed N, --seeds COUNT or --minutes MINUTES')
   if (minutes !== undefined && !(minutes > 0))
     throw new UsageError('--minutes: use a number above 0, such as 10 or 0.5')
   return {

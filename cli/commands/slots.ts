@@ -10,6 +10,6 @@ export const slotsCommand = defineCommand({
   examples: {
     '$0 slots list': 'slots and keys of every chain',
     '$0 slots move 0-4095 --to c3': 'a quarter of all keys',
-    '$0 slots cancel': 'take the move back',
+    '$0 slots cancel': 'cancels the move',
   },
 })

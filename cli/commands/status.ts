@@ -40,15 +40,15 @@ export const statusCommand = defineCommand({
   describe: 'Show the chains: members from head to tail, epochs, commits, lags, leases',
   options,
   examples: {
-    '$0 status': 'what every server says of itself',
+    '$0 status': 'the state that each server reports',
     '$0 status --watch': 'again every second',
     "$0 status --json | jq '.chains[].members'": 'for other programs',
   },
   epilogue: [
-    'role, epoch, commit: as the replica itself sees them; a replica that has not heard of the newest epoch says an older one.',
+    'role, epoch, commit: as the replica itself sees them; a replica that does not know the newest epoch yet shows an older one.',
     'dirty: writes held and not yet committed.  lag: writes that the newest replica holds and this one does not.',
     'file, free: the size of the file of its store, and the share of it that `catenary compact` would give back to the disk.',
-    'lease: how long it may go on answering strong reads by itself without hearing from the coordinator. idle: it has no readers, and needs no lease. none: it cannot get one.',
+    'lease: how long it may keep answering strong reads by itself without hearing from the coordinator. idle: it has no readers, and needs no lease. none: it cannot get one.',
     '! before a line: what a chain or a server waits for, or lacks.',
     'Servers that do not answer are listed. If none answers, the exit status is 1, and the coordinators are asked, if they are known.',
   ].join('\n'),

@@ -63,7 +63,7 @@ const passwdUserCommand = defineCommand({
     const password = await readNewPassword({ user: name, file: args['password-file'] ?? null })
     const record = await newPasswordRecord(password)
     await withUserAdminSession(args, (client) => changeUser(client, name, (znode) => ({ ...znode, record })))
-    printToStdout(`${name} has another password`)
+    printToStdout(`the password of ${name} was changed`)
   },
 })
 
@@ -76,7 +76,7 @@ const grantUserCommand = defineCommand({
   positionals: grantPositionals,
   options: loginOptions,
   examples: {
-    '$0 user grant ann read:public/': 'besides what she may do already',
+    '$0 user grant ann read:public/': 'in addition to the existing grants',
   },
   epilogue: GRANTS_HELP,
   handler: (args) => changeGrants(args, withGrants),
@@ -136,7 +136,7 @@ const listUsersCommand = defineCommand({
     if (users.length === 0) return printToStdout('There are no users yet: `catenary user add` adds one.')
     const rows = users.map(({ name, znode }) => [
       name,
-      znode === null ? 'its znode holds no user: remove it' : formatGrants(znode.grants),
+      znode === null ? 'its znode is not a valid user record: remove the user' : formatGrants(znode.grants),
     ])
     printToStdout(formatTable(['user', 'grants'], rows))
   },
@@ -144,7 +144,7 @@ const listUsersCommand = defineCommand({
 
 export const userCommand = defineCommand({
   command: 'user',
-  describe: 'Users of a cluster that has a secret, and what they may do',
+  describe: 'Manage the users and grants of a cluster that has a secret',
   commands: [
     addUserCommand,
     passwdUserCommand,
@@ -154,7 +154,7 @@ export const userCommand = defineCommand({
     listUsersCommand,
   ],
   examples: {
-    '$0 user add ann write:users/': 'asks for her password',
+    '$0 user add ann write:users/': 'asks for the password',
     '$0 user list --secret-file cluster.secret': 'with the secret instead of an admin’s login',
   },
   epilogue: 'Users are kept by the coordinators. Changes reach all servers at once.',

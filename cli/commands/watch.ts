@@ -23,11 +23,11 @@ export const watchCommand = defineCommand({
   },
   examples: {
     '$0 watch user:': 'chain, seq, put or delete, key, value',
-    '$0 watch --snapshot --json': 'everything there is, and every change of it, one JSON object a line',
-    '$0 watch user: --from-seq c0=17': 'goes on where an earlier one ended; shows seq 17 again',
+    '$0 watch --snapshot --json': 'all keys, then every change, one JSON object per line',
+    '$0 watch user: --from-seq c0=17': 'continues an earlier watch; shows seq 17 again',
   },
   epilogue:
-    'Changes of one chain are shown in order, and at least once: drop those that you know by chain and seq.',
+    'Changes of one chain are shown in order, and at least once: use chain and seq to detect duplicates.',
   handler: async (args) => {
     const { prefix, snapshot, json, 'from-seq': fromSeq, 'keys-only': keysOnly } = args
     if (snapshot && fromSeq !== undefined) throw new UsageError('use --snapshot or --from-seq, not both')
@@ -47,7 +47,7 @@ export const watchCommand = defineCommand({
       }
       await lines.flush()
       const positions = Object.entries(watch.positions).map(([chain, seq]) => `${chain}=${seq}`)
-      if (positions.length > 0) printToStderr(`to go on from here: --from-seq ${positions.join(',')}`)
+      if (positions.length > 0) printToStderr(`to continue from here: --from-seq ${positions.join(',')}`)
     })
   },
 })

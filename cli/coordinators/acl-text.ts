@@ -29,12 +29,12 @@ function toEntry(text: string): Acl {
   const [scheme, ...rest] = text.trim().split(':')
   const letters = rest.pop()
   if (!scheme || letters === undefined || rest.length === 0 || letters === '')
-    throw new UsageError(`ACL ${JSON.stringify(text)}: it is scheme:id:permissions, such as world:anyone:r`)
+    throw new UsageError(`ACL ${JSON.stringify(text)}: use scheme:id:permissions, such as world:anyone:r`)
   let perms = 0
   for (const letter of letters) {
     const [, bit] = LETTERS.find(([known]) => known === letter) ?? []
     if (bit === undefined)
-      throw new UsageError(`ACL ${JSON.stringify(text)}: "${letter}" is none of c, d, r, w and a`)
+      throw new UsageError(`ACL ${JSON.stringify(text)}: "${letter}" is not one of c, d, r, w and a`)
     perms |= bit
   }
   return { perms, id: { scheme, id: rest.join(':') } }

@@ -52,14 +52,14 @@ export function parseCoordinatorNumber(text: string): number {
       `"${text}" is a node: \`catenary node remove ${text}\` retires it. For only its coordinator, give the number ${text.slice(1)}`,
     )
   throw new UsageError(
-    `"${text}" names no coordinator: give its id, as in coordinator-4, or its number alone`,
+    `"${text}" is not a coordinator: give its id, as in coordinator-4, or its number alone`,
   )
 }
 
 /** Formats a coordinator that is to be added, in the notation of ZooKeeper's `reconfig` command. */
 export function formatMemberForReconfig(text: string, role: EnsembleConfigLine['role']): string {
   const [member, ...others] = parseEnsembleMembers(text, 'member')
-  if (member === undefined || others.length > 0) throw new UsageError('one member at a time')
+  if (member === undefined || others.length > 0) throw new UsageError('name only one member')
   return formatEnsembleConfigLine({
     // Beside the coordinators of nodes, another one must have a name like theirs.
     number: parseCoordinatorNumber(member.id.replace(/^n(?=\d+$)/, '')),
@@ -78,7 +78,7 @@ export async function readEnsembleConfig(client: CoordinatorClient): Promise<Ens
   const config = parseEnsembleConfig(new TextDecoder().decode(data))
   if (config === null)
     throw new Error(
-      `${CONFIG} names no members: the ensemble has just begun, or runs alone and is Apache ZooKeeper`,
+      `${CONFIG} lists no members: the ensemble has just started, or is a standalone Apache ZooKeeper`,
     )
   return config
 }

@@ -44,4 +44,4 @@ export async function discountForeignCoordinators<Seen extends CoordinatorProbeR
   )
 }
 
-export const FOREIGN_STATE = 'is of another cluster'
+export const FOREIGN_STATE = 'belongs to another cluster'

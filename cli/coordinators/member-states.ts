@@ -63,9 +63,9 @@ function ask(address: Address, tls: TlsSource | null, word: 'srvr' | 'envi'): Pr
       socket.destroy()
       resolve(result)
     }
-    const timer = setTimeout(() => end(new Error(`nothing in ${ANSWER_MS / 1000} s`)), ANSWER_MS)
+    const timer = setTimeout(() => end(new Error(`no answer in ${ANSWER_MS / 1000} s`)), ANSWER_MS)
     socket.on('error', end)
-    socket.on('close', () => end(said === '' ? new Error('it hung up') : said))
+    socket.on('close', () => end(said === '' ? new Error('it closed the connection') : said))
     socket.on('data', (bytes) => {
       said += bytes.toString('latin1')
       if (said.length > ANSWER_BYTES_MAX) end(said)

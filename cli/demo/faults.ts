@@ -93,7 +93,7 @@ async function throttle(
   const seconds = Math.round((performance.now() - startedMs) / 1000)
   await cluster.untilWhole()
   return wasRemoved
-    ? `The coordinators removed ${slow} after ${seconds} s, and took it back when it was well.`
+    ? `The coordinators removed ${slow} after ${seconds} s, and took it back when it had recovered.`
     : `The coordinators kept ${slow} for all ${seconds} s. They do that if the others are slow, too.`
 }
 

@@ -9,7 +9,9 @@ export function describePlainTraffic({ servers, usesTls }: CollectedClusterState
   const options = nodes[0]?.cluster
   if (nodes.length === 0) return []
   if (usesTls === false)
-    return ['The cluster is not encrypted: whoever listens on its network gets all data and all rights.']
+    return [
+      'The cluster is not encrypted: anyone who can read its network traffic gets all data and all rights.',
+    ]
   const logins = nodes.reduce((sum, { node }) => sum + (node?.plainRedisLogins ?? 0), 0)
   return [
     ...(logins > 0 && options?.plainRedis !== false

@@ -76,7 +76,7 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     // Seen from a machine that is cut off, all others seem lost. A repair for that would split the cluster.
     ...cutOff,
     ...(cutOff.length > 0 && !coordinators.some(({ serves }) => serves)
-      ? ['the others may be well: check the network, and run `catenary health` on another machine']
+      ? ['the others may be healthy: check the network, and run `catenary health` on another machine']
       : []),
     ...down.map(
       ({ name, host }) =>
@@ -206,7 +206,9 @@ function coordinatorProblems(
   down: readonly ClusterNode[],
 ): string[] {
   if (coordinators.length === 0)
-    return ['the coordinators were not asked, because no data server has named them: --coordinator does']
+    return [
+      'the coordinators were not asked, because no data server reported their addresses: give --coordinator',
+    ]
   const silent = coordinators.filter(
     ({ answers, client }) => !answers && !down.some(({ coordinator }) => coordinator === client),
   )
@@ -216,12 +218,12 @@ function coordinatorProblems(
     ...(coordinators.some(({ serves }) => serves)
       ? []
       : [
-          'the coordinators have no leader: start most of them. If they are lost for good, `catenary coordinator recover --help`',
+          'the coordinators have no leader: start a majority of them. If they are lost for good, see `catenary coordinator recover --help`',
         ]),
     // A single coordinator is a choice, as for a trial, unless there are more nodes.
     ...(coordinators.length + idle.length > 1 && voters < VOTERS_MIN
       ? [
-          `the coordinators are not redundant: that takes ${VOTERS_MIN} with a vote, not ${voters}. Add a node or a coordinator`,
+          `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voters}. Add a node or a coordinator`,
           // A node whose coordinator was removed from the ensemble never runs one again.
           ...(coordinators.length < VOTERS_MIN ? idle : []).map(
             ({ name }) =>
@@ -237,7 +239,7 @@ function coordinatorProblems(
       ),
     ...silent.map(({ client, state }) =>
       nodeNameOfCoordinator(nodes, client) === undefined
-        ? `coordinator ${client} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``
+        ? `coordinator ${client} ${state}: start it. If it is lost for good, see \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``
         : `${coordinatorText(nodes, client)} ${state.replace(/: .*/, '')}, although its node runs: see the node’s log, and restart it`,
     ),
     ...coordinators.flatMap(({ client, freeMiB }) =>
@@ -261,7 +263,7 @@ function versionProblems({ coordinators, servers, nodes = [] }: CollectedCluster
   const others = coordinators.filter((one) => one.version !== null && one.version !== version)
   if (ofServers.size !== 1 || others.length === 0) return []
   const names = others.map((one) => `${coordinatorText(nodes, one.client)} ${one.version}`).join(', ')
-  return [`several versions run: the data servers have ${version}, ${names}. Finish the upgrade`]
+  return [`several versions are running: the data servers have ${version}, ${names}. Finish the upgrade`]
 }
 
 function chainProblems(picture: ReportedChain, isShortageExplained: boolean): string[] {

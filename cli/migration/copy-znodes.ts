@@ -113,7 +113,7 @@ export class ZnodeCopier {
     const missing = stat === null ? 0 : wanted - countChildrenEverCreated(stat)
     if (missing > CREATES_MAX) {
       this.leftOut.push(
-        `${parent}: its next sequential child has number ${wanted} there, and a lower one here`,
+        `${parent}: its next sequential child has number ${wanted} in the source, but a lower one in the copy`,
       )
       return
     }

@@ -24,7 +24,7 @@ const FATES: readonly (readonly [RdbKeyImportOutcome, string])[] = [
   ['stored', 'to store'],
   ['expired', 'expired'],
   ['refused', 'cannot be stored'],
-  ['unwanted', 'not asked for'],
+  ['unwanted', 'not selected'],
 ]
 
 /**
@@ -88,7 +88,7 @@ export async function importRdb(client: Client, records: RdbRecordReader, option
   printToStderr(`imported ${progress.summary}${leftOutCount === 0 ? '' : `; left out: ${leftOutCount}`}`)
   if (problem !== null) throw new Error(`${name}: ${problem}\nImport all of it again`)
   const { storedBelow } = importer
-  const goOn = `All keys before number ${storedBelow} are done; go on with --from-line ${storedBelow}`
+  const goOn = `All keys before number ${storedBelow} are done; continue with --from-line ${storedBelow}`
   if (importer.error !== null) throw new Error(`${name}: ${importer.error.message}\n${goOn}`)
   if (signal !== null) {
     printToStderr(goOn)

@@ -157,7 +157,7 @@ class Desk {
 
   #refusalOf(waits: boolean): string | null {
     if (waits && this.#waiting >= WAITING_MAX) return `${WAITING_MAX} requests wait for changes`
-    return this.#atWork >= AT_WORK_MAX ? `${AT_WORK_MAX} requests are at work` : null
+    return this.#atWork >= AT_WORK_MAX ? `${AT_WORK_MAX} requests are in progress` : null
   }
 
   async onRequest(name: string, endpoint: NatsGatewayEndpoint, message: ServiceMsg): Promise<void> {
@@ -176,7 +176,7 @@ class Desk {
     } catch (error) {
       this.#failed++
       if (error instanceof StoreError) return respondError(message, error)
-      this.#logger.warn({ err: error, endpoint: name }, 'a request failed in a way that nobody expected')
+      this.#logger.warn({ err: error, endpoint: name }, 'a request failed with an unexpected error')
       message.respondError(500, 'the request failed; the log of the gateway says why')
     } finally {
       this.#atWork--
@@ -209,7 +209,7 @@ function encode(reply: GatewayReply, connection: NatsConnection): Uint8Array {
   }
   throw new StoreError(
     'TOO_LARGE',
-    `the answer has ${whole.length} bytes; the broker carries ${most}: raise its max_payload, or use a native client`,
+    `the answer has ${whole.length} bytes; the broker allows ${most}: raise its max_payload, or use a native client`,
   )
 }
 
@@ -263,7 +263,7 @@ class FeedPublisher {
         sent = watch.positions
         if (hasGap) await this.#tellGap(sent)
         hasGap = false
-        logger.info({ positions: sent }, 'changes are published from here on')
+        logger.info({ positions: sent }, 'publishing changes from this position')
         for (;;) {
           const page = await watch.nextPage()
           if (page.length === 0) return
@@ -279,7 +279,9 @@ class FeedPublisher {
         hasGap ||= isLost
         logger.warn(
           { err: error },
-          isLost ? 'the feed has a gap: it begins anew' : 'the feed waits, and goes on where it was',
+          isLost
+            ? 'the feed has a gap, and starts again'
+            : 'the feed is interrupted, and will continue at the same position',
         )
         await new Promise((resolve) => setTimeout(resolve, FEED_RETRY_MS))
       }

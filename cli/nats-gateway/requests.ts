@@ -102,7 +102,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
 async function changes(client: Client, request: Json): Promise<GatewayReply> {
   const from = request['from']
   if (from !== undefined && typeof from !== 'number' && (typeof from !== 'object' || from === null))
-    throw bad('from is a seq, or the positions of an earlier answer')
+    throw bad('from must be a seq, or the positions of an earlier answer')
   const { waitMs = WAIT_MS } = pick(request, { waitMs: 'number' }) as { waitMs?: number }
   const prefix = 'prefix' in request || 'prefixBase64' in request ? bytes(request, 'prefix') : ''
   const watch = client.watch(
@@ -215,5 +215,5 @@ function parseObject(data: Uint8Array): Json {
   } catch {
     // The error is thrown below.
   }
-  throw bad('the request is a JSON object, for example {"key":"greeting"}')
+  throw bad('the request must be a JSON object, for example {"key":"greeting"}')
 }

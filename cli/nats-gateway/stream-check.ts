@@ -35,7 +35,7 @@ export class JetStreamSubjectOverlapCheck {
     const base = `catenary.${cluster}`
     try {
       const answering = await this.#streamsOver(`${base}.kv.*`)
-      const advice = `let it keep ${base}.feed.> alone`
+      const advice = `limit its subjects to ${base}.feed.>`
       for (const stream of answering)
         this.#tell(stream, `a stream answers requests in place of the gateway: ${advice}`)
     } catch (error) {

@@ -31,5 +31,5 @@ export function addNatsOptionsToTransportUrl(argv: Arguments): void {
 export function refuseUnusedNatsOptions(argv: Arguments): true {
   const [first] = given(argv)
   if (first === undefined) return true
-  throw new Error(`--${first.flag} is about a NATS broker: name it by --transport nats://host:port`)
+  throw new Error(`--${first.flag} needs a NATS broker: give --transport nats://host:port`)
 }

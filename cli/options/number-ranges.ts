@@ -42,6 +42,6 @@ export const requireNumberInRange = (value: number, option: string, min: number,
 function within(value: number, option: string, [min, max]: readonly [number, number], kind: string): number {
   if (value >= min && value <= max && (kind === 'number' || Number.isInteger(value))) return value
   const range = max === Number.POSITIVE_INFINITY ? `from ${min} on` : `from ${min} to ${max}`
-  const given = Number.isNaN(value) ? 'what was given is no number' : `not ${value}`
+  const given = Number.isNaN(value) ? 'the given value is not a number' : `not ${value}`
   throw new UsageError(`${option}: use a ${kind} ${range}; ${given}`)
 }

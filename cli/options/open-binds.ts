@@ -37,8 +37,8 @@ export async function refuseInsecureBind(args: BindArguments, host: string, opti
   const isBindOpen = args.bind !== undefined && !(await isLoopback(unbracketedHost(args.bind)))
   if (!isBindOpen && (await isLoopback(host))) return
   throw new UsageError(
-    `${isBindOpen ? `--bind ${args.bind}` : `${option} ${host}`}: whoever reaches that address could read, change and delete everything. Give --secret-file FILE (\`catenary secret\` makes one), ` +
-      'or listen on 127.0.0.1; --insecure listens there all the same',
+    `${isBindOpen ? `--bind ${args.bind}` : `${option} ${host}`}: anyone who can reach that address could read, change and delete everything. Give --secret-file FILE (\`catenary secret\` makes one), ` +
+      'or listen on 127.0.0.1; --insecure listens there anyway',
   )
 }
 

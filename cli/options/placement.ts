@@ -12,7 +12,7 @@ export function parsePlacement(text: string): SitePlacement {
   const placement = placementFromText(text)
   if (placement !== null) return placement
   throw new UsageError(
-    `--placement: name each site once, with at least 1 member, as in a:2,b:1; or say none. Not "${text}"`,
+    `--placement: name each site once, with at least 1 member, as in a:2,b:1, or give none; "${text}" is not valid`,
   )
 }
 

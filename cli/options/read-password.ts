@@ -31,7 +31,8 @@ export async function readNewPassword(options: {
         )
   const what = file === null ? 'the password' : file === '-' ? 'standard input' : `--password-file ${file}`
   if (password === '') throw new UsageError(`${what} is empty: a password has at least one character`)
-  if (/[\r\n]/.test(password)) throw new UsageError(`${what} has several lines: a password is one`)
+  if (/[\r\n]/.test(password))
+    throw new UsageError(`${what} has several lines: a password must be a single line`)
   if (password.length > PASSWORD_CHARACTERS_MAX)
     throw new UsageError(`${what} is too long: a password has at most ${PASSWORD_CHARACTERS_MAX} characters`)
   return password
@@ -50,8 +51,8 @@ export function askPassword(user: string): Promise<string> {
 
 async function askTwice(user: string): Promise<string> {
   const password = await askPassword(user)
-  if ((await ask('Once more: ')) !== password)
-    throw new UsageError('these are two different passwords: try again')
+  if ((await ask('Repeat the password: ')) !== password)
+    throw new UsageError('the passwords do not match: try again')
   return password
 }
 
@@ -76,7 +77,7 @@ function ask(question: string): Promise<string> {
       for (const char of chunk) {
         if (char === '\r' || char === '\n') return end(() => resolve(typed))
         if (char === CTRL_C || char === CTRL_D)
-          return end(() => reject(new UsageError('given up: nothing has changed')))
+          return end(() => reject(new UsageError('cancelled: nothing was changed')))
         typed = char === BACKSPACE || char === DELETE ? [...typed].slice(0, -1).join('') : typed + char
       }
     }

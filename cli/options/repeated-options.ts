@@ -14,7 +14,7 @@ export function refuseRepeatedOptions(argv: Arguments, declared: Declared): true
   for (const [name, value] of Object.entries(argv)) {
     const isOne = name in declared.key && !declared.array.includes(name) && !LISTS.has(name)
     if (isOne && Array.isArray(value))
-      throw new UsageError(`--${name} is given ${value.length} times: once is enough`)
+      throw new UsageError(`--${name} is given ${value.length} times: give it only once`)
   }
   return true
 }

@@ -28,7 +28,7 @@ export function splitCommaList(text: string | readonly string[]): string[] {
   const joined = [text].flat().join(',')
   if (/:\/\/|:[^/]*@/.test(joined))
     throw new UsageError(
-      'a URL or a login is where a list belongs, such as host:port,host:port. Give a URL as --url',
+      'expected a list such as host:port,host:port, but got a URL or a login. Give a URL as --url',
     )
   return joined.split(',').filter((part) => part !== '')
 }

@@ -77,7 +77,7 @@ export function loadClientTls(
 
 export function checkCertAndKeyGivenTogether({ 'tls-cert': cert, 'tls-key': key }: TlsArguments): void {
   if ((cert === undefined) !== (key === undefined))
-    throw new UsageError('--tls-cert and --tls-key belong together: give both, or neither')
+    throw new UsageError('--tls-cert and --tls-key must be given together')
 }
 
 function isMembers(option: string, pem: string): boolean {

@@ -3,7 +3,7 @@ import { printToStderr } from '../output/print.ts'
 import { flagOption } from './option-kinds.ts'
 
 export const confirmWeakerDurabilityOption = {
-  yes: flagOption('Agree to less safety for writes that were or will be acknowledged'),
+  yes: flagOption('Confirm a change that makes acknowledged writes less safe'),
 } as const
 
 /**

@@ -20,7 +20,7 @@ function explain(
 ): string {
   if (error instanceof StoreError) return `${error.code}: ${error.message}`
   if (error.code === 'EADDRINUSE') {
-    return `port ${error.port} of ${error.address} is in use: choose another port, or end what listens there`
+    return `port ${error.port} of ${error.address} is in use: choose another port, or stop the program that uses it`
   }
   if (error.code === 'EADDRNOTAVAIL' && 'syscall' in error && error.syscall === 'listen')
     return `${error.address} is not an address of this machine. If it is forwarded to this one, name the local address by --bind`

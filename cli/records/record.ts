@@ -57,7 +57,7 @@ export function parseImportRecord(bytes: Buffer): ImportExportRecord | string {
   const data = parseObject(bytes.toString('utf8'))
   if (typeof data === 'string') return data
   const unknown = Object.keys(data).find((name) => !NAMES.has(name))
-  if (unknown !== undefined) return `"${unknown}" means nothing here; fields are ${[...NAMES].join(', ')}`
+  if (unknown !== undefined) return `unknown field "${unknown}"; the fields are ${[...NAMES].join(', ')}`
   const key = bytesOf(data, 'key', KEY_BYTES_MAX)
   if (typeof key === 'string') return key
   if (key.length === 0) return 'the key is empty'
@@ -73,9 +73,9 @@ export function parseImportRecord(bytes: Buffer): ImportExportRecord | string {
 function collectionOf(data: Record<string, unknown>, of: KeyRecord): CollectionRecord | string {
   const type = COLLECTION_TYPES.find((each) => each === data['type'])
   if (type === undefined)
-    return `"type" is one of ${COLLECTION_TYPES.join(', ')}, or left out for a plain value`
+    return `"type" must be one of ${COLLECTION_TYPES.join(', ')}, or left out for a plain value`
   const { more = false } = data
-  if (typeof more !== 'boolean') return '"more" is true or false'
+  if (typeof more !== 'boolean') return '"more" must be true or false'
   const { name, example } = MEMBERS[type]
   const base64 = data[`${name}Base64`]
   const members = membersOf(type, base64 ?? data[name], base64 === undefined ? 'utf8' : 'base64')
@@ -155,7 +155,7 @@ const kindOf = (value: unknown) =>
 function expiryOf(moment: unknown): Date | null | string {
   if (moment === undefined || moment === null) return null
   const date = new Date(typeof moment === 'string' ? moment : Number.NaN)
-  return date.getTime() > 0 ? date : '"expiresAt" is no moment such as "2030-01-31T12:00:00Z"'
+  return date.getTime() > 0 ? date : '"expiresAt" must be a time such as "2030-01-31T12:00:00Z"'
 }
 
 /** Writes a record as a line of JSON. */

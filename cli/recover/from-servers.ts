@@ -38,7 +38,7 @@ export async function waitUntilServersLoseCoordinators(target: ClusterTarget): P
     if (led === undefined && heard.statuses.every(({ leaseMs }) => leaseMs === 0)) return heard
     if (led !== undefined && askedAfterMs > Math.max(NOTICE_MS, led.cluster?.sessionTimeoutMs ?? 0))
       throw new Error(
-        `${led.server} still has its session: coordinators of this cluster are alive. If they are to be given up, stop them first`,
+        `${led.server} still has its session: coordinators of this cluster are alive. To replace them, stop them first`,
       )
     await sleep(AGAIN_MS)
   }
@@ -71,7 +71,7 @@ export function chooseNewestClusterState(
     )
   if (found.doubts.length > 0 && !force)
     throw new Error(
-      `acknowledged writes might be lost:\n${found.doubts.map((doubt) => `  ${doubt}\n`).join('')}Start those servers with their data directories, and repeat. Where they are lost for good, add --force\n${answers(asked)}`,
+      `acknowledged writes might be lost:\n${found.doubts.map((doubt) => `  ${doubt}\n`).join('')}Start those servers with their data directories, and repeat. If they are lost for good, add --force\n${answers(asked)}`,
     )
   for (const doubt of found.doubts) printToStderr(`catenary: forced: ${doubt}`)
   const generations = [options, ...statuses.map(({ cluster }) => cluster)].map((one) => one?.generation ?? 0)
@@ -89,7 +89,7 @@ function optionsOf(
   const told = heard.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]))
   const known = kept === null ? told : [kept.options, ...told]
   const newest = newestClusterOptions(known)
-  if (newest === null) throw new Error(`no server has told of its cluster\n${answers(asked)}`)
+  if (newest === null) throw new Error(`no server reported its cluster\n${answers(asked)}`)
   if (known.some(({ clusterId }) => clusterId !== newest.clusterId))
     throw new Error(`these are servers of several clusters: name those of one\n${answers(asked)}`)
   return newest

@@ -86,8 +86,10 @@ export async function withCoordinatorSession<Result>(
       timeoutMs,
       Promise.race([connected(client), allAreForeign]),
       () =>
-        `none of the coordinators ${addresses} has answered in ${time}${problem}. Are they running, and most of them? --coordinator names others` +
-        (access.acl === undefined ? '. Those of nodes answer only to an admin, or to --secret-file' : '') +
+        `none of the coordinators ${addresses} has answered in ${time}${problem}. Is a majority of them running? To use others, give --coordinator` +
+        (access.acl === undefined
+          ? '. The coordinators of nodes answer only an admin, or a command with --secret-file'
+          : '') +
         (silence === null
           ? ''
           : `
@@ -102,7 +104,7 @@ Besides, ${silence}`),
       timeoutMs,
       working,
       () =>
-        `the coordinators ${addresses} have not answered in ${time}: a write may have happened. Do most of them run?`,
+        `the coordinators ${addresses} have not answered in ${time}: a write may have happened. Is a majority of them running?`,
     )
   } catch (error) {
     throw explained(error)
@@ -114,7 +116,7 @@ Besides, ${silence}`),
 /** Returns the addresses of the coordinators, comma-separated. @throws if none were found. */
 export function requireCoordinatorAddresses({ coordinators, silence }: DiscoveredClusterTarget): string {
   if (coordinators.length > 0) return coordinators.join(',')
-  throw new Error(silence ?? 'no data server has named the coordinators: name them with --coordinator')
+  throw new Error(silence ?? 'no data server reported the addresses of the coordinators: give --coordinator')
 }
 
 /**
@@ -159,7 +161,7 @@ function checkOfCluster({ clusterId, coordinators }: DiscoveredClusterTarget) {
   const refusalOf = (theirs: string | null, address: string) => {
     if (clusterId === undefined || theirs === null || theirs === clusterId) return null
     const refusal = `cluster "${theirs}", not "${clusterId}"`
-    const advice = 'nothing was done. --coordinator alone uses them all the same'
+    const advice = 'nothing was done. To use them anyway, give only --coordinator'
     if (foreign.add(address).size >= count)
       giveUp(new Error(`the coordinators ${coordinators.join(',')} serve ${refusal}: ${advice}`))
     return `it serves ${refusal}`
@@ -181,7 +183,7 @@ async function checkTaken(client: CoordinatorClient): Promise<void> {
   )
     return
   throw new Error(
-    'the coordinators have not looked at our certificate: they are not started with --tls-mutual. Leave --tls-cert out, or give --secret-file',
+    'the coordinators did not check our certificate, because they run without --tls-mutual. Leave --tls-cert out, or give --secret-file',
   )
 }
 
@@ -191,7 +193,7 @@ async function introduced(client: CoordinatorClient, auth: readonly string[] = [
     const [scheme = '', ...credentials] = identity.split(':')
     if (credentials.length === 0)
       throw new UsageError(
-        `--auth ${JSON.stringify(identity)}: it is scheme:credentials, such as digest:ann:secret`,
+        `--auth ${JSON.stringify(identity)}: use scheme:credentials, such as digest:ann:secret`,
       )
     await client.addAuth(scheme, credentials.join(':'))
   }
@@ -222,19 +224,19 @@ async function atMost<Result>(ms: number, work: Promise<Result>, otherwise: () =
 }
 
 const ADVICE: Partial<Record<CoordinatorErrorCode, string>> = {
-  NO_NODE: 'there is no such znode, or not its parent; `catenary znode ls` shows what there is',
+  NO_NODE: 'there is no such znode, or its parent is missing; `catenary znode ls` lists the znodes',
   NODE_EXISTS: 'it exists already; `catenary znode set` changes it',
   BAD_VERSION: 'it has another version; `catenary znode stat` shows which',
   NOT_EMPTY: 'it has children; --recursive deletes them, too',
-  NO_CHILDREN_FOR_EPHEMERALS: 'its parent is ephemeral, and those have no children',
+  NO_CHILDREN_FOR_EPHEMERALS: 'its parent is ephemeral, and ephemeral znodes cannot have children',
   RECONFIG_IN_PROGRESS:
-    'another change of the ensemble is under way; `catenary coordinator list` shows how far it is',
+    'another change of the ensemble is under way; `catenary coordinator list` shows the progress',
   NEW_CONFIG_NO_QUORUM:
-    'too few of those who are to stay, or to come, can be reached: start them, the new one with --join, and repeat; `catenary coordinator list` shows what there is',
+    'too few members of the new ensemble can be reached: start them (a new one with --join), and repeat; `catenary coordinator list` shows the members',
   NO_AUTH:
-    'its access list forbids it; `catenary znode acl` shows it, --auth says who you are. What is below /catenary opens only to a user with the grant admin:, to the --secret-file of the cluster, or to certificates of its members',
-  CONNECTION_LOSS: 'the connection broke; a write may have happened: look, then repeat',
-  SESSION_EXPIRED: 'the session expired meanwhile; repeat',
+    'its access list forbids it; `catenary znode acl` shows it, and --auth logs in. Znodes below /catenary need a user with the grant admin:, the --secret-file of the cluster, or a member’s certificate',
+  CONNECTION_LOSS: 'the connection broke; a write may have happened: check before you repeat the command',
+  SESSION_EXPIRED: 'the session expired; repeat the command',
 }
 
 function explained(error: unknown): unknown {

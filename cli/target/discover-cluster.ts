@@ -168,7 +168,7 @@ export const noServerAnsweredMessage = (
   asked: readonly Pick<ServerProbeResult, 'error'>[],
 ): string =>
   `none of the servers ${describeTargetServers(target)} has answered as a member of the cluster "${target.cluster}". ` +
-  `${asked[0] === undefined ? '' : `The last try: ${asked[0].error}. `}Are they running? ${NO_SERVER_ANSWERED_HINT}`
+  `${asked[0] === undefined ? '' : `Last attempt: ${asked[0].error}. `}Are they running? ${NO_SERVER_ANSWERED_HINT}`
 
 /** The login and the TLS options for the http listeners. A user's password is never among them. */
 export interface HttpCredentials {

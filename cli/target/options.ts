@@ -26,7 +26,7 @@ export const clusterTargetOptions = inHelpGroup(CONNECTION_OPTION_GROUP, {
 export const coordinatorAddressesOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
   coordinator: {
     ...stringOption('Client addresses of coordinators or of any ZooKeeper, comma-separated'),
-    defaultDescription: 'those that a data server names',
+    defaultDescription: 'the addresses that a data server reports',
   },
 })
 

@@ -120,7 +120,7 @@ function combined(args: ClusterTargetArguments, url: StoreUrl, source: Source): 
   }).filter(([, path]) => path !== undefined)
   if (url.tls === undefined && files.length > 0 && args['tls-ca'] === undefined) {
     checkCertAndKeyGivenTogether(args)
-    throw new UsageError('--tls-cert and --tls-key need --tls-ca, which is what turns TLS on')
+    throw new UsageError('--tls-cert and --tls-key need --tls-ca, which turns TLS on')
   }
   return {
     origin: source.origin,
@@ -145,7 +145,7 @@ function loginOf(
 ): Pick<ConnectionSettings, 'user' | 'password' | 'secretFile'> {
   const { 'password-file': file, 'secret-file': secretFile = null } = args
   if (user === undefined && file !== undefined)
-    throw new UsageError('--user and --password-file belong together: give both, or neither')
+    throw new UsageError('--user and --password-file must be given together')
   const isFromUrl = url.user !== undefined && rankOf(args, 'user') <= source.rank
   if (user === undefined || (isFromUrl && rankOf(args, 'secret-file') > source.rank)) return { secretFile }
   const inUrl = user === url.user ? url.password : undefined

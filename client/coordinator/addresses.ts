@@ -40,7 +40,7 @@ export function parseCoordinatorAddresses(servers: string | readonly string[]): 
 export function normalizedChroot(chroot: string): string {
   const trimmed = chroot.replace(/\/+$/, '')
   if (trimmed !== '' && !trimmed.startsWith('/')) {
-    throw new CoordinatorError('BAD_ARGUMENTS', `a chroot starts with "/", unlike "${chroot}"`)
+    throw new CoordinatorError('BAD_ARGUMENTS', `a chroot must start with "/", but is "${chroot}"`)
   }
   return trimmed
 }
@@ -48,5 +48,5 @@ export function normalizedChroot(chroot: string): string {
 function parseAddress(text: string): Address {
   const address = parseHostPort(text, PORT_DEFAULT)
   if (address !== null && address.port > 0) return address
-  throw new CoordinatorError('BAD_ARGUMENTS', `"${text}" is no host:port, nor [address]:port for IPv6`)
+  throw new CoordinatorError('BAD_ARGUMENTS', `"${text}" is not host:port, or [address]:port for IPv6`)
 }

@@ -25,13 +25,13 @@ export function buildCreateZnodeOperation(
   const { ephemeral = false, sequential = false, container = false, ttlMs, acl } = options
   const fields = { path, data, acl }
   if (ephemeral && (container || ttlMs !== undefined))
-    throw contradiction(path, 'an ephemeral znode ends with its session alone: leave container and ttlMs out')
+    throw contradiction(path, 'an ephemeral znode takes neither container nor ttlMs: leave them out')
   if (container && (sequential || ttlMs !== undefined))
     throw contradiction(path, 'a container takes neither sequential nor ttlMs: leave them out')
   if (container) return { type: 'createContainer', ...fields, flags: CREATE_FLAGS.container }
   if (ttlMs !== undefined) {
     if (!Number.isSafeInteger(ttlMs) || ttlMs < 1 || ttlMs >= 2 ** 40)
-      throw contradiction(path, `ttlMs is from 1 to 2^40 - 1, unlike ${ttlMs}`)
+      throw contradiction(path, `ttlMs must be from 1 to 2^40 - 1, not ${ttlMs}`)
     const flags = sequential ? CREATE_FLAGS.sequentialTtl : CREATE_FLAGS.ttl
     return { type: 'createTTL', ...fields, flags, ttlMs: BigInt(ttlMs) }
   }

@@ -74,7 +74,7 @@ export function checkMultiTransactionStep(step: MultiStep): void {
   if (!Object.hasOwn(STEPS, step?.type))
     throw new CoordinatorError(
       'BAD_ARGUMENTS',
-      `multi: the type of a step is one of ${Object.keys(STEPS).join(', ')}`,
+      `multi: the type of a step must be one of ${Object.keys(STEPS).join(', ')}`,
     )
   checkCoordinatorOptionFields(`multi: ${step.type}`, step, STEPS[step.type])
 }

@@ -399,7 +399,7 @@ class SessionClient implements CoordinatorClient {
 
   #serverPath(path: string): string {
     if (!path.startsWith('/'))
-      throw new CoordinatorError('BAD_ARGUMENTS', `a path starts with "/", unlike "${path}"`)
+      throw new CoordinatorError('BAD_ARGUMENTS', `a path must start with "/", but is "${path}"`)
     return path === '/' ? this.#chroot || '/' : this.#chroot + path
   }
 
@@ -459,7 +459,7 @@ function throwFailure(results: readonly MultiResult[], what: string): void {
  */
 function int32(version: number): number {
   if ((version | 0) === version) return version
-  throw new CoordinatorError('BAD_ARGUMENTS', `a version is a whole number of 32 bits, unlike ${version}`)
+  throw new CoordinatorError('BAD_ARGUMENTS', `a version must be a 32-bit integer, not ${version}`)
 }
 
 function bytesOf(data: ZnodeData): Uint8Array | null {
@@ -467,6 +467,6 @@ function bytesOf(data: ZnodeData): Uint8Array | null {
   if (data === null || isBytes(data)) return data
   throw new CoordinatorError(
     'BAD_ARGUMENTS',
-    `the data of a znode is a string, bytes or null, not ${typeof data}`,
+    `the data of a znode must be a string, bytes or null, not ${typeof data}`,
   )
 }

@@ -244,7 +244,7 @@ export class CoordinatorSession {
       exchange.onFail(new CoordinatorError('SESSION_EXPIRED', 'the session has expired'))
     } else if (this.#sent.length + this.#waiting.length >= EXCHANGES_MAX) {
       exchange.onFail(
-        new CoordinatorError('CONNECTION_LOSS', 'too many requests wait already', { outcome: 'definite' }),
+        new CoordinatorError('CONNECTION_LOSS', 'too many requests are pending', { outcome: 'definite' }),
       )
     } else if (this.#isOpen) this.#send(exchange)
     else this.#waiting.push(exchange)
@@ -502,7 +502,7 @@ export class CoordinatorSession {
     }
     const [exchange] = this.#sent
     if (exchange?.xid !== header.xid) {
-      this.#connection?.close(`reply ${header.xid} came where ${exchange?.xid ?? 'none'} was due`)
+      this.#connection?.close(`got reply ${header.xid}, expected ${exchange?.xid ?? 'none'}`)
       return
     }
     // Remove the request from `#sent` only after its reply has been decoded. If decoding throws, the

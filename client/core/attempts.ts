@@ -87,7 +87,7 @@ function findChain(
   // Mutant: retry-elsewhere
   request.settles = isMoved && request.sessionId !== null && mayWriteHaveBeenApplied(request)
   if (request.settles && state.routing.endOf(request.chain) !== null) {
-    const message = `${request.chain} has been removed, and with it what became of an earlier try`
+    const message = `${request.chain} was removed, so the result of an earlier try is unknown`
     failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
     return false
   }

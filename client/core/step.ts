@@ -390,7 +390,7 @@ function onSessionExpired(state: ClientState, request: PendingRequest, out: Clie
   const { session, sessionId } = request
   if (session !== null && session.id === sessionId) session.id = null
   if (mayWriteHaveBeenApplied(request)) {
-    const message = 'its session has expired, and with it what became of an earlier try'
+    const message = 'its session expired, so the result of an earlier try is unknown'
     return failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
   }
   releaseRequestNumber(state, request)

@@ -22,7 +22,7 @@ export async function addTo(
   const add = (before: Uint8Array | null) => {
     const sum = numberOf(before) + delta
     if (!Number.isSafeInteger(sum))
-      throw new TypeError(`${path} holds no whole number, or the sum is too large`)
+      throw new TypeError(`${path} does not hold a whole number, or the sum is too large`)
     return String(sum)
   }
   return numberOf(await update(client, path, add, options))

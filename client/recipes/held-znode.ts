@@ -104,8 +104,11 @@ export class HeldZnode implements AsyncDisposable {
       doubt?.cancel()
       doubt = null
       if (state === 'expired')
-        this.lose(new CoordinatorError('SESSION_EXPIRED', `${this.path} went with its session`))
-      if (state === 'closed') this.lose(new CoordinatorError('CLOSED', `${this.path} went with its client`))
+        this.lose(
+          new CoordinatorError('SESSION_EXPIRED', `${this.path} was lost, because its session expired`),
+        )
+      if (state === 'closed')
+        this.lose(new CoordinatorError('CLOSED', `${this.path} was lost, because its client was closed`))
       if (state !== 'disconnected' || keepWhileCutOff) return
       // The session may expire while we are disconnected, so treat the znode as lost before that can happen.
       // The client needs up to two thirds of the session timeout to notice a silent server. So wait only for

@@ -148,7 +148,7 @@ function contendersOf(names: readonly string[]): ComparedProtocolOrStore[] {
     const contender = COMPARED_PROTOCOLS_AND_STORES.find((known) => known.name === name)
     if (contender !== undefined) return contender
     const known = COMPARED_PROTOCOLS_AND_STORES.map((one) => one.name).join(', ')
-    throw new ExperimentError(`protocols: "${name}" is none of ${known}`)
+    throw new ExperimentError(`protocols: "${name}" is not one of ${known}`)
   })
 }
 

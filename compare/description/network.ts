@@ -163,7 +163,7 @@ function ruleOf(text: string, groups: Groups): Rule {
 function groupOf(groups: Groups, { name, setting }: { name: string; setting: string }): readonly string[] {
   const group = groups.get(name)
   if (group !== undefined) return group
-  throw new ExperimentError(`${setting}: "${name}" is none of ${[...groups.keys()].join(', ')}`)
+  throw new ExperimentError(`${setting}: "${name}" is not one of ${[...groups.keys()].join(', ')}`)
 }
 
 function lowest(limits: readonly (number | null)[]): number | null {

@@ -55,7 +55,7 @@ export function refuseExperimentOnHosts(experiment: Experiment, hosts: readonly 
   )
   if (setting !== undefined)
     throw new ExperimentError(
-      `${setting}: with --host, the machines and links are as they are; leave this out`,
+      `${setting}: with --host, the machines and links cannot be changed; leave this out`,
     )
   const local = contenders.find((one) => one.kind === 'peer' || one.deployed === 'nats')
   if (local !== undefined) throw new ExperimentError(`protocols: ${local.name} cannot be started with --host`)

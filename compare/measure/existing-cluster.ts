@@ -103,8 +103,9 @@ function refuseOwnProcesses(description: ExperimentDescription): void {
   if (description.simulate) refuse('simulate', 'it cannot be simulated')
   for (const settings of [description, ...(description.cases ?? [])]) {
     const name = OF_OWN_PROCESSES.find((one) => settings[one] !== undefined)
-    if (name !== undefined) refuse(name, 'its machines and links are as they are; leave this out')
-    if (settings.route === 'own') refuse('route', 'no replica is a client’s own; use spread or nearest')
+    if (name !== undefined) refuse(name, 'its machines and links cannot be changed; leave this out')
+    if (settings.route === 'own')
+      refuse('route', 'clients cannot have a replica of their own; use spread or nearest')
   }
 }
 
@@ -115,7 +116,7 @@ async function factsOf(client: Client) {
   const status = answers.find((answer) => answer.status?.cluster != null)?.status
   if (status?.cluster == null) {
     const why = answers.find(({ error }) => error !== null)?.error?.message ?? 'none has joined it yet'
-    throw new ExperimentError(`servers: no server tells the settings of its cluster: ${why}`)
+    throw new ExperimentError(`servers: no server reports the settings of its cluster: ${why}`)
   }
   const { cluster, configurations, version = 'unknown' } = status
   const chains = configurations.filter(

@@ -168,7 +168,7 @@ async function untilWhole(cluster: LocalCluster, signal: AbortSignal | undefined
     signal?.throwIfAborted()
     const ended = cluster.processes.find(({ isRunning }) => !isRunning)
     if (ended !== undefined) throw new Error(`${ended.name} has exited: ${ended.output.trim().slice(-500)}`)
-    if (performance.now() > endMs) throw new Error(`the cluster is not whole after ${READY_MS / 1000} s`)
+    if (performance.now() > endMs) throw new Error(`the cluster is not complete after ${READY_MS / 1000} s`)
   } while (!(await cluster.isWhole()))
 }
 

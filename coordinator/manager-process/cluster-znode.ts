@@ -83,7 +83,7 @@ export async function changeClusterOptions(
     const json = new TextDecoder().decode(data)
     const options = clusterOptionsFromJson(json)
     if (options === null)
-      throw new Error(`${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options: correct it first`)
+      throw new Error(`${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options: correct it first`)
     const more: MultiStep[] = []
     const changed = { ...(await change(options, more)), revision: (options.revision ?? 0) + 1 }
     try {

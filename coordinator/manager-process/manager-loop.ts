@@ -239,10 +239,10 @@ export class ManagerLoop implements Manager {
       if (!isCoordinatorError(error)) throw error
       if (error.code === 'NO_AUTH')
         this.#complain(
-          `the coordinators refuse it: ${error.message}. Whoever created that znode gave it to others: start this manager with the cluster's --secret-file`,
+          `the coordinators refused a request of the manager: ${error.message}. The access list of that znode excludes it: start this manager with the cluster's --secret-file`,
         )
       if (error.code === 'QUOTA_EXCEEDED') await this.#onQuotaExceeded(error)
-      this.#logger.debug({ error: error.message }, 'the round was cut short')
+      this.#logger.debug({ error: error.message }, 'a round of the manager was interrupted')
       return 'time passes'
     }
   }
@@ -254,7 +254,9 @@ export class ManagerLoop implements Manager {
   async #onQuotaExceeded({ message }: CoordinatorError): Promise<void> {
     const { treeAcl } = this.#ports
     if (treeAcl === null)
-      return this.#complain(`the coordinators refuse it: ${message}. Delete the quota of /catenary`)
+      return this.#complain(
+        `the coordinators refused a request of the manager: ${message}. Delete the quota of /catenary`,
+      )
     try {
       await this.#guardQuota(treeAcl)
     } catch (error) {
@@ -301,7 +303,7 @@ export class ManagerLoop implements Manager {
     if (closed > 0)
       this.#logger.warn(
         { znodes: closed },
-        `${closed} znodes below /catenary were open to others: from now on only who has the cluster's secret may read or write them`,
+        `${closed} znodes below /catenary were open to others: from now on, reading or writing them needs the cluster's secret`,
       )
     if (refused.length > 0)
       this.#logger.error(
@@ -319,7 +321,7 @@ export class ManagerLoop implements Manager {
       )
     if (!isGuarded)
       this.#complain(
-        `${CLUSTER_QUOTA_PATH} is not the cluster's: whoever has it can set a quota on /catenary, and stop the cluster. Delete it as the ensemble's administrator`,
+        `${CLUSTER_QUOTA_PATH} does not belong to the cluster: its owner can set a quota on /catenary, and stop the cluster. Delete it as the ensemble's administrator`,
       )
   }
 
@@ -367,7 +369,7 @@ export class ManagerLoop implements Manager {
     // If the znode is invalid, keep the last valid options until an operator corrects it.
     const options = found.options ?? term.cluster?.options
     if (found.options === null)
-      this.#complain(`${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options; correct or delete it`)
+      this.#complain(`${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options; correct or delete it`)
     if (options === undefined) return null
     // The cluster id may differ from the one that we know. If it changed during a session, an operator has
     // rewritten the znodes. If it differs at the start of a session, we may have reached the coordinators of
@@ -480,7 +482,10 @@ export class ManagerLoop implements Manager {
       await this.#client.multi(buildConfigWriteTransaction(proposal, cluster))
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error
-      this.#logger.debug({ chain, epoch: config.epoch }, `not written, the view was old: ${reason}`)
+      this.#logger.debug(
+        { chain, epoch: config.epoch },
+        `not written, because the manager’s view was stale: ${reason}`,
+      )
       return
     }
     this.#changes += 1
@@ -544,7 +549,7 @@ export class ManagerLoop implements Manager {
   }
 
   async #endBalance(): Promise<void> {
-    this.#logger.info('the work of the servers is as even as it can be')
+    this.#logger.info('the servers are as balanced as possible')
     await this.#delete(BALANCE_ORDER_PATH)
   }
 

@@ -43,7 +43,7 @@ export async function readZnodesBeforeRecovery(client: CoordinatorClient): Promi
   const names = await client.getChildren(CLUSTER_ZNODE_PATHS.chains)
   const chains = await Promise.all(names.map((chain) => readChainZnode(client, chain)))
   if (found !== null && found.options === null)
-    throw new Error(`${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options: delete it, and repeat`)
+    throw new Error(`${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options: delete it, and repeat`)
   return {
     cluster: found?.options == null ? null : { options: found.options, version: found.version },
     chains: chains.filter((chain) => chain !== null),

@@ -106,7 +106,7 @@ function markServing(chain: ChainPlanningContext): ChainConfigChange | null {
   return {
     step: 'serve',
     members: withMemberChanged(config, ready, { serving: true }),
-    reason: `${ready.server} was handed off to and serves ${config.chain} from now on`,
+    reason: `${ready.server} got the handoff and now serves ${config.chain}`,
   }
 }
 
@@ -132,7 +132,7 @@ function tendJoiner(chain: ChainPlanningContext): ChainConfigChange | null {
     step: 'append',
     members: [...config.members, appended],
     joining: null,
-    reason: `${joining.server} has caught up: appended to ${config.chain}, to serve once it is handed off to`,
+    reason: `${joining.server} has caught up: appended to ${config.chain}, to serve after the handoff`,
   }
 }
 

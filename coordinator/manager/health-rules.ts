@@ -44,7 +44,7 @@ export function evictMemberBlockingCommits(chain: ChainPlanningContext): ChainCo
   for (const { server } of registeredMembersNotLeaving(view, config).filter((member) =>
     hasHungDisk(view, member),
   ))
-    chain.wait(`${server} has a hung disk, but no other member can carry ${config.chain}`)
+    chain.wait(`${server} has a hung disk, but no other member can serve ${config.chain}`)
   return null
 }
 

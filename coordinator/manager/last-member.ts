@@ -234,7 +234,7 @@ function whyNotChosen(chain: ChainPlanningContext, registration: ServerRegistrat
   const isBestCopy = lastMembersOf(config).length === 1 && !held.mayLackWrites
   if (held.damage !== undefined && !isBestCopy && rebuildsDamagedMembers(view.options.replication))
     return `its data is damaged (${held.damage})`
-  return toServerIds(liveServing).includes(registration.server) ? 'cannot carry the chain' : null
+  return toServerIds(liveServing).includes(registration.server) ? 'cannot serve the chain' : null
 }
 
 function describeWait(

@@ -97,7 +97,7 @@ export function currentSlotMoveStatus(state: PlannerState): SlotMoveStatusNote |
     (failedAttempts(state, move) > 0 && steps === 0 && !handover)
   const stage = `${to} has copied ${copiedBytes} bytes${handover ? `, and ${from} takes no writes in the slots` : ''}`
   const reason = isStalled
-    ? `${describeSlotMove(move)}, and it has stalled: ${stage}. Can the two heads reach each other, and have the disks of ${to} room? The manager takes the move back after ${deadlineMs / 1000} s without progress`
+    ? `${describeSlotMove(move)}, and it has stalled: ${stage}. Can the two heads reach each other, and is there room on the disks of ${to}? The manager undoes the move after ${deadlineMs / 1000} s without progress`
     : `${describeSlotMove(move)}: ${stage}`
   return { chain: to, reason, copiedBytes, isStalled }
 }
@@ -110,6 +110,6 @@ export function whySlotMoveMustWait(
 ): SlotMoveStatusNote | null {
   const { moveBackoff: backoff } = state
   if (backoff === null || failedAttempts(state, move) === 0 || view.nowMs >= backoff.untilMs) return null
-  const reason = `${describeSlotMove(backoff.move)}, but it had stalled, and was taken back: ${move.from} serves the slots. The manager tries again after a pause of ${backoff.pauseMs / 1000} s, unless you run \`catenary slots cancel\``
+  const reason = `${describeSlotMove(backoff.move)}, but it stalled, and was undone: ${move.from} serves the slots. The manager tries again after a pause of ${backoff.pauseMs / 1000} s, unless you run \`catenary slots cancel\``
   return { chain: move.to, reason, copiedBytes: 0, isStalled: true }
 }

@@ -105,7 +105,7 @@ function doubtsAbout(newest: ChainConfig, heard: readonly ServerChainsReport[]):
     const one = heard.find((other) => other.server === server)
     const remembers = one?.held.has(chain) || one?.configurations.some((config) => config.chain === chain)
     if (remembers) continue
-    const what = one === undefined ? 'has not been heard' : 'remembers nothing of it'
+    const what = one === undefined ? 'did not answer' : 'has no record of it'
     doubts.push(
       `${chain}: ${server}, a member in epoch ${epoch}, ${what}; it may have served alone since, and hold acknowledged writes that nobody else has`,
     )

@@ -43,7 +43,7 @@ export function planForcedChainReset(
   if (alive)
     return { refused: `reset of ${chain}: member ${alive.server} is alive; stop or drain it instead` }
   const held = seed.holds[chain]
-  const what = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NOTHING of it'
+  const what = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NO DATA'
   // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
   const epochs = [...view.servers.values()].map((server) => newestEpochSeen(server, chain))
   const epoch = asEpoch(Math.max(config?.epoch ?? 0, ...epochs) + 1)
@@ -69,6 +69,6 @@ export function planForcedChainReset(
       ...(config?.moved !== undefined && { moved: config.moved }),
       ...(config?.givenUpTo !== undefined && { givenUpTo: config.givenUpTo }),
     },
-    reason: `OPERATOR RESET of ${chain}: ${seed.server} seeds it, holding ${what}; whatever only its former members (${lost}) held is lost`,
+    reason: `OPERATOR RESET of ${chain}: it restarts from ${seed.server}, which has ${what}; writes that only its former members (${lost}) had are lost`,
   }
 }

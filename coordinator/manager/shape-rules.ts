@@ -78,7 +78,7 @@ export function planRequestedHeadChange(chain: ChainPlanningContext): ChainConfi
   const next = view.orders.heads.get(config.chain)
   if (next === undefined || !isCalm(chain) || config.yielding || config.moving) return null
   const refusal = whyCannotBeHead(view, config, next)
-  const reason = `${next} is to be the head of ${config.chain}`
+  const reason = `${next} will become the head of ${config.chain}`
   if (refusal !== null) chain.endMove(refusal)
   else if (countMembersOutOfSiteOrder(view, toServerIds(config.members), next) > 0) {
     if (hasMemberWithWrongClock(view, config))
@@ -110,7 +110,7 @@ export function finishHeadToTailRotation(chain: ChainPlanningContext): ChainConf
   }
   if (view.nowMs - (state.yields.get(config.chain)?.sinceMs ?? view.nowMs) >= state.limits.yieldMs) {
     state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
-    const why = haveHeard ? 'it did not yield in time' : 'not all members have reported in time'
+    const why = haveHeard ? 'it did not stop in time' : 'not all members have reported in time'
     return { step: 'stay', reason: `${head.server} stays the head of ${config.chain}: ${why}` }
   }
   chain.wait(

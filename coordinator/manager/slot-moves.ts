@@ -120,7 +120,7 @@ function whoLags(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>, 
     if (lastSlotMoveNumber(config) !== last) continue
     const reports = view.chains.get(chain)?.reports ?? []
     const late = config.members.find((member) => currentReplicaReport(reports, config, member) === null)
-    if (late !== undefined) return `${late.server} has not heard of the end of move ${last} yet`
+    if (late !== undefined) return `${late.server} has not seen the end of move ${last} yet`
   }
   return null
 }
@@ -160,7 +160,7 @@ function goOn(
     isEnd ? 'end-move' : 'cancel-move',
     isEnd
       ? `${describeSlotMove(move)}: ${move.to} has them now`
-      : `${describeSlotMove(move)}: taken back${isOverdue ? ' because it has stalled' : ''}, ${move.from} keeps them`,
+      : `${describeSlotMove(move)}: undone${isOverdue ? ' because it has stalled' : ''}, ${move.from} keeps them`,
   )
   return { proposal, waiting: null, done: [] }
 }

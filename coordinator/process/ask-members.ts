@@ -27,14 +27,14 @@ export async function fetchEnsembleMembers(
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
     const error = new Error(
-      `--join: none of ${servers.join(', ')} has answered in ${PATIENCE_MS / 1000} s. Give client addresses of members that run`,
+      `--join: none of ${servers.join(', ')} has answered in ${PATIENCE_MS / 1000} s. Give the client addresses of running members`,
     )
     timer = setTimeout(() => reject(error), PATIENCE_MS)
   })
   try {
     const { data } = await Promise.race([read(client), late])
     const config = parseEnsembleConfig(new TextDecoder().decode(data))
-    if (config === null) throw new Error(`--join: ${servers.join(', ')} name no members in /zookeeper/config`)
+    if (config === null) throw new Error(`--join: ${servers.join(', ')} list no members in /zookeeper/config`)
     return config.rows.map((row) => ({
       ...configLineToEnsembleMember(row),
       id: ownId.replace(/\d+$/, String(row.number)),

@@ -186,7 +186,7 @@ const ownEnsembleAt = (addresses: readonly string[], member: Coordinator): Coord
   refusalOf(theirs, address) {
     const own = clusterIdInZnodeData(member.localZnodeData(CLUSTER_ZNODE_PATHS.cluster))
     const isOurs = theirs === own || address === formatAddress(member.clientAddress)
-    return isOurs ? null : 'its tree names another cluster than that of this coordinator'
+    return isOurs ? null : 'its tree belongs to a different cluster than this coordinator'
   },
 })
 

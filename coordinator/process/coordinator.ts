@@ -183,7 +183,7 @@ class MemberHost implements Coordinator {
     )
     this.#wal = wal
     if (wal.tornTail !== null)
-      logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was cut')
+      logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was removed')
     const outsideConnections = {
       slotsMax: Math.min(DEFAULT_OUTSIDE_CONNECTION_BOUNDS.slotsMax, CLIENT_DESCRIPTORS_MAX),
       trialsMax: unidentifiedConnectionsMax(DEFAULT_OUTSIDE_CONNECTION_BOUNDS.trialsMax),
@@ -219,7 +219,7 @@ class MemberHost implements Coordinator {
       ...(proof === undefined && secure?.mutual && { certificates: new CertificateAuthenticator(null) }),
       events: {
         onPayload: (from, payload, { member: isMember }) => {
-          if (!isMember) throw new FrameError('it is no process of this cluster')
+          if (!isMember) throw new FrameError('it is not a process of this cluster')
           member.onPayload(asRaftMemberId(from), decodeCoordinatorMessageBatch(payload))
         },
         onDown: (peer, _reason, isRefused) => member.onLinkLost(asRaftMemberId(peer), isRefused),

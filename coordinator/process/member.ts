@@ -205,7 +205,7 @@ export class CoordinatorMember {
     // Accept an unknown sender from our own ensemble, because it may have been added by a log entry that we
     // have not received yet. A coordinator that is joining has no ensemble id yet, so it accepts any sender.
     const mayKnowMore = own === '' ? this.#settings.joins === true : ensembleId === own
-    if (!isMember && !mayKnowMore) throw new FrameError('it is no member of this ensemble')
+    if (!isMember && !mayKnowMore) throw new FrameError('it is not a member of this ensemble')
     for (const message of messages)
       if (isMember || message.type === 'raft' || message.type === 'address')
         this.#onPeerMessage(from, message)
@@ -497,7 +497,7 @@ export class CoordinatorMember {
     if (isFull && !this.#wasFull)
       this.#ports.logger.error(
         { treeBytesMax, znodes: this.#machine.tree.nodes.size },
-        'the tree takes as much memory as it may: only the cluster itself can add to it. Delete znodes, or raise --max-tree-bytes at all members',
+        'the tree has reached its memory limit: only the cluster itself can add to it. Delete znodes, or raise --max-tree-bytes at all members',
       )
     this.#wasFull = isFull
     return isFull

@@ -57,7 +57,7 @@ const MEMBER: readonly MetricFamily<CoordinatorMetricsSource>[] = [
     help: 'Duration of each fdatasync of the log',
     times: ({ syncTimes }) => [[{}, syncTimes.summary]],
   },
-  defineGauge('catenary_coordinator_outstanding', 'Requests without an answer', the('outstanding')),
+  defineGauge('catenary_coordinator_outstanding', 'Requests that are not answered yet', the('outstanding')),
   defineGauge('catenary_coordinator_connections', 'Clients connected here', the('connections')),
   defineGauge('catenary_coordinator_sessions', 'Sessions of the ensemble', the('sessions')),
   defineGauge('catenary_coordinator_watches', 'Watches of clients connected here', the('watches')),

@@ -57,8 +57,8 @@ export function checkMsgpackShape(payload: Uint8Array): void {
     } else {
       items += count
       if (count > payload.length - at || items > PAYLOAD_LIST_ITEMS_MAX)
-        throw new FrameError('an array that long')
-      if (open.push(count) > DEPTH_MAX) throw new FrameError('arrays within arrays')
+        throw new FrameError('an array is too long')
+      if (open.push(count) > DEPTH_MAX) throw new FrameError('arrays are nested too deeply')
     }
     if (at > payload.length) throw cut()
     while (open.at(-1) === 0) open.pop()
@@ -77,7 +77,7 @@ function skipped(first: number, lengthAt: (bytes: number) => number): number {
   if (first <= 0x7f || first >= 0xe0) return 0
   if (first >= 0xa0 && first <= 0xbf) return first & 0x1f
   const rest = PLAIN.get(first)
-  if (rest === undefined) throw new FrameError(`a value of kind 0x${first.toString(16)}`)
+  if (rest === undefined) throw new FrameError(`unexpected value of kind 0x${first.toString(16)}`)
   return 'bytes' in rest ? rest.bytes : lengthAt(rest.lengthBytes)
 }
 

@@ -49,7 +49,7 @@ export async function createEnsembleFromDataDirectory(options: {
 }): Promise<NewEnsemble> {
   const { id, dataPath, revise } = options
   if (!existsSync(join(dataPath, 'identity.json')))
-    throw new Error(`${dataPath} is no data directory: name that of a coordinator that was not lost`)
+    throw new Error(`${dataPath} is not a data directory: name that of a coordinator that was not lost`)
   const data = openDataDirectory({ path: dataPath, kind: 'coordinator', id })
   try {
     const snapshots = new SnapshotFiles(join(dataPath, 'snapshots'))

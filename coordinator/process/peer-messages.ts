@@ -71,7 +71,8 @@ export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorM
     throw new FrameError('not a msgpack payload', { cause })
   }
   const [ensembleId, ...rest] = Array.isArray(arrays) ? arrays : []
-  if (typeof ensembleId !== 'string') throw new FrameError('a payload is an array that begins with a name')
+  if (typeof ensembleId !== 'string')
+    throw new FrameError('a payload must be an array that begins with a name')
   return { ensembleId, messages: rest.map(fromWireArray) }
 }
 

@@ -27,7 +27,7 @@ const STAGED = 'incoming.tmp'
 export class SnapshotCorruptError extends Error {
   constructor(file: string, what: string) {
     super(
-      `snapshot ${file} ${what}. What it stood for is no longer in the log, so this member refuses to go on with it. ` +
+      `snapshot ${file} ${what}. The entries that it replaced are no longer in the log, so this member cannot continue. ` +
         'Keep its directory: it may hold the last copy. "Corrupt log" in docs/OPERATIONS.md says how to replace it.',
     )
     this.name = 'SnapshotCorruptError'
@@ -201,7 +201,7 @@ const beginSum = (header: Uint8Array): Hash =>
 
 function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, 8).equals(MAGIC))
-    throw new SnapshotCorruptError(file, 'is no snapshot')
+    throw new SnapshotCorruptError(file, 'is not a snapshot')
   const version = bytes.readUInt32BE(8)
   const payload = bytes.subarray(HEADER_BYTES)
   if (version !== FORMAT) {
@@ -224,6 +224,6 @@ function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   if (!sum.equals(bytes.subarray(HEADER_BYTES - SUM_BYTES, HEADER_BYTES)))
     throw new SnapshotCorruptError(file, 'has a wrong checksum')
   if (bytes.readDoubleBE(12) !== meta.lastIndex || bytes.readDoubleBE(20) !== meta.lastTerm)
-    throw new SnapshotCorruptError(file, `is not of entry ${meta.lastIndex}`)
+    throw new SnapshotCorruptError(file, `does not belong to entry ${meta.lastIndex}`)
   return payload
 }

@@ -234,7 +234,7 @@ export class ZookeeperListener {
     this.#refusalLoggedAtMs = this.#nowMs
     this.#options.logger.warn(
       { remote: connection.remote },
-      'a ZooKeeper client is no admin, and `catenary settings --zookeeper-apps` keeps it out',
+      'a ZooKeeper client was refused, because it is not an admin: see `catenary settings --zookeeper-apps`',
     )
   }
 
@@ -488,7 +488,7 @@ export class ZookeeperListener {
     const connection = this.#connections.get(number)
     if (connection === undefined || connection.isEnded) return null
     if (!connection.isOverfull) return connection
-    this.#giveUp(connection, 'its output is full: it does not read')
+    this.#giveUp(connection, 'its output buffer is full, because it does not read its replies')
     return null
   }
 
@@ -526,7 +526,8 @@ export class ZookeeperListener {
   /** Sends the queued output of all connections. It is called at the end of an event loop iteration. */
   flush(): void {
     for (const connection of this.#dirty) {
-      if (connection.isOverfull) this.#giveUp(connection, 'its output is full: it does not read')
+      if (connection.isOverfull)
+        this.#giveUp(connection, 'its output buffer is full, because it does not read its replies')
       else connection.flush()
     }
     this.#dirty.clear()
@@ -558,11 +559,11 @@ export class ZookeeperListener {
         this.#turnAway(connection, apps)
       const stuckSinceMs = connection.stuckSinceMs ?? nowMs
       if (connection.greeting === null && nowMs - connection.openedMs > GREETING_MS)
-        this.#giveUp(connection, 'it has not said what it wants')
+        this.#giveUp(connection, 'it sent no connect request in time')
       else if (nowMs - stuckSinceMs > this.#options.limits.slowClientMs)
         this.#giveUp(connection, 'it does not read its replies')
       else if (connection.ticket !== null && checkTicket?.(connection.ticket) === 'refused')
-        this.#giveUp(connection, 'its user is no longer an admin, or has another password')
+        this.#giveUp(connection, 'its user is no longer an admin, or has a new password')
       else if ((this.#closing.get(connection) ?? nowMs) < nowMs) connection.destroy()
     }
   }

@@ -60,7 +60,7 @@ export function joinRequestRoute(options: {
     const result = problem === null ? 'gets the secret' : `is refused: ${problem}`
     logger.warn(
       { audit: true },
-      `the node ${host} at ${remote} shows the token ${join.token.id}, and ${result}`,
+      `the node ${host} at ${remote} presents the token ${join.token.id}, and ${result}`,
     )
     const { clusterId, coordinators } = directory.state
     const verdict = problem === null ? { secret, clusterId, coordinators } : { problem }
@@ -79,7 +79,7 @@ async function addressProblem(
   if (kind === 'loopback' && ownKind === 'network')
     return `--host ${host} is a loopback address, and the cluster is on ${ownHost}. Give the address under which other machines reach this one`
   if (kind === 'network' && ownKind === 'loopback')
-    return `the cluster is on the loopback address ${ownHost}, so all its nodes need one, unlike --host ${host}`
+    return `the cluster is on the loopback address ${ownHost}, so all its nodes need a loopback address, but --host is ${host}`
   const problem = await whyJoiningNodeUnreachable(application, tls)
   if (problem === null) return null
   return `the node at ${ownHost} cannot reach this one at ${problem}. Check --host, and open that port in the firewall`

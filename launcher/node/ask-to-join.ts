@@ -55,9 +55,12 @@ export async function askToJoinCluster(
     const text = await post(token, request.text, tls).catch((cause: Error) => {
       const failure = `cannot reach the node at ${where}, which the token names (${outboundTlsFailureText(cause)})`
       if (hasExpired(token)) throw new Error(`${failure}, and ${expired}. ${NEW_TOKEN}`)
-      throw new JoinTargetUnreachableError(`${failure}. Does it run? A token from another node works, too`, {
-        cause,
-      })
+      throw new JoinTargetUnreachableError(
+        `${failure}. Is it running? A token from another node works, too`,
+        {
+          cause,
+        },
+      )
     })
     const verdict = request.readReply(text)
     if (verdict !== null && 'secret' in verdict) return verdict

@@ -95,7 +95,7 @@ export class CoordinatorChildProcess {
       this.#child = null
       if (!this.#isWanted) return
       if (performance.now() - startedMs > PAUSE_MS_MAX) this.#pauseMs = PAUSE_MS_MIN
-      logger.warn({ reason: signal ?? `status ${status}` }, 'the coordinator has ended, and is started again')
+      logger.warn({ reason: signal ?? `status ${status}` }, 'the coordinator exited, and is being restarted')
       this.#restart = setTimeout(() => this.#spawn(), this.#pauseMs)
       this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX)
     })

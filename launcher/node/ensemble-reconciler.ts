@@ -194,7 +194,7 @@ export class EnsembleReconciler {
     const { message: reason } = asError(error)
     if (isNormal || reason === this.#complaint) return false
     this.#complaint = reason
-    this.#parts.logger.warn({ reason }, 'cannot look after the ensemble; trying again')
+    this.#parts.logger.warn({ reason }, 'cannot check or update the members of the ensemble; trying again')
     return false
   }
 }

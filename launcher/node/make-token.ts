@@ -32,6 +32,6 @@ export async function makeJoinToken(
   ).finally(() => tls?.close())
   if (token !== null) return token
   throw new Error(
-    `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. Most of them must run to make a token, and to join`,
+    `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. A majority of them must run to make a token, and to join`,
   )
 }

@@ -126,7 +126,7 @@ const emptyDirectoryError = ({ path }: NodeDirectory): Error =>
       `${path} has no node, and no token was given.`,
       '  To join a cluster, add --join with a token that `catenary node token` prints on one of its nodes.',
       '  If this node has lost its disk, first run `catenary node remove NAME` with its former name.',
-      '  To found a new cluster, run `catenary node init` once, with the same --data and --host.',
+      '  To create a new cluster, run `catenary node init` once, with the same --data and --host.',
     ].join('\n'),
   )
 
@@ -258,7 +258,9 @@ export async function checkHost(host: string, option = '--host'): Promise<void> 
   const kind = /^([\w.-]+|[\dA-Fa-f:.]+)$/.test(host) ? await classifyHost(host) : 'unknown'
   if (kind === 'loopback' || kind === 'network') return
   const problem =
-    kind === 'wildcard' ? 'cannot be dialled' : 'is no address, and no name that this machine knows'
+    kind === 'wildcard'
+      ? 'is a wildcard, to which nobody can connect'
+      : 'is neither an IP address nor a name that this machine can resolve'
   throw new Error(
     `${option} ${JSON.stringify(host)} ${problem}. Give the address under which the other nodes reach the machine`,
   )
@@ -313,7 +315,7 @@ async function joinCluster(
   )
   if (cluster === null)
     throw new JoinTargetUnreachableError(
-      `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. Most of them must run, and this machine must reach them`,
+      `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. A majority of them must run, and this machine must reach them`,
     )
   const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listening, row))
   if (holder !== undefined) {

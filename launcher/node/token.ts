@@ -94,7 +94,7 @@ export function parseJoinToken(text: string, source: string): JoinToken {
   const word = text.trim()
   if (!looksLikeToken(word))
     throw new Error(
-      `${source}: this is no token, because it does not begin with ${PREFIX}. \`catenary node token --data DIR\` prints one on any node`,
+      `${source}: this is not a token, because it does not begin with ${PREFIX}. \`catenary node token --data DIR\` prints one on any node`,
     )
   const bytes = Buffer.from(word.slice(PREFIX.length), 'base64url')
   const body = bytes.subarray(0, -CHECKSUM_BYTES)

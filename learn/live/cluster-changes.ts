@@ -144,7 +144,7 @@ function chainChanges(
     ...came.map(
       ({ server, serving }) => `${server} ${serving ? 'has joined' : 'is a member, not serving yet'}`,
     ),
-    ...serves.map(({ server }) => `${server} was handed off to and serves`),
+    ...serves.map(({ server }) => `${server} got the handoff and serves`),
   ]
   const text = causes.length === 0 ? shape : `${causes.join('; ')}; ${shape}`
   return [gone.length > 0 ? bad(text) : good(text)]

@@ -35,7 +35,7 @@ export type ClientOrPeerBatch = Exclude<MessageBatch, { readonly type: 'server' 
  * @throws {CodecError} the payload is not for a data server.
  */
 export function decodeClientOrPeerBatch(payload: Uint8Array): ClientOrPeerBatch {
-  if (payload[0] === PAYLOAD_KIND.server) throw new CodecError('replies, where only requests are heard')
+  if (payload[0] === PAYLOAD_KIND.server) throw new CodecError('got replies, expected requests')
   return decodeMessageBatch(payload) as ClientOrPeerBatch
 }
 

@@ -223,7 +223,7 @@ export class FieldReader {
    */
   listLength(): number {
     const length = this.count()
-    if (length > this.#bytes.length - this.#at) return this.#refuse('a list that long')
+    if (length > this.#bytes.length - this.#at) return this.#refuse('a shorter list')
     this.#items += length
     if (this.#items > this.#itemsMax) throw new CodecError(`a payload of more than ${this.#itemsMax} items`)
     return length

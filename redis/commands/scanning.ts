@@ -131,7 +131,7 @@ async function positionOf(
   if (fitting.length === 0) {
     const hint = session.listener.topology.routes.length > 1 && !session.listener.proxies
     throw new ReplyError(
-      `ERR invalid cursor${hint ? ': it is of another shard. Scan each master by itself' : ''}`,
+      `ERR invalid cursor${hint ? ': it belongs to another shard. Scan each master by itself' : ''}`,
     )
   }
   const start = { slots: mergeRanges(fitting.flat()), after: null }

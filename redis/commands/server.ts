@@ -159,7 +159,7 @@ const blocking = (name: string): SessionCommand => ({
   summary: 'Is refused, because no command here waits for an item.',
   serve: () => {
     throw new ReplyError(
-      `ERR '${name}' is not supported: this store has no commands that wait, so it is no queue`,
+      `ERR '${name}' is not supported: this store has no commands that wait, so it cannot be used as a blocking queue`,
     )
   },
 })
@@ -196,14 +196,14 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
   {
     ...FAST,
     name: 'lastsave',
-    summary: 'Answers with the present: all acknowledged writes are on disk.',
+    summary: 'Returns the current time, because all acknowledged writes are on disk.',
     serve: ({ listener }, _, reply) => reply.integer(Math.floor(listener.wallMs() / 1000)),
   },
   {
     ...FAST,
     flags: ['noscript', ...FAST.flags],
     name: 'role',
-    summary: 'Tells head from replica.',
+    summary: 'Reports whether this server is a head or a replica.',
     serve: role,
   },
   {

@@ -201,7 +201,7 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
   },
   { ...READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
   { ...READ, name: 'zrank', arity: 3, summary: 'Counts the members before one.', run: rank(false) },
-  { ...READ, name: 'zrevrank', arity: 3, summary: 'Counts the members behind one.', run: rank(true) },
+  { ...READ, name: 'zrevrank', arity: 3, summary: 'Counts the members after one.', run: rank(true) },
   {
     ...REMOVE,
     name: 'zpopmin',

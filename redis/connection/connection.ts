@@ -417,7 +417,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (!this.#isIdle)
         return message.startsWith('MOVED ') && this.pipeline.refuseNext(message) && this.#taken(false)
       if (isHttpRequest(args)) {
-        this.listener.onProtocolError(this.remote, 'a web page speaks here in the name of its reader')
+        this.listener.onProtocolError(
+          this.remote,
+          'it sent an HTTP request, which may be a cross-protocol attack from a web page',
+        )
         this.kill()
         return true
       }

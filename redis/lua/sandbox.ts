@@ -150,7 +150,7 @@ export class LuaSandbox {
     const { lua } = this
     const { api, main } = lua
     const type = api.lua_type(main, -1)
-    let text = `ERR ${type === LUA_TYPE.string ? lua.line(main, -1) : 'the script has failed without a text'}`
+    let text = `ERR ${type === LUA_TYPE.string ? lua.line(main, -1) : 'the script failed without an error message'}`
     if (type === LUA_TYPE.table) {
       lua.pushText(main, 'err')
       api.lua_rawget(main, -2)

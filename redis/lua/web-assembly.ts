@@ -169,7 +169,7 @@ export function instantiateLua(host: Host): LuaWasmInstance {
       return COUNT
     },
     exit(): never {
-      throw new LuaPanic('Lua has given up')
+      throw new LuaPanic('the Lua interpreter aborted')
     },
     // Calls a function and catches Lua errors. Any other exception destroys this Lua instance.
     invoke_vii(index: number, a: number, b: number): void {

@@ -143,7 +143,7 @@ function readRequest(reader: FieldReader): RedisRequest {
   }
   const { buffer, byteOffset, length } = reader.bytes()
   args.buffer = Buffer.from(buffer, byteOffset, length)
-  if (args.ends.some((end) => end > length)) throw new CodecError('an argument ends behind its request')
+  if (args.ends.some((end) => end > length)) throw new CodecError('an argument ends after its request')
   return { command: lookUpCommand(args), args }
 }
 
@@ -193,7 +193,7 @@ function hasChanged(state: ProgramStoreView, key: Key, watched: WatchedVersion):
 
 function refusalFor(error: unknown, host: SharedProgramServices): ProgramOutcome {
   const message =
-    error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
+    error instanceof CodecError ? `ERR invalid program: ${error.message}` : host.errorFor(error).message
   return { writes: [], reply: encodeProgramRefusal(Buffer.from(message)) }
 }
 

@@ -23,7 +23,7 @@ const UNITS_PER_REPORT = 500
  * thousands of pages from a failing one would otherwise hold its chain for hours.
  */
 const LAST_GUARD_MS = 30_000
-const ERR_LAST_GUARD = `TRYAGAIN the disk or the CPU of this server has held the request up for ${LAST_GUARD_MS / 1000} s; no key was changed`
+const ERR_LAST_GUARD = `TRYAGAIN the disk or the CPU of this server delayed the request for ${LAST_GUARD_MS / 1000} s; no key was changed`
 
 /** The server that does the work. */
 export interface WorkHost {

@@ -98,7 +98,7 @@ export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
 
 function readHeader(reader: RdbPrimitiveReader): { readonly version: number; readonly dialect: RdbDialect } {
   const [header, ofRedis, ofValkey] = HEADER.exec(reader.take(RDB_HEADER_BYTES).toString('latin1')) ?? []
-  if (header === undefined) throw new RdbError('this is no RDB file')
+  if (header === undefined) throw new RdbError('this is not an RDB file')
   const version = Number(ofRedis ?? ofValkey)
   const dialect = ofRedis === undefined ? 'valkey' : 'redis'
   if (dialectForVersion(version) === dialect) return { version, dialect }
@@ -150,5 +150,5 @@ function readEnd(source: ByteSource): void {
   const { left } = source
   if (left === 0) return
   if (left === TRANSFER_MARK_BYTES && /^[0-9a-f]+$/.test(source.take(left).toString('latin1'))) return
-  throw new RdbError(`${left} bytes follow its end, as in an append-only file; let the server SAVE a file`)
+  throw new RdbError(`${left} bytes follow its end, as in an append-only file; create an RDB file with SAVE`)
 }

@@ -290,7 +290,7 @@ export class ProxyingRedisStore implements RedisStore {
     this.peers.onBusy((server) => opened.excuseSilence?.(server))
     try {
       if (!(await engine.start(opened, CONNECT_TIMEOUT_MS)))
-        throw new Error('this server has not told of any chain')
+        throw new Error('this server has not reported any chain')
       this.#started = engine
       return engine
     } catch (error) {

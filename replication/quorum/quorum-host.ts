@@ -598,7 +598,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#handOver.postpone(this.#nowMs)
     if (role !== 'leader') {
       this.#lease.resign()
-      this.#abandonWrites('leads no more')
+      this.#abandonWrites('is no longer the leader')
       this.#housekeeping.forget()
       this.#snapshots.drop()
     } else if (this.raft !== null) this.#inheritWrites(this.raft)

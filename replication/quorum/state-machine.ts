@@ -200,7 +200,7 @@ function answerWithout(
   if (results?.owner !== owner)
     return newFailure(
       'SESSION_EXPIRED',
-      `client session ${session} expired after being idle, or never was yours`,
+      `client session ${session} expired after being idle, or is not yours`,
     )
   const first = results.result(requestNumber)
   if (first !== null) return first
@@ -216,6 +216,6 @@ function answerWithout(
     return validateEarlierWritesExecuted(identity, (earlier) => results.result(earlier))
   return newFailure(
     'OVERLOADED',
-    `${results.count} results with ${results.bytes} bytes of values are kept for client session ${session}, which has not said that they arrived`,
+    `${results.count} results with ${results.bytes} bytes of values are kept for client session ${session}, which has not acknowledged them`,
   )
 }

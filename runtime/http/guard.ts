@@ -82,7 +82,7 @@ export async function openGuardedHttpServer(
     if (tls !== null && !(request.socket instanceof TLSSocket) && !allowsPlain?.(path))
       return refuse('this port speaks TLS: use https, and give --tls-ca to a command')
     if (isOnLoopback && !isProtected(path) && isForeignHost(request.headers.host, host))
-      return refuse('this port serves this machine alone: use the name localhost, or its address')
+      return refuse('this port serves only this machine: use the name localhost, or its address')
     const keep = () => connections.know(request.socket)
     handle(request, response, { path, query: target.replace(/^[^?]*\??/s, ''), keep })
   })

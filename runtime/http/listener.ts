@@ -96,7 +96,7 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
         if (typeof principal === 'string')
           return void response.writeHead(403, PLAIN_TEXT).end(`${principal}\n`)
         if (route === undefined || isAdmin(principal)) return answer()
-        response.writeHead(403, PLAIN_TEXT).end(`user ${principal.name} is no admin of all keys\n`)
+        response.writeHead(403, PLAIN_TEXT).end(`user ${principal.name} is not an admin of all keys\n`)
       }
       if (certificates !== null) return answerTo(certificates.principalOf(request.socket))
       if (logins === null) return answer()

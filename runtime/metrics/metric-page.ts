@@ -73,7 +73,7 @@ export class PrometheusMetricsPage<View> {
     this.#families = [...families, DROPPED_LINES]
     this.#look = look
     const registers = [this.#registry]
-    const about = { name: 'catenary_version', help: 'Always 1; its label says what runs here' }
+    const about = { name: 'catenary_version', help: 'Always 1; its label identifies the running program' }
     new Gauge({ ...about, registers, labelNames: ['version'] }).set({ version: packageVersion() }, 1)
     for (const { type, name, help } of this.#families) {
       if (type === 'histogram') this.#times.set(name, new CollectedHistogram({ name, help, registers }))

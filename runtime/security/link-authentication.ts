@@ -65,6 +65,6 @@ export function warnIfNatsBypassesLinkAuth(transport: string, logger: Logger): v
   if (transport !== 'tcp')
     logger.warn(
       {},
-      'over nats the links of this process prove nothing: who may speak for a server is for the accounts of the broker to decide. The secret protects the other listeners',
+      'over nats, this process does not authenticate its peers: the accounts of the broker must decide who may act as a server. The secret protects the other listeners',
     )
 }

@@ -111,15 +111,15 @@ export class ClusterSecret {
 export function readSecretFile(path: string): ClusterSecret {
   const { mode, text } = read(path)
   if ((mode & OPEN_TO_OTHERS) !== 0)
-    throw new Error(`--secret-file ${path}: others of this machine may read it: chmod 600 ${path}`)
+    throw new Error(`--secret-file ${path}: other users of this machine can read it: run chmod 600 ${path}`)
   const { word, tls } = parseSecretFileText(text)
   const secret = Buffer.from(word, 'utf8')
   if (secret.length < BYTES_MIN)
     throw new Error(
-      `--secret-file ${path}: ${secret.length} bytes are too few to be a secret, ${BYTES_MIN} the least; \`catenary secret FILE\` makes one`,
+      `--secret-file ${path}: the file has ${secret.length} bytes, but a secret needs at least ${BYTES_MIN}; \`catenary secret FILE\` makes one`,
     )
   if (secret.length > BYTES_MAX)
-    throw new Error(`--secret-file ${path}: more than ${BYTES_MAX} bytes: is it that file?`)
+    throw new Error(`--secret-file ${path}: the file has more than ${BYTES_MAX} bytes: is it the right file?`)
   return new ClusterSecret(secret, tls)
 }
 

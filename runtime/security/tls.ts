@@ -179,11 +179,11 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     try {
       this.#pem = this.#load()
       for (const server of this.#servers) server.setSecureContext(this.#contextOptions())
-      this.#logger.info({ cert, until: this.#validTo }, 'certificates loaded again')
+      this.#logger.info({ cert, until: this.#validTo }, 'certificates reloaded')
       this.#warnOfExpiry()
     } catch (error) {
       const { message: reason } = error as Error
-      this.#logger.error({ reason }, 'certificates not loaded again: going on with those from before')
+      this.#logger.error({ reason }, 'certificates could not be reloaded: the previous ones stay in use')
     }
   }
 
@@ -222,7 +222,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     if (days >= WARN_DAYS) return
     this.#logger.warn(
       { cert: this.files?.cert, subject, until: validTo, days },
-      'the certificate expires soon: replace it, then SIGHUP',
+      'the certificate expires soon: replace it, then send SIGHUP',
     )
   }
 }
@@ -233,7 +233,7 @@ const chainOf = ({ cert, ca }: TlsOptions): string => `${bufferOf(cert)}\n${buff
 /** @throws if a file is invalid. The message names the file, and never contains its content. */
 function load({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
   if (mutual && ca === null)
-    throw new Error('--tls-mutual: name by --tls-ca who signs the certificates of others')
+    throw new Error('--tls-mutual needs --tls-ca, the CA that signs the certificates of clients and peers')
   const pem: TlsOptions = {
     cert: read('--tls-cert', cert),
     key: read('--tls-key', key),
@@ -251,9 +251,7 @@ function load({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
   parsed('--tls-cert', cert, () => cachedTlsContext(pem))
   const { subject, validTo } = parsed('--tls-ca', ca ?? cert, () => firstToExpire(chainOf(pem)))
   if (Date.parse(validTo) < Date.now())
-    throw new Error(
-      `the CA ${subject}, which vouches for --tls-cert ${cert}, has expired on ${validTo}: renew it`,
-    )
+    throw new Error(`the CA ${subject}, which signed --tls-cert ${cert}, has expired on ${validTo}: renew it`)
   return pem
 }
 
@@ -269,6 +267,8 @@ function parsed<Result>(option: string, path: string, parse: () => Result): Resu
   try {
     return parse()
   } catch (error) {
-    throw new Error(`${option} ${path} is no PEM of what it should be: ${(error as Error).message}`)
+    throw new Error(
+      `${option} ${path} is not a valid PEM file of the expected kind: ${(error as Error).message}`,
+    )
   }
 }

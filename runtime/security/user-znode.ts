@@ -33,7 +33,7 @@ const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/
 
 /** Returns the reason why a user name is not allowed, or null if it is allowed. */
 export function whyInvalidUserName(name: string): string | null {
-  if (name === CLUSTER_MEMBER_PRINCIPAL.name) return `${name} is what the servers of the cluster are called`
+  if (name === CLUSTER_MEMBER_PRINCIPAL.name) return `${name} is reserved for the servers of the cluster`
   return NAME.test(name)
     ? null
     : 'a name has 1 to 64 letters, digits, dots, dashes, underscores or @, and begins with a letter or a digit'

@@ -130,7 +130,7 @@ export class ClusterUserCache implements UserDirectory {
     if (znode === null) {
       this.#logger.error(
         { znode: `${CLUSTER_ZNODE_PATHS.users}/${name}` },
-        `${CLUSTER_ZNODE_PATHS.users}/${name} holds no user: nobody logs in by it; \`catenary user remove\` it, and add it again`,
+        `${CLUSTER_ZNODE_PATHS.users}/${name} is not a valid user record, so this user cannot log in: run \`catenary user remove\`, and add the user again`,
       )
       return this.#forget(name)
     }

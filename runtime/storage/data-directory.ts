@@ -238,7 +238,7 @@ function readText(file: string): string {
   try {
     return fs.readFileSync(file, 'utf8')
   } catch (cause) {
-    const message = `${file} cannot be read, and may be whole: ${(cause as Error).message}${foreignOwner(file)}`
+    const message = `${file} cannot be read, but may be undamaged: ${(cause as Error).message}${foreignOwner(file)}`
     throw new Error(message, { cause })
   }
 }

@@ -50,7 +50,7 @@ export class RestartWithRoom<Running extends { stop(): Promise<void> }> {
     do await sleep(LOOK_EVERY_MS, undefined, { ref: false })
     while (!this.#isStopped && !this.#hasRoom)
     if (this.#isStopped) return
-    this.#options.logger.warn('the disk has room again: starting anew from its files')
+    this.#options.logger.warn('the disk has room again: restarting from the files on it')
     this.#running = this.#running.then(async (failed) => {
       await failed.stop()
       return this.#start()

@@ -87,7 +87,7 @@ export function backupRoute(options: {
           503,
           `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/OPERATIONS.md`,
         )
-      logger.warn({ event: 'backup', ...head, err: error }, `the copy of ${name} was broken off`)
+      logger.warn({ event: 'backup', ...head, err: error }, `the copy of ${name} was aborted`)
       response.destroy()
     } finally {
       running--
@@ -173,7 +173,7 @@ async function stream(
   snapshot: StoreSnapshot,
 ): Promise<number> {
   const gone = new AbortController()
-  response.once('close', () => gone.abort(new Error('the reader has gone')))
+  response.once('close', () => gone.abort(new Error('the reader has disconnected')))
   response.write(encodeJsonBlock('chain', head))
   let items = 0
   const source = itemsToBackUp(snapshot, head.slots)

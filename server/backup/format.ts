@@ -239,7 +239,7 @@ export async function* readBlocks(
       parts = [whole]
       const length = whole.readUInt32LE(0)
       if (length > PAYLOAD_BYTES_MAX)
-        throw new BackupDamagedError(`the block at byte ${at} says to have ${length} bytes: it is damaged`)
+        throw new BackupDamagedError(`the block at byte ${at} claims to have ${length} bytes: it is damaged`)
       wanted = HEAD_BYTES + length + CHECKSUM_BYTES
       if (held < wanted) break
       const block = decodeBlock(whole.subarray(0, wanted), at)
@@ -250,7 +250,7 @@ export async function* readBlocks(
       yield block
     }
   }
-  if (held > 0) throw new BackupDamagedError(`it ends inside of the block at byte ${at}: it is incomplete`)
+  if (held > 0) throw new BackupDamagedError(`it ends inside the block at byte ${at}: it is incomplete`)
 }
 
 function decodeBlock(bytes: Buffer, at: number): BackupBlock {

@@ -51,7 +51,11 @@ interface Waiting {
  * no key changes.
  */
 const UNTIMED = -1
-const ABANDONED: Failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the client has gone' }
+const ABANDONED: Failure = {
+  type: 'failure',
+  code: 'CONNECTION_LOST',
+  message: 'the client has disconnected',
+}
 
 /** A request fails if it has no answer after this long. Native clients have deadlines of their own. */
 export const LOCAL_REQUEST_DEADLINE_MS = 10_000

@@ -212,7 +212,7 @@ export class NativeProtocolListener {
    * has taken over that address.
    */
   refuseCluster(client: string, messages: readonly ClientToServerMessage[], cluster: string): void {
-    const message = `it belongs to cluster "${this.#server.view.map.clusterId}", and the client began with "${cluster}"`
+    const message = `it belongs to cluster "${this.#server.view.map.clusterId}", but the client first connected to "${cluster}"`
     for (const { call } of messages)
       if (!this.#server.outgoing.refuses(client))
         this.#fail(client, call, { type: 'failure', code: 'OTHER_CLUSTER', message })

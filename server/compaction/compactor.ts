@@ -87,7 +87,7 @@ export class Compactor {
       .then(() => this.#publish(session))
       .catch((error: unknown) => {
         if (!(error instanceof CoordinatorError)) return onBug(error)
-        logger.debug({ err: error }, 'compaction: the coordinators will be asked again')
+        logger.debug({ err: error }, 'compaction: a request to the coordinators failed, and will be repeated')
       })
       .finally(() => {
         session.isLooking = false

@@ -211,7 +211,10 @@ export class HealthMonitor {
     if (isClockWrong === this.#published?.isClockWrong) return
     const aheadMs = Math.round(this.wallClock.offsetMs)
     if (isClockWrong)
-      logger.error({ aheadMs }, 'the clock is wrong: set it. Keys expire by that of the others')
+      logger.error(
+        { aheadMs },
+        'this server’s clock is wrong: set it. Keys expire by the clocks of the other servers',
+      )
     else logger.warn('the clock agrees with the others again')
   }
 

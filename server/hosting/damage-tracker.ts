@@ -71,7 +71,7 @@ export class DamageTracker {
     const name = JSON.stringify(new TextDecoder().decode(Uint8Array.from(key, (byte) => byte.charCodeAt(0))))
     this.#server.ports.logger.error(
       { event: 'damaged-key', chain },
-      `damage keeps the key ${name} from being read`,
+      `the key ${name} cannot be read, because it is damaged`,
     )
   }
 

@@ -14,7 +14,7 @@ import {
 import type { MembershipOptions } from './membership-ports.ts'
 
 export const COORDINATOR_ACCESS_DENIED_MESSAGE =
-  'the coordinators refuse this server: /catenary is closed to it. Start it with the --secret-file of the cluster'
+  'the coordinators refuse this server: it may not access /catenary. Start it with the --secret-file of the cluster'
 
 /** The session timeout that a server uses until it knows the options of its cluster. */
 export const INITIAL_SESSION_TIMEOUT_MS = 2000
@@ -81,14 +81,14 @@ export class ClusterIdentityVerifier {
         const znode = await client.getData(CLUSTER_ZNODE_PATHS.cluster)
         if (clusterIdInZnodeData(znode.data) === null)
           this.#complain(
-            `${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options: waiting until somebody corrects it`,
+            `${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options: waiting until it is corrected`,
           )
         return znode
       } catch (error) {
         if (!isCoordinatorError(error)) throw error
         if (error.code === 'NO_AUTH') this.#complain(COORDINATOR_ACCESS_DENIED_MESSAGE)
         if (error.code === 'NO_NODE')
-          this.#complain('the coordinators know of no cluster: waiting until they do')
+          this.#complain('the coordinators have no cluster yet: waiting until it is created')
         if (error.code !== 'CONNECTION_LOSS') return null
       }
     }
@@ -103,7 +103,7 @@ export class ClusterIdentityVerifier {
     const { memory, coordinators } = this.#options
     if (generation >= (memory?.options?.generation ?? 0)) return true
     this.#complain(
-      `one of the coordinators ${coordinators.join(', ')} was given up when an operator recovered this cluster, and runs again: stop it, and never start it again with that data directory`,
+      `one of the coordinators ${coordinators.join(', ')} was replaced when an operator recovered this cluster, but is running again: stop it, and never start it again with that data directory`,
     )
     return false
   }
@@ -113,7 +113,7 @@ export class ClusterIdentityVerifier {
     server.meetCluster(other)
     this.#complain(
       `the coordinators at ${coordinators.join(', ')} serve cluster "${other}", and this server holds data of cluster "${clusterId}". ` +
-        'It keeps its data and takes no part there. Correct the addresses of the coordinators. If they are the right ones and have lost their disks, ' +
+        'It keeps its data and does not join that cluster. Correct the addresses of the coordinators. If they are the right ones and have lost their disks, ' +
         '`catenary coordinator recover --from-servers` gives them this cluster back',
     )
   }

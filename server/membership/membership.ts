@@ -249,14 +249,14 @@ export class ClusterMembershipAgent {
       if (earlier === null) {
         this.#logger.error(
           { znode: this.#path },
-          `${this.#path} is no registration: delete it, so that this server can register`,
+          `${this.#path} is not a valid registration: delete it, so that this server can register`,
         )
         return
       }
       if (earlier.dataId !== this.#options.registration.dataId) {
         this.#logger.error(
           { id: this.#server.id, other: earlier },
-          'another data directory serves under this id: give this server another --id, or stop that one',
+          'another server with a different data directory uses this id: give this server another --id, or stop that one',
         )
         return
       }
@@ -380,7 +380,7 @@ export class ClusterMembershipAgent {
     const options = clusterOptionsFromJson(decoder.decode(znode.data))
     const owner = options?.clusterId ?? null
     if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(options)
-    if (owner === null) return this.#complain(CLUSTER_ZNODE_PATHS.cluster, 'holds no cluster options')
+    if (owner === null) return this.#complain(CLUSTER_ZNODE_PATHS.cluster, 'has no valid cluster options')
     this.#giveUp(incarnation, 'the coordinators no longer serve this cluster')
   }
 
@@ -431,7 +431,7 @@ export class ClusterMembershipAgent {
     incarnation.watched.delete(path)
     if (registration === 'unread' || !this.#isCurrent(incarnation)) return
     // A registration under another server's name would direct messages to the wrong address.
-    if (registration?.server !== id) this.#complain(path, 'is no registration of that server')
+    if (registration?.server !== id) this.#complain(path, 'is not a registration of that server')
     else this.#server.learnServer(registration)
   }
 
@@ -457,7 +457,7 @@ export class ClusterMembershipAgent {
     if (!this.#isCurrent(incarnation)) return null
     const json = decoder.decode(data)
     const config = chainConfigFromJson(chain, json)
-    if (config === null) return 'holds no configuration of that chain'
+    if (config === null) return 'is not a configuration of that chain'
     if ((clusterIdFromConfigJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
       return 'holds a configuration of another cluster'
     const { id } = this.#server

@@ -121,7 +121,7 @@ export class IncomingMessageDispatcher {
     const other = this.#otherClusterOf(batch)
     if (other !== null)
       throw new FrameError(
-        `it speaks to cluster "${other}"; this server belongs to "${this.#server.options.clusterId}"`,
+        `it connects to cluster "${other}"; this server belongs to "${this.#server.options.clusterId}"`,
       )
     if (!principal.member) throw noMember(principal)
   }
@@ -155,7 +155,7 @@ export class IncomingMessageDispatcher {
 }
 
 const noMember = ({ name }: Principal): FrameError =>
-  new FrameError(`user "${name}" speaks as only servers of the cluster may`)
+  new FrameError(`user "${name}" sent a message that only servers of the cluster may send`)
 
 /** Whether a payload has messages between servers, as its first bytes say. */
 function isOfServer(payload: Uint8Array): boolean {

@@ -82,7 +82,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   )
   const notSent = createClosedConnectionLogger(
     logger,
-    'another server was not sent what it needs',
+    'a message to another server was dropped',
     LINK_LINES_PER_SECOND,
   )
   const opened = await openServerTransport({
@@ -205,7 +205,7 @@ function openServerWal(
         yield decoded
       }
     if (wal.tornTail !== null)
-      logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was cut')
+      logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was removed')
   }
   return { wal, writer: createChainRecordWriter(wal), records: records() }
 }

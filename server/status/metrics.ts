@@ -50,7 +50,7 @@ const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
   ),
   defineGauge(
     'catenary_requests_pending',
-    'Requests without an answer',
+    'Requests that are not answered yet',
     ({ status }) => status.pendingRequests,
   ),
 ]
@@ -204,7 +204,11 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
   gaugeOfEach('catenary_keys', 'Keys in the store', (of) => of.keys),
   gaugeOfEach('catenary_client_sessions', 'Clients whose results are stored', (of) => of.sessions),
   counterOfEach('catenary_writes_total', 'Writes accepted by the head', (of) => of.counters.writes),
-  counterOfEach('catenary_local_reads_total', 'Strong reads answered alone', (of) => of.counters.localReads),
+  counterOfEach(
+    'catenary_local_reads_total',
+    'Strong reads answered locally',
+    (of) => of.counters.localReads,
+  ),
   counterOfEach(
     'catenary_version_queries_total',
     'Version queries sent to the tail',
@@ -225,10 +229,10 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
     'Strong reads that travelled the chain',
     (of) => of.counters.barrierReads,
   ),
-  gaugeOfEach('catenary_delegations', 'Keys that clients may answer by themselves', (of) => of.delegations),
+  gaugeOfEach('catenary_delegations', 'Keys that clients may read from their caches', (of) => of.delegations),
   counterOfEach(
     'catenary_delegation_wait_seconds_total',
-    'Time in which writes waited for clients that answer reads by themselves',
+    'Time that writes waited for clients that cache their keys',
     (of) => of.delegationWaitMs && of.delegationWaitMs / 1000,
   ),
   gaugeOfEach('catenary_reads_waiting', 'Reads that wait for the tail or a barrier', (of) => of.waitingReads),
@@ -260,7 +264,7 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
   ),
   gaugeOfEach(
     'catenary_unreadable_entry',
-    'The entry of a neighbour or of its own log that it cannot read; 0 for another message; absent if there is none',
+    'Seq of an entry, from a neighbour or its own log, that the replica cannot decode; 0 for another kind of message; absent if there is none',
     (of) => of.unreadable?.seq,
   ),
   gaugeOfEach('catenary_suspects', '1 while it suspects a neighbour', (of) => Boolean(of.suspects)),
@@ -308,7 +312,7 @@ const DAMAGE: readonly MetricFamily<ServerMetricsSource>[] = [
     'When the last scrub ended; 0 if none has',
     (of) => (of.scrub?.endedAtWallMs ?? 0) / 1000,
   ),
-  defineGauge('catenary_scrub_age_seconds', 'Time for which no scrub has ended', (source) => {
+  defineGauge('catenary_scrub_age_seconds', 'Time without a finished scrub', (source) => {
     const now = { uptimeMs: source.status.uptimeMs, wallMs: Date.now() }
     return each((of) => msWithoutScrub(of, now) / 1000)(source)
   }),

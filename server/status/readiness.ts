@@ -32,13 +32,13 @@ export function whyServerNotSynced(status: DataServerStatus): string | null {
   const wanted = (chain: ChainId) => (status.cluster === null ? 0 : desiredChainLength(status.cluster, chain))
   for (const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } of status.replicas) {
     if (unreadable) return `${chain}: ${unreadable.text}`
-    if (role === 'joining') return `${chain}: joining, it is being copied`
+    if (role === 'joining') return `${chain}: joining, receiving a copy of the data`
     if (members.some((member) => member.server === status.server)) {
       if (leaving) return `${chain}: leaving`
       if (!serving) return `${chain}: a member, not serving yet`
     } else if (holdsData && epoch === 0) return `${chain}: its configuration is not known here yet`
     else if (holdsData && members.filter((member) => member.serving).length < wanted(chain))
-      return `${chain}: short of members, and this server is none of them yet`
+      return `${chain}: it lacks members, and this server has not joined it yet`
   }
   const isSpare = status.replicas.every(({ role }) => role === 'none')
   if (isSpare && status.isFull) return 'its disk is full: no chain can use it'

@@ -56,7 +56,7 @@ export async function measureSlotSizes(snapshot: StoreSnapshot, onPage: () => vo
 export function createHttpProcessingHeartbeat(response: ServerResponse): () => void {
   let toldMs = performance.now()
   return () => {
-    if (response.destroyed) throw new Error('the reader has gone')
+    if (response.destroyed) throw new Error('the reader has disconnected')
     if (performance.now() - toldMs < 1000) return
     toldMs = performance.now()
     response.writeProcessing()

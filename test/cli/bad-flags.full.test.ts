@@ -27,7 +27,7 @@ describe('flags', () => {
     [[...server, '--http-port', '-1'], 2, /--http-port: .*0 to 65535; not -1/],
     [[...server, '--session-timeout', '0'], 2, /--session-timeout: .*from 100/],
     [['settings', '--silence-timeout', '50'], 2, /--silence-timeout: .*from 300/],
-    [[...server, '--session-timeout', 'soon'], 2, /--session-timeout: .*no number/],
+    [[...server, '--session-timeout', 'soon'], 2, /--session-timeout: .*not a number/],
     [[...server, '--transport', 'pigeons'], 2, /transport "pigeons": .*tcp.*nats:/],
     [[...server, '--log-level', 'loud'], 2, /log-level.*loud/s],
     [[...server, '--cluster', 'a b'], 2, /cluster name "a b": .*letters/],
@@ -45,7 +45,7 @@ describe('flags', () => {
       2,
       /--jute-max-buffer: .*16777216/,
     ],
-    [['demo', '--cities', 'many'], 2, /--cities: .*no number/],
+    [['demo', '--cities', 'many'], 2, /--cities: .*not a number/],
   ]
 
   test('each is refused by name, with what would do', () =>

@@ -55,7 +55,7 @@ test.each([
   ['another model', ['check', RIGHT, '--model', 'znodes'], 'cannot be checked as znodes'],
   ['one page for two', ['check', RIGHT, WRONG, '--html', 'x.html'], '--html shows one history'],
   ['no time', ['check', RIGHT, '--timeout', 'soon'], '--timeout "soon"'],
-  ['no files', ['check'], 'Something is missing'],
+  ['no files', ['check'], 'Missing arguments'],
 ])('%s: status 2', async (_, args, message) => {
   const { status, stderr } = await catenary(args)
   expect(stderr).toContain(message)

@@ -95,7 +95,7 @@ describe('status', () => {
     expect(rows).toEqual([
       ['n2', '0', 'suspects n3'],
       ['n1', '4', 'not serving'],
-      ['n4', '0', 'joining, has not heard of the newest epoch, receives a snapshot'],
+      ['n4', '0', 'joining, does not know the newest epoch yet, receives a snapshot'],
       ['n3', '', 'does not answer'],
       ['n5', '', 'in no chain'],
     ])
@@ -109,7 +109,7 @@ describe('status', () => {
     })
     const alarms = (...those: ServerStatus[]) => listClusterAlarms(collectReportedChains(those), those)
     expect(alarms(running(0))).toEqual([
-      expect.stringContaining('no server hears a majority'),
+      expect.stringContaining('no server reaches a majority'),
       'c0 takes no writes until n1 and n3, or the coordinators, are back',
     ])
     expect(alarms(running(900))).toEqual([])
@@ -128,7 +128,7 @@ describe('status', () => {
     expect(listClusterAlarms([], [running('n1', '1.0.0', false), running('n2', '1.1.0', true)])).toEqual([
       'n2 is not ready: its disk is full: no chain can use it',
       expect.stringContaining('n2: its disk has room for 0 KiB more data'),
-      'several versions run: n1 1.0.0, n2 1.1.0',
+      'several versions are running: n1 1.0.0, n2 1.1.0',
     ])
   })
 
@@ -311,7 +311,7 @@ describe('rebalance', () => {
     const plan = formatRebalancePlan(tree([member('n1'), member('n2')], zones))
     expect(plan).toBe('1. n3 joins c0, and n1 leaves it: then its members use more zones')
     const short = formatRebalancePlan(tree([member('n1')], servers.slice(0, 1)))
-    expect(short).toMatch(/^nothing is moved before all chains are well: c0: n1 \(2 are wanted\)/)
+    expect(short).toMatch(/^nothing is moved until all chains are healthy: c0: n1 \(2 are wanted\)/)
   })
 
   test('shows no move to a server that is on probation', () => {
@@ -361,8 +361,8 @@ describe('reset', () => {
     const text = formatChainResetCandidates(lost, znode)
     const positions = ['n3', 'n2', 'n4', 'n1'].map((server) => text.indexOf(`│ ${server} `))
     expect(positions).toEqual([...positions].sort((a, b) => a - b))
-    expect(text).toMatch(/n4 .*holds nothing of it/)
-    expect(text).toMatch(/n1 .*not registered: what it holds cannot be known/)
+    expect(text).toMatch(/n4 .*has no data of this chain/)
+    expect(text).toMatch(/n1 .*not registered: its data is unknown/)
   })
 
   test('foresees what the manager will do', () => {

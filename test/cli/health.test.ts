@@ -85,7 +85,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
   [
     'a second coordinator that waits for the third',
     seen(three, { coordinators: [coordinator(), coordinator({ client: 'b:1', state: 'observer' })] }),
-    /^the coordinators are not redundant: that takes 3 with a vote, not 1/,
+    /^the coordinators are not redundant: that needs 3 voting members, not 1/,
   ],
   [
     'a learner that is down',
@@ -96,12 +96,12 @@ test.each<[string, CollectedClusterState, RegExp]>([
         coordinator({ client: 'c:1', answers: false, serves: false, state: 'silent', isLearner: true }),
       ],
     }),
-    /takes 3 with a vote, not 1/,
+    /needs 3 voting members, not 1/,
   ],
   [
     'no leader',
     seen(three, { coordinators: [coordinator({ serves: false })] }),
-    /no leader: start most of them/,
+    /no leader: start a majority of them/,
   ],
   [
     'a coordinator that does not follow the leader',
@@ -122,7 +122,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
   [
     'an upgrade that was not finished',
     seen(three, { coordinators: [coordinator({ version: '0.9.0' })] }),
-    /several versions run: .*0\.9\.0/,
+    /several versions are running: .*0\.9\.0/,
   ],
   [
     'a server that is cut off',
@@ -200,7 +200,7 @@ test('a drained node is named as the cause of a short chain, and is otherwise no
 test('a single coordinator is a problem if other nodes run none', () => {
   const nodes = [N3, { ...N3, name: 'n2', coordinator: null }]
   expect(describeHealthProblems(seen(three, { nodes }))).toEqual([
-    expect.stringContaining('takes 3 with a vote, not 1'),
+    expect.stringContaining('needs 3 voting members, not 1'),
     expect.stringMatching(/^n2 runs no coordinator/),
   ])
   expect(describeHealthProblems(seen(three, { nodes: [N3] }))).toEqual([])

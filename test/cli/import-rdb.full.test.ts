@@ -174,7 +174,7 @@ describe('import', () => {
     const ended = await run(fixture('redis-8.8.rdb'), '--db', '1', '--skip-bad')
     expect(ended).toMatchObject({
       status: 0,
-      stderr: expect.stringContaining('database 15: 1 not asked for'),
+      stderr: expect.stringContaining('database 15: 1 not selected'),
     })
     const state = await stateAt(solo.listener.port)
     expect(Object.keys(state).sort()).toEqual(['0 string', '1 ', '1 redis-db-2/list', '1 string'])
@@ -228,7 +228,7 @@ describe('import', () => {
     running.interrupt()
     const { status, stderr } = await running.ended
     expect(status).toBe(130)
-    const [, next = ''] = /go on with --from-line (\d+)/.exec(stderr) ?? []
+    const [, next = ''] = /continue with --from-line (\d+)/.exec(stderr) ?? []
     expect(Number(next)).toBeLessThanOrEqual(lists.length)
     expect(await run(file, '--from-line', next)).toMatchObject({ status: 0 })
     expect(await ours.dbsize()).toBe(lists.length)

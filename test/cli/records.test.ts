@@ -65,10 +65,10 @@ describe('records', () => {
     ['{"key":"a","value":null}', /"value" must be a string, not null/],
     ['{"key":"a","value":"b","valueBase64":"AA=="}', /both/],
     ['{"key":"a","valueBase64":"A"}', /not base64/],
-    ['{"key":"a","value":"b","ttl":3}', /"ttl" means nothing/],
+    ['{"key":"a","value":"b","ttl":3}', /unknown field "ttl"/],
     ['{"key":"a","value":"b","fields":{"f":"v"}}', /"fields" needs a "type"/],
     ['{"key":"a","type":"hash","fields":{"f":"v"},"fieldsBase64":{"AA==":""}}', /has both/],
-    ['{"key":"a","value":"b","expiresAt":"soon"}', /no moment/],
+    ['{"key":"a","value":"b","expiresAt":"soon"}', /must be a time/],
     [`{"key":"${'k'.repeat(4097)}","value":"b"}`, /4097 bytes; the limit is 4096/],
   ])('%s', (text, says) => {
     expect(parse(text)).toMatch(says)

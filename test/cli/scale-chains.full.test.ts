@@ -68,7 +68,7 @@ test('`slots cancel` deletes all orders at once', async () => {
   await client.multi([slotMoveOrderCreateOp({ to: asChainId('c2'), slots: [[0, 9]] })])
   expect(await cancel()).toMatchObject({
     status: 0,
-    stdout: expect.stringContaining('is cancelled: c2 was to get 0-9\n'),
+    stdout: expect.stringContaining('is cancelled: c2 will not get 0-9\n'),
   })
   expect(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toEqual([])
 }, 120_000)

@@ -111,7 +111,7 @@ test.each<[args: string[], says: RegExp]>([
   [['get', 'k', '--timeout', '10'], /and a unit/],
   [
     ['nats-gateway', '--broker', 'nats://127.0.0.1:1', '--secret-file', SECRET_FILE],
-    /everybody at the broker could .* --user NAME/,
+    /every client of the broker could .* --user NAME/,
   ],
   [['get', 'k', '--servers', 'localhost'], /use host:port/],
   [['get', 'k', '--transport', 'smoke', '--servers', 'n1'], /use "tcp" or "nats/],
@@ -119,10 +119,10 @@ test.each<[args: string[], says: RegExp]>([
   [['put', 'k', 'v', '--if-absent', '--if-present'], /only one of/],
   [['put', 'k', 'v', '--if-version', 'new'], /whole number from 1/],
   [['put', 'k', 'v', '--expires-in', '10'], /10s/],
-  [['delete', 'a', 'b', '--if-version', '3'], /name one/],
+  [['delete', 'a', 'b', '--if-version', '3'], /only one key/],
   [['incr', 'k', '1.5'], /whole number/],
   [['cas', 'k', 'v'], /NEXT is missing/],
-  [['cas', 'k', 'v', 'w', '--version', '3'], /stands for EXPECTED/],
+  [['cas', 'k', 'v', 'w', '--version', '3'], /replaces EXPECTED/],
   [['scan', '--limit', '0'], /whole number from 1/],
   [['import', '-', '--outstanding', 'x'], /whole number/],
   [['import', 'redis://old:6379', '--follow'], /redis-cli -h HOST --rdb/],
@@ -131,7 +131,7 @@ test.each<[args: string[], says: RegExp]>([
   [['import', 'package.json', '--db', '1'], /--db is for RDB files/],
   [['export', 'redis://new:6379'], /--format resp \| redis-cli/],
   [['znode', 'get', 'chains'], /begin with \//],
-  [['znode', 'get', '/a', '--coordinator', ':x'], /no host:port/],
+  [['znode', 'get', '/a', '--coordinator', ':x'], /not host:port/],
   [['znode', 'delete', '/'], /the root/],
 ])('%j is a usage error', async (args, says) => {
   const commands = await commandModules()
@@ -147,20 +147,20 @@ test.each<[args: string[], says: RegExp]>([
 
 test('what cannot be understood ends with status 2 and says what would be', async () => {
   const cases: [args: string[], says: RegExp][] = [
-    [['--json'], /Which command/],
+    [['--json'], /Name a command/],
     [['gte'], /Did you mean get/],
-    [['get'], /Something is missing/],
+    [['get'], /Missing arguments/],
     [['get', 'k', '--nope'], /Unknown argument: nope/],
     [['get', 'k', '--read-policy', 'random'], /Choices: "spread"/],
     [['get', 'a', 'b', '--raw'], /name one key/],
     [['scan', '--prefix', 'a', '--prefix', 'b'], /--prefix is given 2 times/],
     [['coordinator', 'remove', 'n1'], /^"n1" is a node: `catenary node remove n1`/],
     [['incr', 'k', 'help'], /"help": use a whole number/],
-    [['znode'], /Which of ls, tree, get/],
-    [['compare', '--list', '--rounds=2'], /--rounds does nothing beside --list/],
-    [['rebalance', '--plan', '--wait', '--timeout', '200ms'], /--wait does nothing beside --plan/],
-    [['scale', '--chains', '2', '--placement', 'a:2'], /--placement belongs to --replicas/],
-    [['compare', '--list', '--warmUp', '1'], /--warm-up does nothing beside --list/],
+    [['znode'], /Name a subcommand: ls, tree, get/],
+    [['compare', '--list', '--rounds=2'], /--rounds has no effect with --list/],
+    [['rebalance', '--plan', '--wait', '--timeout', '200ms'], /--wait has no effect with --plan/],
+    [['scale', '--chains', '2', '--placement', 'a:2'], /--placement needs --replicas/],
+    [['compare', '--list', '--warmUp', '1'], /--warm-up has no effect with --list/],
   ]
   await eachOf(cases, async ([args, says]) => {
     const { status, stdout, stderr } = await catenary(args)

@@ -78,7 +78,9 @@ test('a user is added, changed and removed; each error says what to do', async (
   )
   await client.setData('/catenary/users/ann', 'garbage')
   expect(await listUsers(client)).toEqual([{ name: 'ann', znode: null }])
-  await expect(changeUser(client, 'ann', (had) => had)).rejects.toThrow(/holds no user.*remove ann/)
+  await expect(changeUser(client, 'ann', (had) => had)).rejects.toThrow(
+    /is not a valid user record.*remove ann/,
+  )
   await removeUser(client, 'ann')
   await expect(removeUser(client, 'ann')).rejects.toThrow(/no user ann/)
 })

@@ -79,7 +79,7 @@ describe('against an ensemble', () => {
     expect(changed.lines[0]).toMatch(/^world:anyone:r,digest:ann:.+:cdrwa$/)
     const refused = await run('set', '/shell/b', 'x')
     expect(refused.status).not.toBe(0)
-    expect(refused.stderr).toContain('--auth says who you are')
+    expect(refused.stderr).toContain('--auth logs in')
     expect((await run('set', '/shell/b', 'x', ...ann)).status).toBe(0)
   })
 

@@ -144,7 +144,7 @@ describe('answers that hold values', () => {
       refusals.push(await rawClient.refusalOf(write(swap, identity)))
     }
     expect(refusals[2]).toBe('not refused: write-reply')
-    expect(refusals[6]).toMatch(/^OVERLOADED: .*client session \d+, which has not said that they arrived/)
+    expect(refusals[6]).toMatch(/^OVERLOADED: .*client session \d+, which has not acknowledged them/)
     // Once the client confirms the earlier answers with `answeredBelow`, the server accepts writes again.
     const identity = {
       session,

@@ -97,15 +97,15 @@ describe('logs', () => {
       const server = cluster.process('n2')
       await server[how]()
       const segment = lastSegment(cluster, 'n2')
-      const said = server.output.split('incomplete record, which was cut').length
+      const said = server.output.split('incomplete record, which was removed').length
       shorten(segment, bytes)
       await client.put('meanwhile', `${how} ${bytes}`)
       server.start()
       await cluster.untilWhole()
       // If the file was cut exactly between two records, the server finds no incomplete record.
-      const cut = server.output.split('incomplete record, which was cut').length - said
+      const cut = server.output.split('incomplete record, which was removed').length - said
       if (cut > 0)
-        expect(server.output.split('\n').findLast((line) => line.includes('which was cut'))).toContain(
+        expect(server.output.split('\n').findLast((line) => line.includes('which was removed'))).toContain(
           segment,
         )
       if (bytes === 3) expect(cut).toBe(1)
@@ -157,7 +157,7 @@ describe('logs', () => {
     shorten(segment, 3)
     coordinator.start()
     await until(`${name} is back`, async () => (await cluster.coordinatorStatus(name))?.leader != null)
-    expect(coordinator.output).toContain('incomplete record, which was cut')
+    expect(coordinator.output).toContain('incomplete record, which was removed')
     await checkAll()
   })
 })

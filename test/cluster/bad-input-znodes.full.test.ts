@@ -38,11 +38,11 @@ test.each([
   const { cluster, coordinator } = world()
   const zk = coordinator()
   const before = cluster.servers.map(
-    ({ output }) => output.split('/catenary/servers/x is no registration').length,
+    ({ output }) => output.split('/catenary/servers/x is not a registration').length,
   )
   await zk.create('/catenary/servers/x', data)
   for (const [i, server] of cluster.servers.entries())
-    await saysSo(server, '/catenary/servers/x is no registration', before[i])
+    await saysSo(server, '/catenary/servers/x is not a registration', before[i])
   await zk.delete('/catenary/servers/x')
   expect(await cluster.isWhole()).toBe(true)
 })
@@ -83,7 +83,7 @@ test('a chain that is none', async () => {
   const zk = coordinator()
   await zk.create('/catenary/chains/garbage', DEEP)
   for (const server of cluster.servers)
-    await saysSo(server, '/catenary/chains/garbage holds no configuration')
+    await saysSo(server, '/catenary/chains/garbage is not a configuration')
   await saysSo(cluster.process('coordinator-1'), 'garbage: its znode holds no readable configuration')
   expect(await cluster.isWhole()).toBe(true)
 })
@@ -113,10 +113,10 @@ test('garbage in the configuration of a chain: what was known before stays in fo
     next({ slots: 'all' }),
   ]
   for (const attempt of attempts) {
-    const said = cluster.servers.map(({ output }) => output.split(`${path} holds no configuration`).length)
+    const said = cluster.servers.map(({ output }) => output.split(`${path} is not a configuration`).length)
     await zk.setData(path, attempt)
     for (const [i, server] of cluster.servers.entries())
-      await saysSo(server, `${path} holds no configuration`, said[i])
+      await saysSo(server, `${path} is not a configuration`, said[i])
     await client.put('meanwhile', attempt.slice(0, 100))
     expect((await client.get('meanwhile'))?.text()).toBe(attempt.slice(0, 100))
   }
@@ -134,10 +134,10 @@ test('garbage in the options of the cluster: whoever starts meanwhile says so, a
   const n3 = cluster.process('n3')
   expect(await n3.stop()).toBe(0)
   for (const bad of [DEEP, JSON.stringify({ ...JSON.parse(good), chainCount: 1e9 })]) {
-    const said = n3.output.split(`${path} holds no cluster options`).length
+    const said = n3.output.split(`${path} has no valid cluster options`).length
     await zk.setData(path, bad)
     n3.start()
-    await saysSo(n3, `${path} holds no cluster options`, said)
+    await saysSo(n3, `${path} has no valid cluster options`, said)
     expect(await n3.stop()).toBe(0) // it also stops cleanly while it waits
   }
   n3.start()

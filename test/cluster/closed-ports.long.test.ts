@@ -50,7 +50,7 @@ test('the ZooKeeper port serves applications only as far as the setting says', a
   const before = await lastZxid()
   for (const tls of [undefined, caOf('a')])
     await expect(application(tls).create('/stranger', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
-  await a.says('--zookeeper-apps` keeps it out')
+  await a.says('a ZooKeeper client was refused, because it is not an admin')
   expect(await lastZxid()).toBe(before)
   await refused(as('app', 'znode ls /'), 'serve only admins')
   expect(await as('admin', 'znode ls /catenary').status).toBe(0)
@@ -123,7 +123,7 @@ test('tokens are listed and revoked at any node, and their uses and the changes 
   await b.says('is ready')
   const idOf = (token: string) => parseJoinToken(token, '').id
   expect(a.output).toMatch(
-    new RegExp(`"127.0.0.1" at 127.0.0.1:\\d+ shows the token ${idOf(early)}, and gets the secret`),
+    new RegExp(`"127.0.0.1" at 127.0.0.1:\\d+ presents the token ${idOf(early)}, and gets the secret`),
   )
   await refused(new Run(['node', 'token', '--data', directory('a').path, '--ttl', '169h']), '7d at most', 2)
 

@@ -269,7 +269,7 @@ test('after the secret was replaced, the former one and its CA open nothing', as
   expect(await run('user list')).toContain('app') // the profile has learned the new CA
   await using client = await connect(urlOf('app'), { tls: caOf('b') })
   expect((await client.get(KEY))?.text()).toBe(VALUE)
-  await expect(connect(urlOf('app'), { tls: formerCa })).rejects.toThrow('signed by nobody')
+  await expect(connect(urlOf('app'), { tls: formerCa })).rejects.toThrow('not signed by a trusted CA')
   await refused(node('d', { ...hostOf('d'), join: token }), "is not a node of the token's cluster")
   const thief = join(root, 'a', 'thief.secret')
   writeFileSync(thief, readFileSync(former, 'utf8').split('\n')[0] ?? '', { mode: 0o600 })

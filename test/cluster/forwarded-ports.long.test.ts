@@ -55,7 +55,7 @@ test('nodes behind forwarded ports form a cluster, and an error names the advert
   const [a, b] = [await forwardedNode('127.0.1.1'), await forwardedNode('127.0.1.2')]
   await refused(init('a', { host: '192.0.2.1' }), 'add --bind 0.0.0.0')
   await refused(init('a', { host: '127.0.1.9', bind: INSIDE }), 'cannot reach itself at 127.0.1.9:')
-  await refused(init('a', { ...a.options, 'bind-ports': '1:2' }), '1 is none of the advertised ports')
+  await refused(init('a', { ...a.options, 'bind-ports': '1:2' }), '1 is not one of the advertised ports')
   const first = await found('a', a.options)
   const token = await tokenOf('a')
   await node('b', { ...b.options, join: token }).says('is ready')
@@ -88,7 +88,7 @@ test('a separate coordinator and server advertise forwarded ports, also to clien
   const { advertised, pairs } = await forwardPorts(host, 4)
   const [peer, client, port, redisPort = 0] = advertised
   const common = (name: string) => [`--id=${name}`, `--data=${join(root, name)}`, '--http-port=0']
-  await new Run(['server', ...common('n1'), '--bind=0.0.0.0']).says('--bind 0.0.0.0: whoever reaches')
+  await new Run(['server', ...common('n1'), '--bind=0.0.0.0']).says('--bind 0.0.0.0: anyone who can reach')
   new Run([
     'coordinator',
     ...common('coordinator-1'),

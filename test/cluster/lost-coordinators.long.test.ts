@@ -148,7 +148,7 @@ test(
 
       await until('no server hears the coordinators', async () => !(await someHear(cluster)))
       const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
-      expect(status.stdout).toContain('! no server hears a majority of the coordinators')
+      expect(status.stdout).toContain('! no server reaches a majority of the coordinators')
 
       await left.kill()
       const directory = cluster.dataDirectory(left.name)
@@ -175,7 +175,7 @@ test(
       const epoch = await epochOf(cluster)
       await left.kill()
       await until('a server has met them', () =>
-        cluster.servers.some(({ output }) => output.includes('was given up when an operator recovered')),
+        cluster.servers.some(({ output }) => output.includes('was replaced when an operator recovered')),
       )
       await load.progress()
       expect(await epochOf(cluster)).toBe(epoch)

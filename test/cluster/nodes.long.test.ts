@@ -41,7 +41,7 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   expect(await rolesAt('a')).toEqual(['1 participant', '2 observer'])
   await expect
     .poll(async () => (await command('health', ['b'])).output)
-    .toContain('not redundant: that takes 3 with a vote, not 1')
+    .toContain('not redundant: that needs 3 voting members, not 1')
 
   // Two nodes want the last place at the same moment, through different nodes.
   const [c, d] = [node('c', { join: token }), node('d', { join: await tokenOf('b') })]
@@ -84,7 +84,7 @@ test('a node that is refused changes nothing, on either side', async () => {
   await refused(node('new', { join: token.slice(0, -3) }), 'cut off')
   await refused(node('new', { join: expired }), 'has expired')
   await refused(node('new', { join: foreign }), 'cannot reach the node')
-  await refused(node('new', { join: token, host: '0.0.0.0' }), 'cannot be dialled')
+  await refused(node('new', { join: token, host: '0.0.0.0' }), 'is a wildcard, to which nobody can connect')
   await refused(node('new', { join: token, host: '192.0.2.1' }), 'is not an address of this machine')
   await refused(node('new', { join: token, port: directory('a').state.ports.port }), 'is in use')
   await refused(node('new', { join: token, ...directory('b').state.ports }), 'is the address of n2')
@@ -127,7 +127,7 @@ test('a learner gets no vote while another is dead, and a killed coordinator is 
 
   const lock = join(directory('a').coordinatorPath, 'lock')
   process.kill(JSON.parse(readFileSync(lock, 'utf8')).pid, 'SIGKILL')
-  await a.says('the coordinator has ended, and is started again')
+  await a.says('the coordinator exited, and is being restarted')
   await (await clientOf(['a', 'c'])).put('key', 'value')
   expect(await rolesAt('a')).toEqual(['1 participant', '2 observer', '3 observer'])
   await node('b').says(REDUNDANT)

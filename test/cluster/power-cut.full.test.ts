@@ -112,7 +112,7 @@ test.each(['sync', 'interval', 'memory'] as const)(
       }
       await cluster.untilWhole()
       for (const { output } of cluster.servers) {
-        expect(output).toContain('incomplete record, which was cut')
+        expect(output).toContain('incomplete record, which was removed')
         expect(output).not.toContain('"event":"damaged"')
       }
       await client.put('afterwards', 'written')

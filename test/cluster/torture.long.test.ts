@@ -105,7 +105,7 @@ describe('the torture', () => {
       ],
       [['--faults', 'kill,kill'], '--faults: kill is named twice'],
       [['--minutes', '0'], '--minutes: use a number from 0.1 to 10000; not 0'],
-      [['--minutes', 'long'], '--minutes: use a number from 0.1 to 10000; what was given is no number'],
+      [['--minutes', 'long'], '--minutes: use a number from 0.1 to 10000; the given value is not a number'],
       [['--seed=-1'], '--seed: use a whole number from 0 to 4294967295; not -1'],
       [['--seed', '1.5'], '--seed: use a whole number from 0 to 4294967295; not 1.5'],
       [['--clients', '0'], '--clients: use a whole number from 1 to 64; not 0'],

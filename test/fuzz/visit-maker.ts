@@ -89,15 +89,15 @@ const INPUTS_MAX = 30
 const TRIES = 4
 const PEER_REASONS = new RegExp(
   [
-    'it is no member of this ensemble',
+    'it is not a member of this ensemble',
     'it belongs to ensemble',
     'not a msgpack payload',
     'after its end',
     'begins with a name',
     'not a message of a coordinator',
-    'an array that long',
-    'arrays within arrays',
-    'a value of kind',
+    'an array is too long',
+    'arrays are nested too deeply',
+    'unexpected value of kind',
     'cut short',
   ].join('|'),
 )
@@ -105,7 +105,7 @@ const PEER_REASONS = new RegExp(
  * The server's reasons for closing a connection whose frame is too long for authentication, or is no valid
  * proof.
  */
-const UNPROVEN = /^(no proof: .*|frame of \d+ bytes; at most 1024 are allowed here)$/
+const UNPROVEN = /^(invalid login message: .*|frame of \d+ bytes; at most 1024 are allowed here)$/
 
 export class VisitMaker {
   readonly #rng: Rng
@@ -247,15 +247,18 @@ export class VisitMaker {
       () => [hello.with(4 + rng.below(4), 0x99), /not a hello/],
       () => [this.#hello({ cluster: rng.pick(['', 'another', 'x'.repeat(250)]) }), /belongs to cluster/],
       () => [this.#hello({ to: rng.pick(['n77', '../..', 'x'.repeat(200)]) }), /wants/],
-      () => [this.#hello({ to: '', from: rng.pick(['', 'a b', 'a.b', '>', '\0', 'é']) }), /no usable id/],
-      () => [this.#hello({ to: '', from: this.#around.server }), /takes the name/],
+      () => [
+        this.#hello({ to: '', from: rng.pick(['', 'a b', 'a.b', '>', '\0', 'é']) }),
+        /sent an invalid id/,
+      ],
+      () => [this.#hello({ to: '', from: this.#around.server }), /uses the same id/],
       () => [cutFrame(hello, rng.between(6, hello.length - 5)), /cut short|not a hello/],
       () => [encodeFrame(joined(hello.subarray(4), randomBytes(rng, 20))), /after its end|too long/],
       () => [Uint8Array.of(0, 0, 0, 0), /not a hello/],
       () => [numberedFrame(HANDSHAKE_FRAME_BYTES_MAX + 1 + rng.below(2 ** 31)), /frame of \d+ bytes/],
       () => [ascii('GET / HTTP/1.1\r\nHost: x\r\n\r\n'), /frame of \d+ bytes/],
       () => [ascii('*1\r\n$4\r\nPING\r\n'), /frame of \d+ bytes/],
-      () => [Uint8Array.of(0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3), /it speaks TLS|frame of \d+ bytes/],
+      () => [Uint8Array.of(0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3), /it uses TLS|frame of \d+ bytes/],
       () => [joined(Uint8Array.of(0, 0, 0, 45), new Uint8Array(45)), /not a hello/],
     ])()
     return this.#one(this.#inPieces(bytes), { type: 'refused', reason })
@@ -310,7 +313,7 @@ export class VisitMaker {
     const to = listener === 'peer' ? this.#around.coordinator : this.#around.server
     if (rng.chance(0.1)) {
       const pieces = [joined(this.#hello({ to, auth: 'none' }), encodeFrame(this.#payloads.client()))]
-      return { ...this.#one(pieces, { type: 'refused', reason: /^offers no proof/ }), listener }
+      return { ...this.#one(pieces, { type: 'refused', reason: /^did not log in/ }), listener }
     }
     const { frames, mutated } = unprovenFrames(rng, this.#payloads)
     const pieces = this.#inPieces(joined(this.#hello({ to }), ...frames))

@@ -42,7 +42,7 @@ describe('a token', () => {
     for (let at = 0; at < text.length; at++) {
       const mistyped = text.slice(0, at) + (text[at] === 'A' ? 'B' : 'A') + text.slice(at + 1)
       for (const wrong of [text.slice(0, at), mistyped])
-        expect(() => parseJoinToken(wrong, '--join')).toThrow(/no token|cut off or mistyped/)
+        expect(() => parseJoinToken(wrong, '--join')).toThrow(/not a token|cut off or mistyped/)
     }
   })
 })

@@ -117,21 +117,25 @@ describe('SCRAM-SHA-256', () => {
   })
 
   test('to begin without a binding is refused by a server that has one, and the other way round', () => {
-    expect(() => prove({ seen: { client: null, server: hellos } })).toThrow(/does not begin a proof/)
-    expect(() => prove({ seen: { client: hellos, server: null } })).toThrow(/does not begin a proof/)
+    expect(() => prove({ seen: { client: null, server: hellos } })).toThrow(
+      /first SCRAM message is malformed/,
+    )
+    expect(() => prove({ seen: { client: hellos, server: null } })).toThrow(
+      /first SCRAM message is malformed/,
+    )
   })
 
   test('what was said in another exchange proves nothing in this one', () => {
     const before = prove()
     expect(before.verdict().type).toBe('proved')
-    expect(() => prove().server.onFinal(before.proof)).toThrow(/answers another challenge/)
+    expect(() => prove().server.onFinal(before.proof)).toThrow(/nonce does not match/)
   })
 
   test('an impostor without the record cannot give a verdict', () => {
     const impostor = prove({ users: directory('user', 'guessed') })
     expect(impostor.verdict().type).toBe('refused')
     const { client } = prove()
-    expect(() => client.onVerdict(RFC.verdict)).toThrow(/has not proved/)
+    expect(() => client.onVerdict(RFC.verdict)).toThrow(/signature is wrong/)
     expect(() => client.onVerdict('e=invalid-proof')).toThrow(/wrong user name or password/)
     expect(() => client.onVerdict('v=')).toThrow(ScramError)
   })

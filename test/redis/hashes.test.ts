@@ -96,7 +96,7 @@ test('one command can delete all members, however many', async () => {
 })
 
 test('commands that wait are refused, so that a library for queues fails when it starts', async () => {
-  expect(await ask('BLPOP', 'queue', '0')).toMatch(/^-ERR 'blpop' is not supported: .* no queue/)
+  expect(await ask('BLPOP', 'queue', '0')).toMatch(/^-ERR 'blpop' is not supported: .* blocking queue/)
   expect(await ask('BZPOPMIN', 'queue', '0')).toMatch(/^-ERR 'bzpopmin' is not supported/)
 })
 

@@ -155,7 +155,7 @@ test('RANDOMKEY tells its client to try again if slots leave the master while it
 test('a cursor of another shard is refused, and works once the server leads that chain', async () => {
   const [first, second] = [await cluster.connect('n1', 'cluster'), await cluster.connect('n2', 'cluster')]
   const [cursor = '', ...shown] = wordsOf(await first.ask('SCAN', '0'))
-  expect(await second.ask('SCAN', cursor)).toMatch(/^-ERR invalid cursor: it is of another shard/)
+  expect(await second.ask('SCAN', cursor)).toMatch(/^-ERR invalid cursor: it belongs to another shard/)
   cluster.dropMember('c0', 'n1')
   const [, ...rest] = wordsOf(await second.ask('SCAN', cursor, 'COUNT', '500'))
   expect([...shown, ...rest]).toEqual(KEYS.filter((key) => slotOfKey(asKey(key)) < 8192))

@@ -183,9 +183,7 @@ describe('connect() hears at once', () => {
   test('that a password alone says nothing', async () => {
     await expect(connected({ password })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
     const transport = 'nats://127.0.0.1:1'
-    await expect(connected({ user: 'ann', password, transport })).rejects.toThrow(
-      /say who you are to the broker/,
-    )
+    await expect(connected({ user: 'ann', password, transport })).rejects.toThrow(/log in at the broker/)
   })
 })
 

@@ -32,7 +32,7 @@ test('OneCluster: a client of another cluster reads and writes nothing here, and
   expect((await again.get('k'))?.text()).toBe('ours')
   const connecting = connect({ servers: servers(), cluster, clusterId: 'theirs', connectTimeoutMs: 200 })
   await expect(connecting).rejects.toMatchObject({ code: 'OTHER_CLUSTER', outcome: 'definite' })
-  await expect(connecting).rejects.toThrow(/belongs to cluster "solo".*began with "theirs"/)
+  await expect(connecting).rejects.toThrow(/belongs to cluster "solo".*first connected to "theirs"/)
   await Promise.all([own.close(), again.close()])
 })
 
@@ -66,5 +66,5 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
     peer.send('n1', payload)
   })
   expect(solo.server.view.config(C0)).toEqual(config)
-  expect(closed.join()).toContain('it speaks to cluster "theirs"; this server belongs to "solo"')
+  expect(closed.join()).toContain('it connects to cluster "theirs"; this server belongs to "solo"')
 })

@@ -78,7 +78,7 @@ test.each(['the copy begins', 'the handover is ordered'] as const)(
     expect(await cluster.until(() => cluster.config('c0')?.moving === undefined, 6)).toBe(true)
     await cluster.seconds(0.5)
     expect([isGivenUp(), hasMoved()]).toEqual([false, false])
-    expect(manager()?.waiting).toMatchObject([{ reason: expect.stringContaining('was taken back') }])
+    expect(manager()?.waiting).toMatchObject([{ reason: expect.stringContaining('was undone') }])
     cluster.heal()
     await examine()
     expect(hasMoved()).toBe(true)

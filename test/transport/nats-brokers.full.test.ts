@@ -82,7 +82,7 @@ describe('who we are to a broker', () => {
     )
     expect(refused).toMatchObject({
       code: 'CONNECTION_LOST',
-      message: expect.stringMatching(/does it admit us/),
+      message: expect.stringMatching(/does it accept our credentials/),
     })
     const wrong = server.url.replace('//', `//u:${secret}x@`)
     const error = await openNode(wrong, 'n4').then(
@@ -94,7 +94,7 @@ describe('who we are to a broker', () => {
 
   test('a file that is not there, and several identities at once', async () => {
     await expect(openNode('nats://127.0.0.1:1?creds=/no/such/file', 'n1')).rejects.toThrow(/ENOENT.*no\/such/)
-    await expect(openNode('nats://token@127.0.0.1:1?user=u', 'n1')).rejects.toThrow(/be one/)
+    await expect(openNode('nats://token@127.0.0.1:1?user=u', 'n1')).rejects.toThrow(/one kind of login/)
   })
 })
 
@@ -105,10 +105,10 @@ test('TLS: the broker’s certificate is checked, ours is shown, and without TLS
   const server = await broker('tls', tls)
   const url = `${server.url}?ca=${ca}&cert=${cert}&key=${key}`
   await talk(await openNode(url, 'n1'), await openNode(url, 'n2'))
-  await expect(openNode(`${server.url}?ca=${ca}`, 'n3')).rejects.toThrow(/does it admit us/)
+  await expect(openNode(`${server.url}?ca=${ca}`, 'n3')).rejects.toThrow(/does it accept our credentials/)
   await expect(openNode(`${server.url}?tls=true`, 'n4')).rejects.toThrow(/certificate/)
   const open = await broker('open', '')
-  await expect(openNode(`${open.url}?ca=${ca}`, 'n5')).rejects.toThrow(/offers no TLS/)
+  await expect(openNode(`${open.url}?ca=${ca}`, 'n5')).rejects.toThrow(/TLS is required/)
 })
 
 test('a leaf node and its hub are one fabric', async () => {

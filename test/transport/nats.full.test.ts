@@ -52,7 +52,7 @@ describe('NatsInbox', () => {
     ])
     expect(accept(...message('a', 7, 3, 'z'))).toEqual(['a down: messages were lost', 'a payload z'])
     expect(accept(...message('a', 7, 2, 'late'), ...message('a', 7, 3, 'twice'))).toEqual([])
-    expect(accept(...message('a', 8, 0, 'new'))).toEqual(['a down: it began anew', 'a payload new'])
+    expect(accept(...message('a', 8, 0, 'new'))).toEqual(['a down: it restarted', 'a payload new'])
     expect(accept(...message('a', 7, 4, 'old incarnation'))).toEqual([])
   })
 

@@ -78,7 +78,9 @@ test('whoever holds most of what all connections may hold has to go; the others 
     Buffer.concat([hello('large'), Uint8Array.of(0, 0x40, 0, 0), new Uint8Array(3 * KIB * KIB)]),
   )
   await large.closed
-  expect(reasons(ear)).toEqual(['holds most of the 3145728 bytes that may wait on all connections together'])
+  expect(reasons(ear)).toEqual([
+    'has the largest buffer, and all connections together may buffer only 3145728 bytes',
+  ])
   small.socket.write(new Uint8Array(1024 - 100))
   await ear.until('the small one is heard', () => ear.payloads.length === 1)
 })
@@ -110,7 +112,7 @@ test('of those that have not told who they are the oldest makes room', async () 
   dial(n1)
   dial(n1)
   await oldest.closed
-  expect(reasons(ear)).toEqual(['too many connections have not told who they are'])
+  expect(reasons(ear)).toEqual(['too many connections have not identified themselves'])
 })
 
 test('nobody speaks to a node in its own name', async () => {
@@ -118,5 +120,5 @@ test('nobody speaks to a node in its own name', async () => {
   const { socket, closed } = dial(n1)
   socket.write(hello('n1'))
   await closed
-  expect(reasons(ear)).toEqual(['takes the name of whom it speaks to'])
+  expect(reasons(ear)).toEqual(['uses the same id as this process'])
 })

@@ -212,7 +212,7 @@ describe('who does not is refused', () => {
     await nobody.ear.until('he hears of it', () => nobody.ear.refusals.length === 1)
     expect(nobody.ear.refusals[0]?.reason).toMatch(/"n1" requires a login: give a user and a password/)
     await ear.until('the line', () => ear.errors.length === 1)
-    expect(reasons()[0]).toMatch(/offers no proof of who it is/)
+    expect(reasons()[0]).toMatch(/did not log in: it needs a user/)
   })
 
   test('who wants a proof is not satisfied by a server that has no secret', async () => {
@@ -244,7 +244,7 @@ describe('who does not is refused', () => {
       transport.setAddress('n1', impostor.address)
       transport.send('n1', numbered(1))
       await ears.client.until('the link breaks', () => ears.client.downs.length === 1)
-      expect(ears.client.downs[0]?.reason).toContain(`a proof at ${iterations} iterations`)
+      expect(ears.client.downs[0]?.reason).toContain(`asks for ${iterations} SCRAM iterations`)
       // The client has sent no proof of its password: the fake server would log an error for any proof, right
       // or wrong.
       expect(ears.false.errors).toEqual([])
@@ -289,7 +289,7 @@ describe('who does not is refused', () => {
   test('payloads before the proof are not even read, and long ones not waited for', async () => {
     await unauthenticated({}, numbered(1)).closed
     await unauthenticated({}, new Uint8Array(2000)).closed
-    expect(reasons()[0]).toMatch(/^no proof: it does not begin a proof/)
+    expect(reasons()[0]).toMatch(/^invalid login message: the first SCRAM message is malformed/)
     expect(reasons()[1]).toMatch(/^frame of 2000 bytes/)
     expect(ear.payloads).toEqual([])
   })
@@ -309,7 +309,7 @@ describe('names', () => {
     await unauthenticated({ from: 'twin' }, numbered(9)).closed
     const bob = dial('twin', BOBS)
     await ear.until('bob is refused', () =>
-      reasons().some((reason) => /takes the name of another/.test(reason)),
+      reasons().some((reason) => /uses the client id of another/.test(reason)),
     )
     expect([ear.downs, first.ear.downs]).toEqual([[], []])
     await bob.transport.close()
@@ -327,9 +327,7 @@ describe('names', () => {
     await ear.until('n2 is heard', () => heard('n2'))
     await unauthenticated({ from: 'n2', listens: true }, numbered(9)).closed
     dial('n2', ANNS)
-    await ear.until('ann is refused', () =>
-      reasons().some((reason) => /in the name of a server/.test(reason)),
-    )
+    await ear.until('ann is refused', () => reasons().some((reason) => /connects as a server/.test(reason)))
     n2.send('n1', numbered(2))
     await ear.until('n2 is still heard', () => ear.payloads.length === 2)
     expect([ear.downs, other.downs]).toEqual([[], []])

@@ -100,8 +100,8 @@ describe('an unauthenticated client at the listener of tcp', () => {
       reason: /no common protocol version: "x" speaks version 4/,
     },
     'another cluster': { bytes: helloFrame('x', 'n1', 'other'), reason: /cluster "other"/ },
-    'a hello for another node': { bytes: helloFrame('x', 'n7'), reason: /wants "n7"/ },
-    'a hello without a usable id': { bytes: helloFrame('a b'), reason: /no usable id/ },
+    'a hello for another node': { bytes: helloFrame('x', 'n7'), reason: /wants to connect to "n7"/ },
+    'a hello without a usable id': { bytes: helloFrame('a b'), reason: /sent an invalid id/ },
     'a frame above the limit after a good hello': {
       bytes: Buffer.concat([helloFrame('x'), Uint8Array.of(0, 0, 4, 0), new Uint8Array(1024)]),
       reason: /frame of 1024 bytes; at most 1000/,

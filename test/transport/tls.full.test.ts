@@ -131,8 +131,8 @@ describe('links over TLS', () => {
   })
 
   test.each([
-    ['signed by somebody else', FOREIGN, /signed by nobody/],
-    ['for another name', ELSEWHERE, /other names/],
+    ['signed by somebody else', FOREIGN, /not signed by a trusted CA/],
+    ['for another name', ELSEWHERE, /not valid for the host name/],
   ])('a server whose certificate is %s hears nothing', async (_, certificate, reason) => {
     const n1 = await listen(files({ ...certificate, ca: null }), ear)
     const client = dial(n1, TRUSTING)
@@ -152,12 +152,12 @@ describe('links over TLS', () => {
     const plain = dial(secure, null)
     await plain.ear.until('a refusal', () => plain.ear.refusals.length > 0)
     expect(plain.ear.refusals[0]?.reason).toMatch(/the server speaks TLS: .* give --tls-ca/)
-    await expect.poll(logged).toMatch(/it does not speak TLS, and this port does/)
+    await expect.poll(logged).toMatch(/it does not speak TLS, but this port does/)
     const open = await listen(null, ear)
     const client = dial(open, TRUSTING)
     await client.ear.until('an end', () => client.ear.downs.length > 0)
     expect(client.ear.downs[0]?.reason).toMatch(/does not speak TLS/)
-    await ear.until('a line about it', () => ear.errors.some(({ reason }) => /speaks TLS/.test(reason)))
+    await ear.until('a line about it', () => ear.errors.some(({ reason }) => /uses TLS/.test(reason)))
   })
 
   test('with --tls-mutual nobody comes in without a certificate of the CA', async () => {
@@ -187,7 +187,7 @@ describe('certificates', () => {
   test.each([
     ['an expired one', EXPIRED, /has expired on/],
     ['the key of another', { ...MEMBER, key: NEWER.key }, /does not belong to --tls-cert/],
-    ['no PEM', { cert: ours.cert, key: ours.cert }, /--tls-key .* is no PEM/],
+    ['no PEM', { cert: ours.cert, key: ours.cert }, /--tls-key .* is not a valid PEM/],
     ['none', { ...MEMBER, cert: join(ours.directory, 'none') }, /--tls-cert .* cannot be read/],
   ])('%s is refused at the start', (_, certificate, reason) => {
     expect(() => new ProcessTlsCertificates(files(certificate), log)).toThrow(reason)
@@ -209,7 +209,7 @@ describe('certificates', () => {
     expect(await nameAt(n1)).toBe('n1-newer')
     copyFileSync(MEMBER.key, key)
     n1.tls?.reload()
-    expect(logged()).toMatch(/certificates not loaded again.*does not belong to/)
+    expect(logged()).toMatch(/certificates could not be reloaded.*does not belong to/)
     expect(await nameAt(n1)).toBe('n1-newer')
     expect(client.ear.downs).toEqual([])
   })

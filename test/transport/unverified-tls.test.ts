@@ -68,8 +68,10 @@ test('without a password, or with a CA, the certificate is verified, whatever th
   const address = await openServer()
   vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0')
   onTestFinished(() => void vi.unstubAllEnvs())
-  expect(await dial(address, { tls: {} })).toContain('signed by nobody')
-  expect(await dial(address, { credentials, tls: { ca: FOREIGN_CA.pem } })).toContain('signed by nobody')
+  expect(await dial(address, { tls: {} })).toContain('not signed by a trusted CA')
+  expect(await dial(address, { credentials, tls: { ca: FOREIGN_CA.pem } })).toContain(
+    'not signed by a trusted CA',
+  )
   // Another process has made this copy of the CA from the secret.
   expect(await dial(address, { credentials, tls: { ca: new ClusterCa(secret).pem } })).toBe('up')
 })

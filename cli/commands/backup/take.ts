@@ -36,17 +36,17 @@ type Arguments = InferredOptionTypes<typeof znodeCommandOptions & typeof positio
 export const takeBackupCommand = defineCommand({
   command: 'take <path>',
   aliases: ['$0'],
-  describe: 'Copy everything into one file while the cluster serves',
+  describe: 'Back up a running cluster into one file',
   positionals,
   options: znodeCommandOptions,
   examples: {
     '$0 backup take monday.backup': 'refuses to replace a file',
-    '$0 backup take /backups --url catenary://10.0.0.1': 'names the file by the time',
+    '$0 backup take /backups --url catenary://10.0.0.1': 'names the file after the current time',
   },
   epilogue: [
-    'Each chain is copied as it was at one moment, with every write acknowledged before; two chains at two moments. Data servers are',
-    'found through the coordinators, and asked at their http ports. The file has its name only once it is whole and on the disk.',
-    'The znodes of the coordinators are in it, too: users, and what applications keep there. --auth says who may read those with access lists.',
+    'Each chain is copied as a snapshot that has every write acknowledged before. Different chains are copied at different moments. Data servers are',
+    'found through the coordinators, and read through their http ports. The file gets its final name only when it is complete and synced.',
+    'The backup also contains the znodes of the coordinators: users, and data of applications. Use --auth to read znodes that have access lists.',
     'While no coordinator answers, the data servers are asked for the chains, and the backup has no znodes.',
   ].join(' '),
   handler: async (args) => {
@@ -62,7 +62,7 @@ export const takeBackupCommand = defineCommand({
 async function savedTree(client: CoordinatorClient): Promise<ZnodeBackup> {
   const znodes = await readZnodesForBackup(client)
   for (const path of znodes.refused)
-    printToStderr(`catenary: ${path} is left out: name who may read it, by --auth`)
+    printToStderr(`catenary: ${path} is left out: use --auth to log in as a user who may read it`)
   return znodes
 }
 

@@ -14,7 +14,7 @@ export const verifyBackupCommand = defineCommand({
   },
   options: { ...jsonOption },
   examples: {
-    '$0 backup verify monday.backup': 'status 1, and where, if it is damaged',
+    '$0 backup verify monday.backup': 'if it is damaged, says where and exits with status 1',
   },
   handler: async ({ file, json }) => {
     const summary = await verifyBackupFile(file)
@@ -22,7 +22,7 @@ export const verifyBackupCommand = defineCommand({
     const { head, chains, end, bytes } = summary
     printToStdout(formatBackupChainTable(chains))
     printToStdout(
-      `${file} is whole: begun ${head.begunAt}, ${countBackupKeys(chains)} keys, ${bytes} bytes, sha256 ${end.sha256}`,
+      `${file} is intact: started ${head.begunAt}, ${countBackupKeys(chains)} keys, ${bytes} bytes, sha256 ${end.sha256}`,
     )
   },
 })

@@ -35,12 +35,12 @@ export const chainAddCommand = defineCommand({
   examples: {
     '$0 chain add n1': 'after catenary chain drain n1, or after the repair of a slow n1',
     '$0 chain add n1 --no-wait': 'only cancels the drain, even if n1 is not running',
-    '$0 server --id n4 --data ./n4 --port 7004 --http-port 8004': 'how a new server is added: start it',
+    '$0 server --id n4 --data ./n4 --port 7004 --http-port 8004': 'to add a new server, just start it',
   },
   epilogue: [
     'A new server needs no command: once it runs, the manager takes it into every chain that lacks members, at the tail. Servers',
-    'that no chain needs stand by, and replace the next one that fails. This command takes the drain marker off those named,',
-    'and lifts their probations. A server whose probes are bad still stays out.',
+    'that no chain needs are spares, and replace the next one that fails. This command removes the drain marker of the named servers,',
+    'and ends their probation. A server that fails its health probes still stays out.',
   ].join(' '),
   handler: async (args) => {
     const { ids: servers, wait } = args
@@ -76,13 +76,13 @@ export const chainAddCommand = defineCommand({
         await waitForClusterState(
           client,
           (now) => describePendingJoin(now, server),
-          'The manager goes on by itself',
+          'The manager continues in the background',
         )
         const chains = chainsWithServer(await readClusterMetadata(client), server).map(({ chain }) => chain)
         printToStdout(
           chains.length > 0
             ? `${server} is a member of ${chains.join(', ')}`
-            : `${server} stands by: every chain has all its members`,
+            : `${server} is a spare: every chain has all its members`,
         )
       }
     })

@@ -45,11 +45,11 @@ export const drainCommand = defineCommand({
       if (hasFixedMembers(tree.options.replication) && chainsWithServer(tree, server).length > 0)
         throw new Error(`the members of a quorum never change, so ${server} cannot be drained`)
       await submitDrainOrder(client, server, force ? 'at-once' : 'once-replaced')
-      if (!wait) return printToStdout(`${server} is marked to be drained`)
+      if (!wait) return printToStdout(`${server} is marked for draining`)
       await waitForClusterState(
         client,
         (now) => describeChainsLeftToDrain(now, server),
-        `${server} is still marked; \`catenary chain add ${server}\` takes that back`,
+        `${server} is still marked for draining; \`catenary chain add ${server}\` undoes that`,
       )
       printToStdout(`${server} is in no chain`)
     })

@@ -18,7 +18,7 @@ export const listChainsCommand = defineCommand({
   describe: 'List chains and servers as the coordinators know them',
   options: { ...jsonOption, ...coordinatorConnectionOptions },
   examples: {
-    '$0 chain list': 'works while the data servers do not',
+    '$0 chain list': 'works even if the data servers are down',
     '$0 chain list --json': 'for other programs',
   },
   handler: async (args) => {
@@ -31,7 +31,7 @@ export const listChainsCommand = defineCommand({
 
 function chainTable({ chains, servers, options }: ClusterMetadata): string {
   const rows = chains.map(({ chain, config }) => {
-    if (config === null) return [chain, '', 'its znode holds no configuration', '', '']
+    if (config === null) return [chain, '', 'its znode has no valid configuration', '', '']
     const serving = config.members.filter(
       (member) => member.serving && servers.get(member.server)?.incarnation === member.incarnation,
     ).length
@@ -80,7 +80,9 @@ const chainsText = (tree: ClusterMetadata, server: string) =>
 
 const treeJson = ({ options: cluster, chains, servers, drains, notes }: ClusterMetadata) => ({
   cluster,
-  chains: chains.map(({ chain, config }) => config ?? { chain, error: 'its znode holds no configuration' }),
+  chains: chains.map(
+    ({ chain, config }) => config ?? { chain, error: 'its znode has no valid configuration' },
+  ),
   servers: [...servers.values()],
   draining: drains,
   notes,

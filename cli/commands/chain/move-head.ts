@@ -33,7 +33,7 @@ export const moveHeadCommand = defineCommand({
   positionals: { chain: requiredStringOption('The chain, such as c0') },
   options: {
     to: { ...requiredStringOption('The member that becomes the head'), requiresArg: true },
-    wait: flagOptionDefaultOn('Wait until it is the head; --no-wait only gives the order'),
+    wait: flagOptionDefaultOn('Wait until it is the head; --no-wait returns at once'),
     ...coordinatorConnectionOptions,
   },
   examples: {
@@ -42,7 +42,7 @@ export const moveHeadCommand = defineCommand({
   epilogue: [
     'The members before the new head become the tail, one at a time. All members serve throughout, and nothing is copied. Only if a step takes more than a second, the old head may leave and join again.',
     'In a chain with several sites, members of the same site that are before the new head leave and join again behind it, one at a time.',
-    'Writes stop for a moment at each step. The manager does it, also if this command ends. With settings --auto-balance on, it may move the head again.',
+    'Writes stop for a moment at each step. The manager continues even if this command ends. With settings --auto-balance on, it may move the head again.',
   ].join(' '),
   handler: async (args) => {
     const { chain, to, wait } = args
@@ -51,7 +51,7 @@ export const moveHeadCommand = defineCommand({
       const { config } = requireChainByName(tree, chain)
       if (hasFixedMembers(tree.options.replication))
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
-      if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
+      if (config === null) throw new Error(`the znode of ${chain} has no valid configuration`)
       if (headOf(config)?.server === to) return printToStdout(`${to} is the head of ${chain} already`)
       const report = tree.servers.has(to)
         ? healthReportFromJson((await textAt(client, healthReportPath(to))) ?? '')
@@ -61,8 +61,12 @@ export const moveHeadCommand = defineCommand({
       if (refusal !== null) throw new Error(refusal)
       await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
       await submitChainManagerOrder(client, headChangeOrderPath(chain), to)
-      if (!wait) return printToStdout(`${to} is to be the head of ${chain}`)
-      await waitForClusterState(client, (now) => stillMoving(now, chain, to), 'The manager goes on by itself')
+      if (!wait) return printToStdout(`${to} will become the head of ${chain}`)
+      await waitForClusterState(
+        client,
+        (now) => stillMoving(now, chain, to),
+        'The manager continues in the background',
+      )
       const { config: after } = requireChainByName(await readClusterMetadata(client), chain)
       if (after === null || headOf(after)?.server !== to)
         throw new Error(`${to} could not become the head of ${chain}: the manager's log says why`)

@@ -35,8 +35,12 @@ export const removeChainCommand = defineCommand({
         isChainMeantToExist(now, chain) ? { unwantedChains: [...(now.unwantedChains ?? []), chain] } : {},
       )
       if (!args.wait)
-        return printToStdout(`the manager will remove ${chain}; \`catenary chain list\` shows how far it is`)
-      await waitForClusterState(client, describePendingChainCountChange, 'The manager goes on by itself')
+        return printToStdout(`the manager will remove ${chain}; \`catenary chain list\` shows the progress`)
+      await waitForClusterState(
+        client,
+        describePendingChainCountChange,
+        'The manager continues in the background',
+      )
       printToStdout(`${chain} has been removed`)
     }),
 })

@@ -35,7 +35,7 @@ import {
 
 export const resetChainCommand = defineCommand({
   command: 'reset <chain>',
-  describe: 'GIVE UP data: let a chain that is down go on with the data of one server',
+  describe: 'Restart a chain that is down with the data of one server; MAY LOSE DATA',
   positionals: { chain: requiredStringOption('The chain, such as c0') },
   options: {
     to: { ...requiredStringOption('The server whose data the chain will continue with'), requiresArg: true },
@@ -44,12 +44,12 @@ export const resetChainCommand = defineCommand({
   },
   examples: {
     '$0 chain reset c0 --to n2': 'shows what every server holds of c0, then asks',
-    '$0 chain reset c0 --to n2 --yes': 'for those who have looked already',
+    '$0 chain reset c0 --to n2 --yes': 'does not ask',
   },
   epilogue: [
     'A chain that was down waits for two of its last members, because the files of one may be damaged. This command does not wait:',
-    'the named server goes on alone, with whatever it holds. ACKNOWLEDGED WRITES MAY BE LOST.',
-    'It is refused while a member can carry the chain. Try to start the old members first: they come back by themselves.',
+    'the named server continues alone, with the data that it has. ACKNOWLEDGED WRITES MAY BE LOST.',
+    'It is refused while a member can still serve the chain. Try to start the old members first: they come back by themselves.',
   ].join(' '),
   handler: async (args) => {
     const { chain, to, yes } = args
@@ -73,7 +73,7 @@ export const resetChainCommand = defineCommand({
         config.epoch < outcome.config.epoch ||
         findMember(config, order.server) === null
       ) {
-        throw new Error(`the manager has refused: its log says why; ${chain} is as it was`)
+        throw new Error(`the manager refused the reset, and its log says why; ${chain} is unchanged`)
       }
       printToStdout(`${chain}, epoch ${config.epoch}: ${formatChainMembers(config.members, config.joining)}`)
     })
@@ -87,10 +87,10 @@ export const resetChainCommand = defineCommand({
 async function untilTaken(client: CoordinatorClient, chain: string): Promise<void> {
   const path = chainResetOrderPath(chain)
   waitForInterrupt().then(() => {
-    printToStderr(`The order stands; catenary znode delete ${path} takes it back`)
+    printToStderr(`The reset is still pending; catenary znode delete ${path} cancels it`)
     process.exit(130)
   })
-  printToStderr('The order is given; waiting for the manager.')
+  printToStderr('The reset is requested; waiting for the manager.')
   await new Promise<void>((resolve) => {
     const stop = client.watchData(path, (znode) => {
       if (znode !== null) return
@@ -124,16 +124,10 @@ export function formatChainResetCandidates(tree: ClusterMetadata, { chain, confi
   const cells = [
     ...rows.map(({ server, held, role }) =>
       held === undefined
-        ? [server, '', '', '', `${role === '' ? '' : `${role}; `}holds nothing of it`]
+        ? [server, '', '', '', `${role === '' ? '' : `${role}; `}has no data of this chain`]
         : [server, held.last, lastEntryOf(held).epoch, held.commit, roleText(role, held)],
     ),
-    ...silent.map((server) => [
-      server,
-      '',
-      '',
-      '',
-      'a member, not registered: what it holds cannot be known',
-    ]),
+    ...silent.map((server) => [server, '', '', '', 'a member, not registered: its data is unknown']),
   ]
   return [
     `${chain}${config === null ? ': no configuration' : `, epoch ${config.epoch}: ${formatChainMembers(config.members, config.joining)}`}`,
@@ -176,11 +170,11 @@ async function readHealthOfMembers(client: CoordinatorClient, { config }: ChainZ
 }
 
 async function confirm(chain: string): Promise<void> {
-  if (!process.stdin.isTTY) throw new UsageError('there is no terminal to ask at: say --yes')
+  if (!process.stdin.isTTY) throw new UsageError('there is no terminal to ask for confirmation: give --yes')
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   terminal.once('SIGINT', () => process.exit(130))
   const closed = once(terminal, 'close').then(() => '')
-  const question = `Type the name of the chain (${chain}) to go on, anything else to leave it as it is: `
+  const question = `Type the name of the chain (${chain}) to continue, or anything else to cancel: `
   const typed = await Promise.race([terminal.question(question), closed])
   terminal.close()
   if (typed.trim() !== chain) throw new Error('nothing was changed')

@@ -29,7 +29,7 @@ export const addCoordinatorCommand = defineCommand({
     ...ensembleCommandOptions,
   },
   examples: {
-    '$0 coordinator add coordinator-4=127.0.0.1:2884:2184': 'after that one was started',
+    '$0 coordinator add coordinator-4=127.0.0.1:2884:2184': 'after coordinator-4 was started',
   },
   handler: (args) =>
     changeEnsemble(args, {
@@ -39,13 +39,13 @@ export const addCoordinatorCommand = defineCommand({
 
 export const removeCoordinatorCommand = defineCommand({
   command: 'remove <member>',
-  describe: 'Remove a member from the ensemble, dead or alive; stop its process afterwards',
+  describe: 'Remove a member from the ensemble, whether it is running or not; stop its process afterwards',
   positionals: {
     member: requiredStringOption('Id or number of the member, as in coordinator-3'),
   },
   options: ensembleCommandOptions,
   examples: {
-    '$0 coordinator remove coordinator-3': 'the others go on without it',
+    '$0 coordinator remove coordinator-3': 'the others continue without it',
   },
   handler: (args) => changeEnsemble(args, { leaving: String(parseCoordinatorNumber(args.member)) }),
 })

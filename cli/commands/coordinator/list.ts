@@ -59,7 +59,7 @@ async function warnOfOthers(
   const foreign = await findForeignCoordinators(target, config, seen)
   if (foreign.length === 0) return
   printErrorAndSetExitCode(
-    `there are several ensembles: ${foreign.map(({ client }) => client).join(', ')} ${foreign.length > 1 ? 'belong' : 'belongs'} to another one than is shown here. \`catenary chain list --coordinator ...\` tells which serves the cluster. Stop the members of the other one, empty their directories, and add them with --join`,
+    `there are several ensembles: ${foreign.map(({ client }) => client).join(', ')} ${foreign.length > 1 ? 'belong' : 'belongs'} to a different ensemble than the one shown here. \`catenary chain list --coordinator ...\` shows which one serves the cluster. Stop the members of the other one, empty their directories, and add them with --join`,
   )
 }
 
@@ -73,7 +73,7 @@ function showWithoutMajority(members: readonly CoordinatorProbeResult[], json: b
   else printToStdout(formatTable(['clients', 'state'], rows))
   const count = members.filter(({ answers }) => answers).length
   printErrorAndSetExitCode(
-    `no majority: ${count} of the ${members.length} known coordinators answer, and none has a leader. Start the others. If they are lost for good, \`catenary coordinator recover --help\``,
+    `no majority: ${count} of the ${members.length} known coordinators answer, and none has a leader. Start the others. If they are lost for good, see \`catenary coordinator recover --help\``,
   )
 }
 

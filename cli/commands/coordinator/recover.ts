@@ -42,7 +42,9 @@ const options = {
   ),
   id: stringOption('With --force-new-cluster: name of that coordinator'),
   data: stringOption('With --force-new-cluster: its data directory'),
-  force: flagOption('Go on even if a silent data server may have acknowledged writes that no other has'),
+  force: flagOption(
+    'Continue even if an unreachable data server may hold acknowledged writes that no other server has',
+  ),
   overwrite: flagOption(
     'With --from-servers: replace the tree of another cluster that uses these coordinators',
   ),
@@ -59,9 +61,9 @@ export const recoverCoordinatorsCommand = defineCommand({
   options,
   examples: {
     '$0 coordinator recover --from-servers 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --coordinator 10.0.0.1:2181':
-      'all are lost: start new ones with empty directories, then this',
+      'all are lost: start new ones with empty directories, then run this',
     '$0 coordinator recover --force-new-cluster --id coordinator-2 --data ./coordinator-2':
-      'one of three is left: stop it, then this, start it again, and add new ones',
+      'one of three is left: stop it, run this, start it again, and add new ones',
   },
   epilogue: [
     'The cluster keeps its id, its options and its chains, and no data is touched. Data servers may run, or have been restarted; do not empty them. They take',
@@ -73,9 +75,9 @@ export const recoverCoordinatorsCommand = defineCommand({
 
 async function fromServers(args: Arguments): Promise<void> {
   const { 'from-servers': servers } = args
-  if (servers === '') throw new UsageError('say from what: --from-servers, or --force-new-cluster')
+  if (servers === '') throw new UsageError('give either --from-servers or --force-new-cluster')
   if (args.id !== undefined || args.data !== undefined)
-    throw new UsageError('--id and --data belong to --force-new-cluster')
+    throw new UsageError('--id and --data need --force-new-cluster')
   const { recovered, written } = await withDiscoveredCoordinatorSession(
     { ...args, servers, endless: true },
     async (client, target) => {
@@ -85,7 +87,7 @@ async function fromServers(args: Arguments): Promise<void> {
       const isTheirs = heard.statuses.some(({ clusterId }) => clusterId === there?.clusterId)
       if (there !== null && !isTheirs && old.chains.length > 0 && !args.overwrite)
         throw new Error(
-          `the coordinators serve another cluster (${there.clusterId}), which has chains: nothing was changed. Name others with --coordinator; or add --overwrite, if nothing of that cluster is needed`,
+          `the coordinators serve another cluster (${there.clusterId}), which has chains: nothing was changed. Name other coordinators with --coordinator, or add --overwrite, if nothing of that cluster is needed`,
         )
       if (!isTheirs) heard = await waitUntilServersLoseCoordinators(target)
       const configurations = old.chains.flatMap(({ config }) => (config === null ? [] : [config]))
@@ -111,7 +113,7 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   const { id, data: dataPath, 'from-servers': servers } = args
   if (id === undefined || dataPath === undefined)
     throw new UsageError('--force-new-cluster needs the --id and the --data of the coordinator that is left')
-  refuseOptionsIfGiven(['overwrite'], 'does nothing beside --force-new-cluster')
+  refuseOptionsIfGiven(['overwrite'], 'has no effect with --force-new-cluster')
   // If we run as root, act as the owner of the coordinator's directory, so that the coordinator can read the
   // files that we write. We switch back to root to read secrets and keys, because the owner may not be
   // allowed to read them.

@@ -46,7 +46,7 @@ const options = {
   id: requiredStringOption('Name of this member; ends in its number, for example coordinator-1'),
   data: requiredStringOption('Data directory, which no other process uses'),
   members: requiredStringOption(
-    'All members, the same list at each: id=host:peerPort:clientPort, comma-separated. With --join: only this one. A member that is alone takes a free port for 0',
+    'All members, the same list at each: id=host:peerPort:clientPort, comma-separated. With --join: only this one. In an ensemble of one, port 0 takes a free port',
   ),
   join: stringOption(
     'Client addresses of an existing ensemble. This member waits until `catenary coordinator add` adds it',
@@ -71,7 +71,7 @@ const options = {
     ),
     'max-client-connections': numberOptionWithDefault(
       60,
-      'ZooKeeper’s maxClientCnxns: connections of one address; 0 means any number',
+      'ZooKeeper’s maxClientCnxns: connections per client address; 0 means no limit',
     ),
     'jute-max-buffer': numberOptionWithDefault(
       1_048_575,
@@ -79,7 +79,7 @@ const options = {
     ),
     'four-letter-words': stringOptionWithDefault(
       DEFAULT_ENABLED_ADMIN_COMMANDS.join(','),
-      'ZooKeeper’s 4lw.commands.whitelist: answered words, comma-separated; * means all',
+      'ZooKeeper’s 4lw.commands.whitelist: enabled commands, comma-separated; * means all',
     ),
     'super-digest': stringOption(
       'ZooKeeper’s superDigest: user:digest of an administrator who may do everything [default: nobody]',
@@ -126,7 +126,7 @@ export const runCoordinatorCommand = defineCommand({
     if (!args.manager)
       refuseOptionsIfGiven(
         [...Object.keys(newClusterOptions), 'gather-time'],
-        'is for the manager, and does nothing beside --no-manager',
+        'is for the manager, and has no effect with --no-manager',
       )
     const manager = args.manager ? parseNewClusterOptions(args) : null
     const members = parseEnsembleMembers(args.members, '--members')
@@ -134,7 +134,7 @@ export const runCoordinatorCommand = defineCommand({
     const host = own?.host ?? '127.0.0.1'
     const binding = parseBindOptions(args)
     if (own !== undefined) checkBoundPorts(binding, [own.peerPort, own.clientPort, args['http-port']])
-    await refuseInsecureBind(args, host, '--members: the host of this one,')
+    await refuseInsecureBind(args, host, '--members: this coordinator’s host')
     return runServerUntilSignal(args['log-level'], async (logger) => {
       const { startCoordinatorProcess } = await import('../../../coordinator/process/coordinator-process.ts')
       const { RestartWithRoom } = await import('../../../runtime/storage/restart-with-room.ts')
@@ -186,18 +186,18 @@ function limitsOf(args: InferredOptionTypes<typeof options>): ZookeeperListenerS
   })
   if (minMs > maxMs)
     throw new Error(
-      `--min-session-timeout ${minMs} is above --max-session-timeout ${maxMs}: lower the one or raise the other`,
+      `--min-session-timeout ${minMs} is above --max-session-timeout ${maxMs}: lower the first or raise the second`,
     )
   const words = splitCommaList(args['four-letter-words'])
   const unknown = words.find((word) => word !== '*' && !FOUR_LETTER_WORDS.includes(word))
   if (unknown !== undefined)
     throw new Error(
-      `--four-letter-words: there is no "${unknown}"; take of ${FOUR_LETTER_WORDS.join(',')}, or *`,
+      `--four-letter-words: "${unknown}" is unknown; use any of ${FOUR_LETTER_WORDS.join(',')}, or *`,
     )
   const superDigest = args['super-digest']
   if (superDigest !== undefined && !/^[^:]+:[A-Za-z0-9+/]{27}=$/.test(superDigest))
     throw new Error(
-      `--super-digest: give a user, a colon, and the SHA-1 of user:password in base64, unlike "${superDigest}"`,
+      `--super-digest: give a user, a colon, and the SHA-1 of user:password in base64, not "${superDigest}"`,
     )
   return {
     zookeeperTickMs: tickMs,

@@ -22,7 +22,8 @@ export async function serveLabPageUntilInterrupt({
     (error: NodeJS.ErrnoException) => {
       if (error.code !== 'EADDRINUSE') throw error
       if (port === undefined) return startLabServer({ port: 0, ...options })
-      throw new Error(`port ${port} is taken; --port names another, 0 any that is free`, { cause: error })
+      const advice = 'choose another with --port, or --port 0 for any free one'
+      throw new Error(`port ${port} is taken; ${advice}`, { cause: error })
     },
   )
   printToStdout(lab.url)

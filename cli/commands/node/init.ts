@@ -11,11 +11,11 @@ import { nodeAddressOptions, parseNodeAddressOptions } from './address-options.t
 
 export const initNodeCommand = defineCommand({
   command: 'init',
-  describe: 'Found a cluster: prepare the directory of its first node, and print the token for the others',
+  describe: 'Create a cluster: prepare the directory of its first node, and print the token for the others',
   options: {
     ...nodeAddressOptions,
     insecure: flagOption(
-      'Found a cluster without TLS. Whoever listens on its network gets all data and all rights',
+      'Create a cluster without TLS. Anyone who can read its network traffic gets all data and all rights',
     ),
     ...serverTlsOptions,
   },
@@ -23,7 +23,7 @@ export const initNodeCommand = defineCommand({
     '$0 node init --data ./data --host 10.0.0.1': 'once, on one machine',
   },
   epilogue:
-    'Never put this into a service or a start script: after a lost disk, it would found a second cluster.',
+    'Never put this into a service or a start script: after a lost disk, it would create a second cluster.',
   handler: async (args) => {
     const address = parseNodeAddressOptions(args)
     const files = parseServerTlsOptions(args)
@@ -34,9 +34,9 @@ export const initNodeCommand = defineCommand({
     const token = await foundCluster(directory, options, tls)
     directory.close()
     const kind = args.insecure ? 'without encryption ' : ''
-    printToStderr(`A new cluster ${kind}is founded in ${directory.path}.`)
+    printToStderr(`A new cluster ${kind}was created in ${directory.path}.`)
     printToStderr('`catenary node` with the same --data and --host starts its first node.')
-    printToStderr('Other machines then join with this token, for an hour:')
+    printToStderr('Other machines then join with this token, which is valid for an hour:')
     printToStdout(token)
   },
 })

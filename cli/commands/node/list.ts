@@ -48,7 +48,7 @@ export function describeServer(tree: ClusterMetadata, server: string): string {
   const serves = chains.filter(({ members }) => members.some((one) => one.server === server && one.serving))
   const count = serves.length === 1 ? serves[0]?.chain : `${serves.length} chains`
   if (serves.length === chains.length) return `serves ${count}`
-  return serves.length === 0 ? 'joining' : `serves ${count}, joins more`
+  return serves.length === 0 ? 'joining' : `serves ${count}, is joining others`
 }
 
 function describeCoordinator(seen: CoordinatorProbeResult | undefined): string {

@@ -24,7 +24,7 @@ import { describeChainsLeftToDrain } from '../chain/drain.ts'
 
 export const removeNodeCommand = defineCommand({
   command: 'remove <node>',
-  describe: 'Retire a machine for good, dead or alive: its copy of the data, and its coordinator',
+  describe: 'Remove a node permanently, whether it is running or not, with its replicas and its coordinator',
   positionals: { node: requiredStringOption('Name of the node, such as n1') },
   options: { ...confirmWeakerDurabilityOption, ...coordinatorConnectionOptions },
   examples: { '$0 node remove n1': 'a running n1 then stops by itself' },
@@ -122,7 +122,7 @@ export function requireMajority(name: string, others: readonly CoordinatorProbeR
       ? 'add nodes until there are three'
       : 'repair or remove the nodes that `catenary health` names'
   throw new Error(
-    `without ${name}, ${working} of ${others.length} voting coordinators would work, which is no majority. First ${advice}`,
+    `without ${name}, ${working} of ${others.length} voting coordinators would work, which is not a majority. First ${advice}`,
   )
 }
 

@@ -80,6 +80,8 @@ function checkWritable(file: string, dataPath: string): void {
   try {
     if (directory !== resolve(dataPath)) accessSync(directory, constants.W_OK)
   } catch {
-    throw new UsageError(`--token-file ${file}: ${directory} is no directory that this process may write to`)
+    throw new UsageError(
+      `--token-file ${file}: ${directory} is not a directory that this process may write to`,
+    )
   }
 }

@@ -52,7 +52,7 @@ const listTokensCommand = defineCommand({
 
 const revokeTokenCommand = defineCommand({
   command: 'revoke <token>',
-  describe: 'End a token now. Nodes that have joined with it stay',
+  describe: 'Revoke a token. Nodes that have joined with it stay',
   positionals: { token: requiredStringOption('The token, or its id') },
   options: coordinatorConnectionOptions,
   examples: { '$0 node token revoke 4f2a9c01b7e3': 'an id from `catenary node token list`' },
@@ -71,5 +71,5 @@ export const nodeTokenCommand = defineCommand({
   describe: 'Make, list and revoke the tokens with which machines join',
   commands: [createTokenCommand, listTokensCommand, revokeTokenCommand],
   examples: { '$0 node token --data ./data': 'a token for any number of nodes, for an hour' },
-  epilogue: 'Until it expires or is revoked, whoever has a token can get the cluster’s secret.',
+  epilogue: 'Until it expires or is revoked, anyone who has a token can get the cluster’s secret.',
 })

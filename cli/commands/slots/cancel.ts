@@ -12,24 +12,24 @@ import {
 
 export const cancelSlotMoveCommand = defineCommand({
   command: 'cancel',
-  describe: 'Take back the move of slots that is under way, and all orders to move slots',
+  describe: 'Cancel the running move of slots, and all pending ones',
   options: { wait: flagOption('Wait until no slots move any more'), ...coordinatorConnectionOptions },
   examples: { '$0 slots cancel --wait': 'returns once the old chain serves the slots again' },
   epilogue:
-    'Slots that have already arrived stay with their new chain. A chain that is being removed, and still has slots, stays in the cluster. The manager takes the move back, so this needs the coordinators.',
+    'Slots that have already arrived stay with their new chain. A chain that is being removed, and still has slots, stays in the cluster. The manager undoes the move, so this needs the coordinators.',
   handler: async (args) => {
     await withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client) => {
       const { slotOrders } = await readClusterMetadata(client)
       const { orders, kept } = await cancelSlotMoveOrders(client)
       for (const { name, to, slots } of slotOrders)
         if (orders.includes(name))
-          printToStdout(`${name} is cancelled: ${to} was to get ${formatSlotRanges(slots)}`)
+          printToStdout(`${name} is cancelled: ${to} will not get ${formatSlotRanges(slots)}`)
       for (const chain of kept)
         printToStdout(`${chain} is no longer being removed, because it still has slots`)
-      if (orders.length + kept.length === 0) printToStdout('there is no order to move slots')
+      if (orders.length + kept.length === 0) printToStdout('no move of slots is pending')
       if (!args.wait) return
-      await waitForClusterState(client, stillMoving, 'the manager still takes the move back')
-      printToStdout('no slots move; catenary slots list shows which chain has which')
+      await waitForClusterState(client, stillMoving, 'the manager continues to undo the move')
+      printToStdout('no slots are moving; catenary slots list shows which chain has which')
     })
   },
 })

@@ -21,7 +21,8 @@ export const listSlotsCommand = defineCommand({
     'List the ranges of slots of every chain, with their keys and bytes, and moves that are under way',
   options: { ...jsonOption, ...coordinatorConnectionOptions },
   examples: { '$0 slots list': 'before slots are moved' },
-  epilogue: 'One member of each chain reads all of its data for this. It is asked at its http port.',
+  epilogue:
+    'One member of each chain reads all of its data for this. The command asks it through its http port.',
   handler: async (args) => {
     const target = await discoverCluster(resolveClusterTarget(args))
     const tree = await withCoordinatorSession(target, {}, readClusterMetadata)
@@ -50,7 +51,7 @@ export const listSlotsCommand = defineCommand({
     )
     printToStdout(formatTable(['chain', 'range', 'slots', 'keys', 'bytes', 'on the way'], rows))
     for (const { name, to, slots } of tree.slotOrders)
-      printToStdout(`${name}: ${to} is to get ${formatSlotRanges(slots)}`)
+      printToStdout(`${name}: ${to} will get ${formatSlotRanges(slots)}`)
     for (const line of formatChainStatusNotes(notes)) printToStdout(line)
   },
 })

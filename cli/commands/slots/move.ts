@@ -21,7 +21,7 @@ export const moveSlotsCommand = defineCommand({
     slots: requiredStringOption('Slots from 0 to 16383: ranges and numbers with commas, such as 0-4095,9000'),
   },
   options: {
-    to: requiredStringOption('The chain that is to have the slots, such as c3'),
+    to: requiredStringOption('The chain that gets the slots, such as c3'),
     wait: flagOption('Wait until the chain has them'),
     ...coordinatorConnectionOptions,
   },
@@ -30,7 +30,7 @@ export const moveSlotsCommand = defineCommand({
     '$0 slots move 0-4095 --to c3 --wait': 'returns once c3 has them',
   },
   epilogue:
-    'The order is a znode below /catenary/slots, and the manager carries it out, so this command may be interrupted. catenary slots cancel takes it back. Requests for the slots stand still for a moment at the end.',
+    'The order is a znode below /catenary/slots, and the manager carries it out, so this command may be interrupted. catenary slots cancel undoes it. Requests for the slots pause for a moment at the end.',
   handler: async (args) => {
     const { to, wait } = args
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
@@ -38,16 +38,16 @@ export const moveSlotsCommand = defineCommand({
       const tree = await readClusterMetadata(client)
       const known = tree.chains.map(({ chain }) => chain)
       if (!known.includes(asChainId(to)))
-        throw new Error(`there is no chain ${to}; known are ${known.join(', ')}`)
+        throw new Error(`there is no chain ${to}; the chains are ${known.join(', ')}`)
       if (!isChainMeantToExist(tree.options, asChainId(to)))
         throw new Error(`${to} is being removed, and takes no slots`)
       await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
       await client.multi([slotMoveOrderCreateOp({ to: asChainId(to), slots })])
       if (!wait)
         return printToStdout(
-          `slots ${formatSlotRanges(slots)} will move to ${to}; catenary slots list shows how far it is`,
+          `slots ${formatSlotRanges(slots)} will move to ${to}; catenary slots list shows the progress`,
         )
-      await waitForClusterState(client, (now) => missing(now, to, slots), 'the cluster goes on with the move')
+      await waitForClusterState(client, (now) => missing(now, to, slots), 'the cluster continues the move')
       printToStdout(`${to} has slots ${formatSlotRanges(slots)}`)
     })
   },
@@ -74,7 +74,9 @@ function rangesIn(text: string): SlotRange[] {
     const match = /^\s*(\d+)(?:-(\d+))?\s*$/.exec(part)
     const [first, last] = [Number(match?.[1]), Number(match?.[2] ?? match?.[1])]
     if (!match || first > last || last >= SLOT_COUNT)
-      throw new UsageError(`"${part}" names no slots: use numbers and ranges from 0 to ${SLOT_COUNT - 1}`)
+      throw new UsageError(
+        `"${part}" is not a list of slots: use numbers and ranges from 0 to ${SLOT_COUNT - 1}`,
+      )
     return [first, last]
   })
 }

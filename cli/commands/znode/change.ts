@@ -35,9 +35,9 @@ export const createZnodeCommand = defineCommand({
     ...znodeCommandOptions,
   },
   examples: {
-    '$0 znode create /app/mode green --parents': 'and /app, if there is none',
+    '$0 znode create /app/mode green --parents': 'also creates /app if it is missing',
     '$0 znode create /app/job- --sequential': 'prints /app/job-0000000000, for example',
-    '$0 znode create /app/here --ephemeral': 'there until Ctrl-C',
+    '$0 znode create /app/here --ephemeral': 'exists until Ctrl-C',
   },
   handler: async (args) => {
     const path = parseZnodePath(args.path)
@@ -63,7 +63,7 @@ export const createZnodeCommand = defineCommand({
       if (args.json) printJson({ path: created })
       else printToStdout(created)
       if (!ephemeral) return
-      printToStderr('It is there until Ctrl-C.')
+      printToStderr('It exists until you press Ctrl-C.')
       const expired = new Promise<never>((_, reject) => {
         client.onState((state) => {
           if (state === 'expired') reject(new Error(`the session expired, and ${created} is gone`))
@@ -86,7 +86,7 @@ export const setZnodeCommand = defineCommand({
     ...znodeCommandOptions,
   },
   examples: {
-    '$0 znode set /app/mode blue': 'whatever it held',
+    '$0 znode set /app/mode blue': 'replaces any data',
     '$0 znode set /app/mode blue --version 3': 'only if nobody else wrote meanwhile',
   },
   epilogue: 'The manager alone writes below /catenary/chains: to change a chain, see catenary chain.',
@@ -112,7 +112,7 @@ export const deleteZnodeCommand = defineCommand({
   },
   examples: {
     '$0 znode delete /app/mode': 'it must have no children',
-    '$0 znode delete /app --recursive': 'with all below, one by one: not one transaction',
+    '$0 znode delete /app --recursive': 'deletes the subtree znode by znode, not in one transaction',
   },
   handler: async (args) => {
     const path = parseZnodePath(args.path)
@@ -146,7 +146,8 @@ export const aclZnodeCommand = defineCommand({
   },
   examples: {
     '$0 znode acl /app': 'world:anyone:cdrwa, for example',
-    '$0 znode acl /app world:anyone:r,auth::cdrwa --auth digest:ann:secret': 'all read, ann does all',
+    '$0 znode acl /app world:anyone:r,auth::cdrwa --auth digest:ann:secret':
+      'everybody may read, and ann may do everything',
   },
   epilogue:
     'Permissions: c and d create and delete children, r reads, w writes, a changes this list. It is not inherited.',

@@ -23,7 +23,7 @@ export const copyZnodeCommand = defineCommand({
     '$0 znode copy old1:2181 /app --auth digest:ann:secret': 'a part, which only ann may read',
   },
   epilogue: [
-    'Data, access lists and the numbers of sequential children are as there. To copy again does no harm. Ephemeral znodes',
+    'Data, access lists and the numbers of sequential children are copied unchanged. It is safe to repeat the copy. Ephemeral znodes',
     'are left out, because their sessions create them, and so is what each ensemble keeps for itself, in /zookeeper and',
     '/catenary. --auth logs in at both; the other ensemble is asked without TLS.',
   ].join(' '),

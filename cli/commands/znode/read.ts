@@ -69,7 +69,7 @@ export const statZnodeCommand = defineCommand({
   positionals: znodePathPositional,
   options: znodeCommandOptions,
   examples: {
-    '$0 znode stat /catenary/servers/n1': 'whose session it is, and when it last renewed',
+    '$0 znode stat /catenary/servers/n1': 'shows the session that owns it, and when it last changed',
     '$0 znode stat /catenary/chains/c0 --json': 'dataVersion: for znode set --version',
   },
   handler: async (args) => {

@@ -20,8 +20,8 @@ export const treeZnodeCommand = defineCommand({
     ...znodeCommandOptions,
   },
   examples: {
-    '$0 znode tree /catenary': 'the whole cluster at a glance; * marks what goes with its session',
-    '$0 znode tree / --depth 1': 'what there is at all',
+    '$0 znode tree /catenary': 'the whole cluster at a glance; * marks ephemeral znodes',
+    '$0 znode tree / --depth 1': 'only the top level',
   },
   handler: async (args) => {
     const path = parseZnodePath(args.path)

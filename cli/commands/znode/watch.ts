@@ -17,7 +17,7 @@ export const watchZnodeCommand = defineCommand({
   },
   examples: {
     '$0 znode watch /catenary/chains/c0': 'every new configuration of a chain',
-    '$0 znode watch /catenary/servers --json': 'who comes and goes, one JSON object a line',
+    '$0 znode watch /catenary/servers --json': 'servers that register or leave, one JSON object per line',
     '$0 znode watch / --recursive': 'everything that happens, as it happens',
   },
   epilogue:

@@ -146,7 +146,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   }
 
   answerOldest(error: string | null): void {
-    if (this.#oldest === this.#calls) throw new StoreProtocolError('an answer to nothing')
+    if (this.#oldest === this.#calls) throw new StoreProtocolError('a reply without a request')
     this.answer(this.#oldest++, error)
   }
 
@@ -171,7 +171,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   #connect(): void {
     if (this.#isClosed) return
     const address = parseHostPort(this.endpoint)
-    if (address === null) throw new RangeError(`${this.endpoint} is no host:port`)
+    if (address === null) throw new RangeError(`${this.endpoint} is not host:port`)
     const socket =
       this.#via === undefined
         ? connect({ ...address, noDelay: true })

@@ -87,10 +87,7 @@ export class JetStreamDriver implements StoreProtocolDriver {
     if (!hasStatus || status.startsWith('404')) this.#wire.answer(call, null)
     else if (!status.startsWith('503')) this.#wire.answer(call, `jetstream answers ${status}`)
     else
-      setTimeout(
-        () => this.#wire.answer(call, 'jetstream has nobody to answer (503)'),
-        NO_RESPONDERS_PAUSE_MS,
-      )
+      setTimeout(() => this.#wire.answer(call, 'jetstream has no responders (503)'), NO_RESPONDERS_PAUSE_MS)
   }
 }
 

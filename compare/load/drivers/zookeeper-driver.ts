@@ -21,7 +21,7 @@ const HEADER_BYTES = 16
 export class ZooKeeperDriver implements StoreProtocolDriver {
   readonly #wire: DriverConnection
   readonly #syncs: boolean
-  #state: 'connecting' | 'making the parent' | 'ready' = 'connecting'
+  #state: 'connecting' | 'creating the parent znode' | 'ready' = 'connecting'
 
   /** @param syncs - if true, a read sends `sync` and then `getData`, and completes when both are answered. */
   constructor(wire: DriverConnection, syncs: boolean) {
@@ -52,7 +52,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
     if (this.#state === 'connecting') {
       if (end - at < 12 || bytes.readInt32BE(at + 8) <= 0)
         throw new StoreProtocolError('no session was granted')
-      this.#state = 'making the parent'
+      this.#state = 'creating the parent znode'
     } else {
       if (end - at < 4 + HEADER_BYTES) throw new StoreProtocolError('a reply without a header')
       this.#onReply(bytes.readInt32BE(at + 4), bytes.readInt32BE(at + 16))

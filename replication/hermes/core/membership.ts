@@ -52,7 +52,7 @@ function takePart(
   } else if (!member.serving) {
     const isCopying = state.phase === 'copying' || state.phase === 'copied'
     if (isCopying && hasSurvivor(before, config)) return
-    stopServing(state, 'joins anew', out)
+    stopServing(state, 'joins again', out)
     beginStoreCopy(state)
   } else if (state.phase === 'copied') state.phase = 'serving'
   else if (state.phase !== 'serving') {

@@ -197,7 +197,7 @@ export class StoreFile implements CompactableFile {
       this.#opened.root.resetReadTxn() // an older transaction would not see the file as it is now
       const [found, written] = [this.#opened.readMeta()?.applied.seq ?? 0, this.#meta?.applied.seq ?? 0]
       if (found !== written)
-        throw new DamagedRowError(`the file of the store was set back from seq ${written} to ${found}`)
+        throw new DamagedRowError(`the file of the store was rolled back from seq ${written} to ${found}`)
     } catch (error) {
       this.#report(error)
     }

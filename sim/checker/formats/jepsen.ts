@@ -88,7 +88,7 @@ function eventOf(line: number, fields: EdnMap): Event | null {
   const process = need('process')
   if (process instanceof EdnSymbol) return null // an event of Jepsen's fault injector, not of a client
   if (typeof process !== 'number')
-    throw new HistoryError({ line, field: 'process' }, `${shown(process)} is no number`)
+    throw new HistoryError({ line, field: 'process' }, `${shown(process)} is not a number`)
   const event = {
     line,
     process: String(process),
@@ -171,7 +171,7 @@ function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
     }
   }
   const known = 'read, write, cas; with a key also get, put, append'
-  throw new HistoryError({ line, field: 'f' }, `${truncateForErrorMessage(f)} is none of ${known}`)
+  throw new HistoryError({ line, field: 'f' }, `${truncateForErrorMessage(f)} is not one of ${known}`)
 }
 
 /**
@@ -203,7 +203,7 @@ function answerOf({ line, type, f, key, value }: Event, input: KvInput | Registe
     default:
       throw new HistoryError(
         { line, field: 'type' },
-        `${truncateForErrorMessage(type)} is none of invoke, ok, fail, info`,
+        `${truncateForErrorMessage(type)} is not one of invoke, ok, fail, info`,
       )
   }
 }

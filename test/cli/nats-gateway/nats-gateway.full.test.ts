@@ -88,7 +88,7 @@ test('what makes no sense is told, as tools of NATS expect it and as JSON', asyn
     ['get', '{}', 'BAD_ARGUMENT', /key is missing/],
     ['put', '{"key":"k","value":"v","ifVersion":"x"}', 'BAD_ARGUMENT', /ifVersion is a number/],
     ['put', `{"key":"${'k'.repeat(5000)}","value":"v"}`, 'TOO_LARGE', /limit/],
-    ['changes', '{"from":"x"}', 'BAD_ARGUMENT', /from is a seq/],
+    ['changes', '{"from":"x"}', 'BAD_ARGUMENT', /from must be a seq/],
     ['put', '{"key":"k","value":"v","NX":true}', 'BAD_ARGUMENT', /no field "NX"/],
     ['delete', '{"key":"k","ifValue":"v"}', 'BAD_ARGUMENT', /no field "ifValue"/],
     ['incr', '{"key":"k","expiresInMs":5}', 'BAD_ARGUMENT', /no field "expiresInMs"/],

@@ -64,7 +64,7 @@ async function serve(cluster: string): Promise<Served> {
   })
   const one = { client, gateway, said }
   served.push(one)
-  await expect.poll(() => said.join()).toContain('published from here on')
+  await expect.poll(() => said.join()).toContain('publishing changes from this position')
   return one
 }
 

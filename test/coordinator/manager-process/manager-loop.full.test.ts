@@ -98,7 +98,7 @@ describe('one manager', () => {
     await until(() => chain('c0'), 'n2 n3 n4')
     await until(() => chain('c1'), 'n2 n3 n4')
     await told('n1 has lost its session: dropped from c0; n2 -> n3 remain')
-    await told('n4 was handed off to and serves c0 from now on')
+    await told('n4 got the handoff and now serves c0')
 
     const operator = coordinator({ servers: zk.address })
     await serve('n5')

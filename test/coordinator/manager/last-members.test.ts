@@ -60,7 +60,7 @@ describe('SecondCopyFirst: a chain that is down', () => {
   test('keeps the list in its znode, and asks the last members when the tree is recovered', () => {
     expect(parseChainConfigJson(chainConfigToJson(restored()))).toEqual(restored())
     const heard = [{ server: asServerId('n1'), configurations: [restored()], held: new Map() }]
-    expect(recoverChainConfigs([C0], heard).doubts.join()).toMatch(/n2.*has not been heard.*n3/)
+    expect(recoverChainConfigs([C0], heard).doubts.join()).toMatch(/n2.*did not answer.*n3/)
   })
 
   test('of Hermes still goes on with the first member that returns', () => {

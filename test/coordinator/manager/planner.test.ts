@@ -435,7 +435,7 @@ describe('the operator’s reset', () => {
   test('seeds a chain whose members are all lost', () => {
     expect(next({ servers: [server('n3')], chain, reset })).toBe('reset: n3')
     const { proposals } = planClusterChanges(view({ servers: [server('n3')], chain, reset }))
-    expect(proposals[0]?.reason).toMatch(/^OPERATOR RESET of c0: n3 seeds it, holding NOTHING/)
+    expect(proposals[0]?.reason).toMatch(/^OPERATOR RESET of c0: it restarts from n3, which has NO DATA/)
   })
 
   test('is refused beside a living member, for an absent server, for another incarnation', () => {

@@ -147,7 +147,7 @@ describe('moves of slots', () => {
     expect(proposals[0]?.config.moving).toEqual({ number: 5, from: C1, to: C0, slots: [HIGH] })
     const late = planWith(took('n1', 5))
     expect(late.proposals).toEqual([])
-    expect(late.waiting[0]?.reason).toBe('n2 has not heard of the end of move 4 yet')
+    expect(late.waiting[0]?.reason).toBe('n2 has not seen the end of move 4 yet')
   })
 
   test('the next move begins a moment after the last one has ended', () => {

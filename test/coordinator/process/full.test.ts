@@ -42,7 +42,7 @@ test('a full tree grows for the cluster alone, until something is deleted', asyn
     { type: 'create', path: '/b', data: null } as const,
   ]
   await expect(unauthenticated.multi(steps)).rejects.toMatchObject(refused)
-  expect(ensemble.log.filter(({ msg }) => /takes as much memory as it may/.test(msg))).toHaveLength(1)
+  expect(ensemble.log.filter(({ msg }) => /has reached its memory limit/.test(msg))).toHaveLength(1)
   expect((await unauthenticated.getData('/large')).data).toHaveLength(100_000)
 
   await member.create('/of-the-cluster', 'x')

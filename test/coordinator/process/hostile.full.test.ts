@@ -158,9 +158,9 @@ test('packets that never end have a bound together: whoever holds most of them g
     socket.write(Buffer.concat([Uint8Array.of(0, 0x1e, 0, 0), new Uint8Array(1_900_000)]))
   }
   await Promise.race(closed)
-  expect(ensemble.log.some(({ reason }) => /bytes that may wait on all connections/.test(`${reason}`))).toBe(
-    true,
-  )
+  expect(
+    ensemble.log.some(({ reason }) => /all connections together may buffer only/.test(`${reason}`)),
+  ).toBe(true)
   expect(await client.get('/small')).toBe('fine')
   for (const socket of sockets) socket.destroy()
 })

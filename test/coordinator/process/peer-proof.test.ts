@@ -41,7 +41,7 @@ test('who takes the name of a member without the secret is not heard, and nobody
   }
   await eventually('both lines', () => reasons().length >= before + 2)
   const said = reasons().slice(before)
-  expect(said[0]).toMatch(/offers no proof of who it is/)
+  expect(said[0]).toMatch(/did not log in: it needs a user/)
   expect(said[1]).toMatch(/^user "member" failed to log in/)
   expect(await ensemble.leader()).toBe(leader)
 })

@@ -77,7 +77,7 @@ describe('the story', () => {
     expect(texts(joins, handed)).toEqual([
       'n2 is a member, not serving yet; c0 is now n1, n2 (not serving yet) at epoch 6',
     ])
-    expect(texts(handed, serves)).toEqual(['n2 was handed off to and serves; c0 is now n1, n2 at epoch 7'])
+    expect(texts(handed, serves)).toEqual(['n2 got the handoff and serves; c0 is now n1, n2 at epoch 7'])
     expect(texts(serves, full), 'an older epoch is no news').toEqual([])
   })
 

@@ -55,7 +55,7 @@ function meterAt(msPerReport: number): WorkMeter {
 test('a slow machine stops no script, and the clock is only the last guard', () => {
   const source = 'for i = 1, 1e7 do end return 1'
   expect(run(source, meterAt(100))).toBe(':1\r\n')
-  expect(() => run(source, meterAt(10_000))).toThrow(/^TRYAGAIN .* held the request up/)
+  expect(() => run(source, meterAt(10_000))).toThrow(/^TRYAGAIN .* delayed the request/)
 })
 
 test.each([

@@ -175,7 +175,7 @@ test.each([
   ['leaving', status({ leaving: true }), /c0: leaving/],
   ['a member that waits for its handoff', status({ serving: false }), /not serving yet/],
   ['just restarted', status({ epoch: 0 as never, members: [], serving: false }), /not known here yet/],
-  ['dropped, and needed again', status({ members: OTHERS, serving: false }), /short of members/],
+  ['dropped, and needed again', status({ members: OTHERS, serving: false }), /lacks members/],
   ['dropped, and replaced', status({ members: [...OTHERS, ...OTHERS, ...OTHERS], serving: false }), null],
 ])('/syncedz of a data server: %s', (_, of, reason) => {
   const found = whyServerNotSynced(of)

@@ -33,7 +33,7 @@ test('it does not show itself', () => {
 })
 
 test('a file that is no secret is refused, with what to do', () => {
-  expect(written('0123456789abcde\n')).toThrow(/15 bytes are too few.*catenary secret/)
+  expect(written('0123456789abcde\n')).toThrow(/has 15 bytes, but a secret needs at least.*catenary secret/)
   for (const mode of [0o640, 0o604, 0o660]) expect(written('0123456789abcdef', mode)).toThrow(/chmod 600/)
   expect(() => readSecretFile(join(directory, 'none'))).toThrow(/cannot be read/)
 })

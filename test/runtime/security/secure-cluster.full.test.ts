@@ -176,7 +176,7 @@ test('catenary health sees every process, and how long its certificate lasts', a
 
 test('certificates are loaded again at SIGHUP, once by each process', () => {
   process.emit('SIGHUP')
-  expect(printed.match(/certificates loaded again/g)).toHaveLength(2)
+  expect(printed.match(/certificates reloaded/g)).toHaveLength(2)
 })
 
 test('http listeners; and nothing that the processes say holds a secret', async () => {

@@ -160,7 +160,9 @@ describe('the tree of a cluster with a secret', () => {
     await operator.create('/catenary/users/ann', userToJson(znode))
     await eventually('ann', () => users.find('ann'))
     await operator.create('/catenary/users/bob', 'garbage')
-    await eventually('a word about bob', () => said.some((line) => /users\/bob holds no user/.test(line)))
+    await eventually('a word about bob', () =>
+      said.some((line) => /users\/bob is not a valid user record/.test(line)),
+    )
     await first.close()
     expect(users.find('ann')).not.toBe(null) // without a session, the last known users remain
     const ann = users.find('ann')?.principal

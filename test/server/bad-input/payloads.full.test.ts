@@ -31,7 +31,7 @@ describe('a long payload', () => {
     [
       'of a list longer than itself',
       withHeader(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0xff, 0x7f),
-      /a list that long/,
+      /a shorter list/,
     ],
     ['of a value longer than itself', withHeader(1, 1, 1, 'c0', 0, 'k', 0xff, 0xff, 0xff, 0x7f), /bytes/],
     ['of a count that never ends', withHeader(1, 5, ENDLESS_COUNT), /a count/],
@@ -91,7 +91,7 @@ test.each([
 
 test('a data server does not look at replies, nor at a long text that claims to be a configuration', () => {
   const reply = rawPayload(2, 6, 1, '[[[[')
-  expect(() => decodeClientOrPeerBatch(reply)).toThrow(/replies, where only requests are heard/)
+  expect(() => decodeClientOrPeerBatch(reply)).toThrow(/got replies, expected requests/)
   const length = Uint8Array.of(0x81, 0x80, 0x20) // CHAIN_CONFIG_JSON_BYTES_MAX + 1
   const config = rawPayload(
     3,

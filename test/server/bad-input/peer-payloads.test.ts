@@ -14,13 +14,13 @@ const repeated = (count: number, ...part: readonly number[]) =>
 
 describe('a payload of a peer that is refused before it is unpacked', () => {
   test.each<[string, Uint8Array, RegExp]>([
-    ['an array of four thousand million', bytes(0xdd, 0xff, 0xff, 0xff, 0xff), /an array that long/],
+    ['an array of four thousand million', bytes(0xdd, 0xff, 0xff, 0xff, 0xff), /an array is too long/],
     [
       'arrays that each claim a quarter of a gigabyte',
       bytes(repeated(100, 0xdd, 1, 0xff, 0xff, 0xff)),
-      /an array that long/,
+      /an array is too long/,
     ],
-    ['arrays within arrays', bytes(repeated(100_000, 0x91), 0xc0), /arrays within arrays/],
+    ['arrays are nested too deeply', bytes(repeated(100_000, 0x91), 0xc0), /arrays are nested too deeply/],
     ['a map', bytes(0x92, 0xa0, 0x81, 0xa1, 0x61, 0x01), /kind 0x81/],
     ['an extension', bytes(0x92, 0xa0, 0xd4, 0x78, 0x00), /kind 0xd4/],
     ['a text longer than the payload', bytes(0x91, 0xdb, 0x7f, 0xff, 0xff, 0xff, 0x61), /cut short/],

@@ -184,7 +184,7 @@ describe('Jepsen’s logs', () => {
     ],
     ['no value', jepsen('0\t:invoke\t:write\tnil'), 'line 1, value: nil is no value of a register'],
     ['no pair', jepsen('0\t:invoke\t:cas\t3'), 'line 1, value: a cas has [old new], not "3"'],
-    ['an unknown function', jepsen('0\t:invoke\t:pop\t3'), 'line 1, f: "pop" is none of read, write, cas'],
+    ['an unknown function', jepsen('0\t:invoke\t:pop\t3'), 'line 1, f: "pop" is not one of read, write, cas'],
   ])('%s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
 })
 
@@ -270,7 +270,7 @@ describe('EDN', () => {
 
   test.each([
     ['no process', call.replace(':process 0, ', ''), 'line 1, process: is missing'],
-    ['a process that is none', call.replace('0', '"0"'), 'line 1, process: "0" is no number'],
+    ['a process that is none', call.replace('0', '"0"'), 'line 1, process: "0" is not a number'],
     [
       'another key',
       `${call}{:process 0, :type :ok, :f :get, :key "b", :value ""}\n`,
@@ -279,7 +279,7 @@ describe('EDN', () => {
     [
       'an unknown function',
       call.replace('get', 'pop'),
-      'line 1, f: "pop" is none of read, write, cas; with a key also get, put, append',
+      'line 1, f: "pop" is not one of read, write, cas; with a key also get, put, append',
     ],
     ['no map', `${call}7\n`, 'line 2: an event of a history is a map of keywords'],
     ['half a map', `${call}{:process}\n`, 'line 2: a map has a key without a value'],
