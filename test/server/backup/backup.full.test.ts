@@ -285,7 +285,7 @@ describe('a backup', () => {
     const check = async (bytes: Buffer, what: string) => {
       writeFileSync(bad, bytes)
       await expect(readAndVerifyBackup(bad), what).rejects.toThrow(
-        /bad\.backup.*(damaged|incomplete|follows|otherwise|SHA-256)/,
+        /bad\.backup.*(damaged|incomplete|after its end|first bytes are wrong|SHA-256)/,
       )
     }
     for (let n = 0; n < 24; n++) {
