@@ -29,6 +29,7 @@ export class ClusterView {
   readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
   /** Addresses of the Redis listeners. */
   readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number; isProxy: boolean }>()
+  #registered: readonly string[] = []
   #map: ClusterMap | null = null
   /** The configurations that the map for clients contains. */
   readonly #shown = new Map<ChainId, ChainConfig>()
@@ -113,6 +114,29 @@ export class ClusterView {
     return true
   }
 
+  /** Notes which servers are registered now. */
+  learnRegistered(servers: readonly string[]): void {
+    const countBefore = this.#currentAddresses.length
+    this.#registered = servers
+    if (this.#currentAddresses.length !== countBefore) this.#map = null
+  }
+
+  /**
+   * The addresses for clients. A server that has left is left out once a registered one has its address, as
+   * after a machine was replaced. Otherwise all clients would dial it for ever, and reach the wrong server.
+   */
+  get #currentAddresses(): [ServerId, ServerAddressAndLocation][] {
+    const all = [...this.#addresses]
+    const registered = all.filter(([server]) => this.#registered.includes(server))
+    const members = this.chains.flatMap((config) => config.members.map(({ server }) => server))
+    const isReplaced = ([server, { host, port }]: (typeof all)[number]) =>
+      port !== 0 &&
+      !this.#registered.includes(server) &&
+      !members.includes(server) &&
+      registered.some(([, other]) => other.host === host && other.port === port)
+    return all.filter((entry) => !isReplaced(entry))
+  }
+
   /** Whether a registration of `server` has ever been seen. */
   knows(server: ServerId): boolean {
     return this.#addresses.has(server)
@@ -167,7 +191,7 @@ export class ClusterView {
       ...(this.protocol.writers === 'any' && { writers: 'any' }),
       ...(supportsFeature(this.protocol, 'delegations') && { delegates: true }),
       chains: [...this.#shown.values()],
-      addresses: Object.fromEntries(this.#addresses),
+      addresses: Object.fromEntries(this.#currentAddresses),
     }
     return this.#map
   }

@@ -187,6 +187,7 @@ export class DataServer implements DataServerComponents {
   }
 
   learnRegistered(servers: readonly string[]): void {
+    this.view.learnRegistered(servers)
     this.health.learnRegistered(servers)
   }
 

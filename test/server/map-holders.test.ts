@@ -1,3 +1,4 @@
+import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { expect, test } from 'vitest'
 import { REPLICATION_PROTOCOLS } from '../../protocol/replication.ts'
 import { ClusterMapSubscribers } from '../../server/clients/native-listener.ts'
@@ -38,4 +39,19 @@ test('a client that has asked lately gets the map when a chain has another head'
   nowMs = 5_000
   holders.answer('waiting', 1)
   expect([toldOf(1, 'n1', 'n2', 'n3'), toldOf(2, 'n1', 'n3'), toldOf(3, 'n3')]).toEqual([[], [], ['waiting']])
+})
+
+test('the map leaves a server out once another one has registered at its address', () => {
+  const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
+  const learn = (server: string, host: string) =>
+    view.learnServer({ server, host, port: 7001, zone: '' } as ServerRegistration)
+  const listed = () => Object.keys(view.map.addresses)
+  view.learnConfig(fakeChain({ chain: 'c0', servers: ['n1'], epoch: 1 }))
+  learn('n1', 'a')
+  learn('n2', 'b')
+  view.learnRegistered(['n1'])
+  expect(listed()).toEqual(['n1', 'n2'])
+  learn('n3', 'b')
+  view.learnRegistered(['n1', 'n3'])
+  expect(listed()).toEqual(['n1', 'n3'])
 })
