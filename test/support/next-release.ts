@@ -58,7 +58,7 @@ const HINT: readonly Patch[] = [
 ]
 
 /** The first free bit in the flags byte of an entry. An older reader refuses an entry with this bit. */
-const STAMPED = 32
+const STAMPED = 64
 
 const STAMP: readonly Patch[] = [
   {

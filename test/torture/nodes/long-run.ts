@@ -37,7 +37,7 @@ type LongRunOptions = Pick<TortureOptions, 'entry' | 'durationMs' | 'seed' | 'ou
 
 const MACHINES = ['a', 'b', 'c', 'd']
 const NATIVE_CLIENTS = 6
-const PAUSE_MS_MAX = 100
+const PAUSE_MS_MAX = 150
 /** A group of keys is read for the last time, and deleted, when it is this old. */
 const KEYS_LIVE_MS = 180_000
 const CALM_MS = [2000, 8000] as const
