@@ -1,5 +1,5 @@
-import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { expect, test } from 'vitest'
+import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { REPLICATION_PROTOCOLS } from '../../protocol/replication.ts'
 import { ClusterMapSubscribers } from '../../server/clients/native-listener.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
