@@ -10,7 +10,7 @@ import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-
 import { encodeClientBatch, encodeServerToClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
-import { asChainId, asEpoch, asIncarnation, asMillis } from '../../../protocol/ids.ts'
+import { asChainId, asEpoch, asIncarnation, asMillis, asServerId } from '../../../protocol/ids.ts'
 
 const text = (tag: number, isRequired = false): AddedMessageField<string> => ({
   tag,
@@ -86,5 +86,14 @@ test('the reply to a probe may carry a clock', () => {
   } as const
   const clock = { wallMs: asMillis(1_700_000_000_000), trustedMs: asMillis(0.5) }
   const items = [{ ...plain, clock }, plain].map((message) => ({ chain: asChainId(''), message }))
+  expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
+})
+
+test('a work sign says whether its sender is responsive', () => {
+  const held = { type: 'work-sign', server: asServerId('n1'), incarnation: asIncarnation(1) } as const
+  const items = [{ ...held, isResponsive: true } as const, held].map((message) => ({
+    chain: asChainId(''),
+    message,
+  }))
   expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
 })

@@ -390,15 +390,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   fc.record({ type: kind('pubsub'), payload: bytes }),
   fc.record({ type: kind('probe'), sentAt: millis, wasQueued: fc.boolean(), isUnheard: fc.boolean() }),
   fc.record({ type: kind('probe-reply'), sentAt: millis, wasQueued: fc.boolean(), incarnation }),
-  fc.record(
-    {
-      type: kind('work-sign'),
-      server: fc.constant(asServerId('n1')),
-      incarnation,
-      isResponsive: fc.constant(true as const),
-    },
-    { requiredKeys: ['type', 'server', 'incarnation'] },
-  ),
+  fc.record({ type: kind('work-sign'), server: fc.constant(asServerId('n1')), incarnation }),
   fc.record({ type: kind('slots-query'), epoch, move: count, query: count }),
   fc.record({ type: kind('expiry-query'), epoch, query: count, keys: fc.array(key, { maxLength: 4 }) }),
   fc.record({ type: kind('expiry-verdict'), epoch, query: count, wallMs: millis, upTo: seq }),

@@ -164,7 +164,7 @@ test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open s
 
 test.each([
   ['deleted', (file: string) => fs.rmSync(file)],
-  ['set back', (file: string, old: Buffer) => fs.writeFileSync(file, old, { flag: 'r+' })],
+  ['rolled back', (file: string, old: Buffer) => fs.writeFileSync(file, old, { flag: 'r+' })],
 ])('the next batch finds that the file of an open store was %s', async (what, harm) => {
   const [path, reports] = [copyOfOriginal(), [] as string[]]
   const store = openLmdbStore({ path, onDamage: (reason) => reports.push(reason) })

@@ -28,7 +28,7 @@ const RANDOM_KINDS = (Object.keys(MACHINE_FAULTS) as MachineFaultKind[]).filter(
 /** Matches a fatal log line, or a line of a stack trace. */
 const BUG = /^(\{"level":60.*| +at .*)$/m
 const DAMAGE = /^.*"event":"damaged".*$/m
-const COORDINATOR_ENDED = /^.*the coordinator has ended.*$/m
+const COORDINATOR_ENDED = /^.*the coordinator exited.*$/m
 
 interface RoundsOptions {
   readonly targets: FaultTargets
