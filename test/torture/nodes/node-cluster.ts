@@ -25,6 +25,15 @@ interface ClusterOptions {
   readonly signal: AbortSignal
 }
 
+class CommandError extends Error {
+  readonly output: string
+
+  constructor(message: string, output: string) {
+    super(`${message}: ${output.slice(-1500)}`)
+    this.output = output
+  }
+}
+
 export class NodeCluster {
   readonly machines: readonly Machine[]
   readonly #options: ClusterOptions
@@ -96,7 +105,7 @@ export class NodeCluster {
         appendFileSync(join(logDirectory, 'operator.log'), `${began} $ ${line}\n${output}\n`)
         if (error === null) return resolve(output)
         const status = error.code ?? error.signal
-        reject(new Error(`${line.replace(/ --url .*/, '')} ended with ${status}: ${output.slice(-1500)}`))
+        reject(new CommandError(`${line.replace(/ --url .*/, '')} ended with ${status}`, output))
       })
     })
   }
@@ -140,11 +149,20 @@ export class NodeCluster {
     if (machine.hasCoordinator) await check(COORDINATOR_HTTP_PORT)
   }
 
-  /** Waits until every node has caught up, and `catenary health` finds nothing wrong. */
+  /**
+   * Waits until every node has caught up, and `catenary health` finds nothing wrong. Only a probation may go
+   * on, which docs/OPERATIONS.md allows for up to 30 minutes if a spare has taken the member's place. If none
+   * has, `health` also says that the chain lacks a member.
+   */
   async untilFullStrength(): Promise<void> {
     await this.repeat(async () => {
       for (const machine of this.machines) await this.requireSynced(machine)
-      await this.command('health')
+      const report = await this.command('health').catch((error: CommandError) => {
+        if (!/^\d+ to look at$/m.test(error.output)) throw error
+        return error.output
+      })
+      const problems = report.match(/^! (?!n\d+ was demoted from ).*/gm)
+      if (problems !== null) throw new Error(`catenary health says: ${problems.join(' ')}`)
     })
   }
 }
