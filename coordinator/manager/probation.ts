@@ -34,7 +34,9 @@ export function beginRejoinProbation(
   demotion: Pick<ServerDemotionRecord, 'chain' | 'server' | 'cause' | 'why'>,
 ): void {
   const key = keyOf(demotion.chain, demotion.server)
-  const last = probations.get(key)?.record
+  const known = probations.get(key)?.record
+  // A probation for a full disk holds even while the chain lacks a member. So other causes must not double it.
+  const last = demotion.cause === 'full' && known?.cause !== 'full' ? undefined : known
   // If the last probation still runs, this is the same demotion again, because its write has failed.
   const doubledMs = (last?.lengthMs ?? 0) * (last?.isOver ? 2 : 1)
   const firstMs = demotion.cause === 'slow' ? limits.slowProbationMs : limits.probationMs

@@ -1,7 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { beginRejoinProbation, updateRejoinProbations } from '../../../coordinator/manager/probation.ts'
 import { newPlannerState, type PlannerState } from '../../../coordinator/manager/view.ts'
+import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import {
+  type DemotionCause,
   parseOperatorOrders,
   serverProbationsFromJson,
   serverProbationsToJson,
@@ -118,4 +121,17 @@ describe('two slow members', () => {
   ])('stay if %s', (_, servers, n1SyncMs) => {
     expect(first({ ...whole, servers, health: healthWith(n1SyncMs) })).not.toMatch(/demote/)
   })
+})
+
+test('a probation for a full disk doubles only after another one for a full disk', () => {
+  const lengthAfter = (cause: DemotionCause) => {
+    const state = newPlannerState()
+    const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '' }
+    const probations = [{ ...demotion, cause, lengthMs: 256_000, isOver: true }]
+    const now = view({ ...short, probations })
+    updateRejoinProbations(now, state)
+    beginRejoinProbation(now, state, { ...demotion, cause: 'full' })
+    return [...state.probations.values()].map(({ record }) => record.lengthMs)
+  }
+  expect([lengthAfter('unreachable'), lengthAfter('full')]).toEqual([[1000], [512_000]])
 })
