@@ -10,7 +10,7 @@ const world = besideLoad({ sessionTimeoutMs: 10_000 })
 const DEEP = '['.repeat(500_000)
 
 const saysSo = (process: LocalProcess, text: string, times = 1) =>
-  until(`${process.name} says: ${text}`, () => process.output.split(text).length > times, 15_000)
+  until(`${process.name} says: ${text}`, () => process.output.split(text).length > times)
 
 const registration = (wrong: object) =>
   JSON.stringify({
