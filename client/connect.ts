@@ -79,8 +79,8 @@ export interface ConnectOptions {
    */
   readonly exactlyOnce?: boolean
   /**
-   * Caches the results of strong single-key reads, so that further reads are answered from memory in a
-   * microsecond. Reads stay linearizable: this client drops a cached key before any write of that key is
+   * Caches the results of strong single-key reads, so that further reads are answered from memory in
+   * microseconds. Reads stay linearizable: this client drops a cached key before any write of that key is
    * acknowledged.
    *
    * Caching slows writers down. A write of a cached key waits until every client that caches it has answered,
