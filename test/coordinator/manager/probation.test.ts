@@ -3,8 +3,8 @@ import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { beginRejoinProbation, updateRejoinProbations } from '../../../coordinator/manager/probation.ts'
 import { newPlannerState, type PlannerState } from '../../../coordinator/manager/view.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
+import type { DemotionCause } from '../../../protocol/probation.ts'
 import {
-  type DemotionCause,
   parseOperatorOrders,
   serverProbationsFromJson,
   serverProbationsToJson,
