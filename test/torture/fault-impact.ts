@@ -2,6 +2,10 @@
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
 import type { InjectedFault } from './faults.ts'
 
+/** Whether an operation, or the event of its call, only reads. */
+export const isRead = ({ input }: { readonly input: { readonly f: string } }): boolean =>
+  input.f === 'get' || input.f === 'multi-get'
+
 export interface OutcomeCounts {
   readonly ok: number
   readonly failed: number
@@ -69,7 +73,7 @@ function endsOf(events: readonly HistoryEvent[]): Ends {
   const reads = new Set<number>()
   for (const event of events) {
     if (event.type === 'invoke') {
-      if (event.input.f === 'get' || event.input.f === 'multi-get') reads.add(event.op)
+      if (isRead(event)) reads.add(event.op)
     } else if (event.type === 'ok') {
       ends.ok.push(event.time)
       const list = reads.has(event.op) ? ends.readsOk : ends.writesOk

@@ -1,5 +1,6 @@
 /** A Redis client that works on the keys of the native clients. Its operations are checked with theirs. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isRead } from './fault-impact.ts'
 import type { PinnedReaderOptions } from './pinned-reader.ts'
 import type { RedisConnection } from './redis-connections.ts'
 import { drawRedisOperation, type RedisOperation } from './redis-operations.ts'
@@ -67,5 +68,3 @@ export class RecordingRedisClient {
 
 /** The errors for which docs/REDIS.md promises that nothing has happened. */
 const DEFINITE_ERROR = /^(TRYAGAIN|OOM) /
-
-const isRead = ({ input }: RedisOperation) => input.f === 'get' || input.f === 'multi-get'

@@ -13,6 +13,7 @@ import {
 } from '../../../compare/report/svg.ts'
 import { medianAndRange } from '../../../compare/statistics.ts'
 import type { HistoryEvent } from '../../../sim/checker/operations.ts'
+import { isRead } from '../fault-impact.ts'
 import type { InjectedFault } from '../faults.ts'
 import type { UsageSample } from './growth.ts'
 import { MACHINE_FAULTS } from './machine-faults.ts'
@@ -119,8 +120,7 @@ function latencies({ events, fromUs, toUs }: LongRunRecord, wantsReads: boolean)
   const open = new Map<number, number>()
   for (const event of events) {
     if (event.type === 'invoke') {
-      const isRead = event.input.f.endsWith('get')
-      if (isRead === wantsReads && !(isRead && /^(pinned|caching)/.test(event.process)))
+      if (isRead(event) === wantsReads && !(wantsReads && /^(pinned|caching)/.test(event.process)))
         open.set(event.op, event.time)
       continue
     }

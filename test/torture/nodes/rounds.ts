@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HistoryRecorder } from '../../../sim/client/history.ts'
 import type { Rng } from '../../../sim/kernel/rng.ts'
 import { timeUs } from '../clock.ts'
+import { isRead } from '../fault-impact.ts'
 import type { InjectedFault } from '../faults.ts'
 import { type UndoFault, undoAll } from '../network.ts'
 import type { TortureTalk } from '../torture.ts'
@@ -139,7 +140,7 @@ export class Rounds {
       const writing = new Map<number, string>()
       const working = new Set<string | undefined>()
       for (const event of history.events.slice(from)) {
-        if (event.type === 'invoke' && !event.input.f.endsWith('get'))
+        if (event.type === 'invoke' && !isRead(event))
           writing.set(event.op, event.process.replace(/\/.*/, ''))
         if (event.type === 'ok' && writing.has(event.op)) working.add(writing.get(event.op))
       }
