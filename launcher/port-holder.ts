@@ -1,11 +1,11 @@
-/** Finds the process that listens on a port, for error messages. It reads /proc, so it works only on Linux. */
+/** Finds the process that listens on a port, for error messages. It needs Linux's /proc. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
 import type { Address } from '../protocol/transport.ts'
 
 /** The state of a listening socket in /proc/net/tcp. */
 const LISTENING = '0A'
-/** Matches the start of one of our command lines, whose words end with a zero byte, and captures the command. */
+/** Captures the command in one of our command lines, whose words end with a zero byte. */
 const OUR_COMMAND = /(?:\/catenary|\/cli\/main\.js)\0([a-z-]+)\0/
 
 /**

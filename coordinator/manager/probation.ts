@@ -35,7 +35,7 @@ export function beginRejoinProbation(
 ): void {
   const key = keyOf(demotion.chain, demotion.server)
   const known = probations.get(key)?.record
-  // A probation for a full disk holds even while the chain lacks a member. So other causes must not double it.
+  // A probation for a full disk holds even while the chain lacks a member, so only a full disk doubles it.
   const last = demotion.cause === 'full' && known?.cause !== 'full' ? undefined : known
   // If the last probation still runs, this is the same demotion again, because its write has failed.
   const doubledMs = (last?.lengthMs ?? 0) * (last?.isOver ? 2 : 1)

@@ -1,6 +1,6 @@
 /**
- * Runs every example of README.md, docs/OPERATIONS.md and docs/LARGE-CLUSTERS.md as it is printed, on hosts in
- * network namespaces. test/support/examples.ts says how a page names the host of a command.
+ * Runs every example of README.md, docs/OPERATIONS.md and docs/LARGE-CLUSTERS.md as it is printed, on hosts
+ * in network namespaces. test/support/examples.ts says how a page names the host of a command.
  *
  * Each section of the two runbooks gets new hosts with the three nodes of the first example, unless `STARTS`
  * says otherwise. After each example the cluster must be healthy, and must still have its data.

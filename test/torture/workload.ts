@@ -35,7 +35,7 @@ interface LoadOptions {
   readonly connect: ConnectOptions
   /** Number of native clients. */
   readonly clients: number
-  /** Number of groups of keys that are in use at a time. Each begins in another chain, if there are enough. */
+  /** Number of groups of keys in use at a time. Each begins in another chain, if there are enough. */
   readonly chains: number
   /** The Redis clients by name. The workload closes them. */
   readonly redis: ReadonlyMap<string, RedisConnection>

@@ -1,6 +1,6 @@
 /**
  * A Redis client that sets keys with a time to live, and reads each of them once, before or after its end.
- * The checker has no model of expiry, so this client judges the answers itself. All machines share one clock.
+ * The checker has no model of expiry, so this client checks the answers itself. All machines share one clock.
  * The values are large, so that the servers' logs and bounded buffers fill within minutes.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -41,7 +41,7 @@ const PAUSE_MS_MAX = 150
 /** A group of keys is read for the last time, and deleted, when it is this old. */
 const KEYS_LIVE_MS = 180_000
 const CALM_MS = [2000, 8000] as const
-/** Growth is not judged in less time than this, because a young process still fills its buffers. */
+/** Growth is not checked in less time than this, because a young process still fills its buffers. */
 const STEADY_MS_MIN = 10 * 60_000
 
 export async function runLongRun(options: LongRunOptions, talk: TortureTalk): Promise<TortureResult> {
@@ -170,7 +170,7 @@ async function suffer(
     talk.say(
       `one node was not restarted in the last ${(steadyMs / 60_000).toFixed(1)} minutes:\n${formatUsage(usage)}`,
     )
-    if (steadyMs < STEADY_MS_MIN) talk.say('that is too short to judge whether anything grows')
+    if (steadyMs < STEADY_MS_MIN) talk.say('that is too short to tell whether anything grows')
     else problems.push(...growingQuantities(usage).map((quantity) => `this grows with time: ${quantity}`))
     return { record, problems: [...problems, ...rounds.problems, ...expiring.problems] }
   } finally {

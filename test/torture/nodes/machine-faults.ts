@@ -12,7 +12,7 @@ import { LASTING_KEY_COUNT, lastingText } from './lasting-keys.ts'
 import type { Machine } from './machine.ts'
 import type { NodeCluster } from './node-cluster.ts'
 
-/** What all faults of a run work on. */
+/** The cluster and its surroundings, on which all faults of a run work. */
 export interface FaultTargets {
   readonly cluster: NodeCluster
   readonly network: NamespaceNetwork

@@ -47,7 +47,7 @@ interface Planned {
 
 export class Rounds {
   readonly inflicted: InjectedFault[] = []
-  /** For each round, the time from the end of its faults to full strength. */
+  /** The time of each round from the end of its faults to full strength. */
   readonly recoveriesMs: number[] = []
   readonly problems: string[] = []
   /** The machines that the next rounds upgrade, one after the other. */

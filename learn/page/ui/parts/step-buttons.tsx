@@ -1,5 +1,5 @@
 interface StepButtonsProps {
-  /** What screen readers call one step. */
+  /** The word with which screen readers name one step. */
   readonly noun: 'step' | 'stop'
   readonly count: number
   /** The index of the displayed step, from 0. */
