@@ -116,9 +116,10 @@ export class ClusterView {
 
   /** Notes which servers are registered now. */
   learnRegistered(servers: readonly string[]): void {
-    const countBefore = this.#currentAddresses.length
+    const listed = () => this.#currentAddresses.map(([server]) => server).join()
+    const before = listed()
     this.#registered = servers
-    if (this.#currentAddresses.length !== countBefore) this.#map = null
+    if (listed() !== before) this.#map = null
   }
 
   /**

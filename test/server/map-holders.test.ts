@@ -54,4 +54,6 @@ test('the map leaves a server out once another one has registered at its address
   learn('n3', 'b')
   view.learnRegistered(['n1', 'n3'])
   expect(listed()).toEqual(['n1', 'n3'])
+  view.learnRegistered(['n1', 'n2'])
+  expect(listed()).toEqual(['n1', 'n2'])
 })
