@@ -13,7 +13,7 @@ const options = {
     'Broker that the plain NATS clients use: nats://host:port, with ?creds=FILE&ca=FILE. Default: that of --transport',
   ),
   feed: flagOption(
-    'Also publish every change on catenary.<cluster>.feed.<chain>; use it at one gateway only',
+    'Also publish every change on catenary.<cluster>.feed.<chain>; two gateways publish it twice',
   ),
   ...httpListenerOptions,
   insecure: flagOption('Let every client of the broker do everything, although the cluster has logins'),
