@@ -70,7 +70,12 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
   const absent = down.length + drained.length
   const isExplained = (chain: ReportedChain) =>
     absent > 0 && servingCount(chain) > 1 && servingCount(chain) + absent >= (chain.wanted ?? 0)
-  const explained = new Set<string>(chains.filter(isExplained).map(({ chain }) => chain))
+  const notes = newestChainStatusNotes(servers).filter(({ isProgress }) => !isProgress)
+  const shortageNoteOf = (chain: ReportedChain) =>
+    notes.find((note) => note.chain === chain.chain && SHORT_CHAIN.test(note.reason))
+  const shortageNotes = chains
+    .filter((chain) => lacksMembers(chain) || isExplained(chain))
+    .map(shortageNoteOf)
   const cutOff = statusesOfAnsweringServers(servers).flatMap((status) => status.cutOff ?? [])
   return [
     // Seen from a machine that is cut off, all others seem lost. A repair for that would split the cluster.
@@ -92,15 +97,16 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...(foreign.length === 0
       ? []
       : [`another cluster answers at ${foreign.join(' and ')}: stop it, or correct the addresses`]),
-    ...newestChainStatusNotes(servers).flatMap(({ chain, reason, isProgress }) =>
-      isProgress || (explained.has(chain) && SHORT_CHAIN.test(reason)) ? [] : reason,
+    ...notes.flatMap((note) => (shortageNotes.includes(note) ? [] : note.reason)),
+    ...chains.flatMap((chain) =>
+      lacksMembers(chain) && !isExplained(chain) ? shortageProblem(chain, shortageNoteOf(chain)?.reason) : [],
     ),
     ...cloneProblems(findings),
     ...clockProblems(findings),
     ...listClusterAlarms(chains, servers).filter((alarm) => !cutOff.includes(alarm)),
     ...describeDamageProblems(findings, Date.now()),
     ...versionProblems(findings),
-    ...chains.flatMap((chain) => chainProblems(chain, explained.has(chain.chain))),
+    ...chains.flatMap(laggingMembers),
     ...cutOffServers(findings),
     ...certificateProblems(findings),
   ]
@@ -266,21 +272,21 @@ function versionProblems({ coordinators, servers, nodes = [] }: CollectedCluster
   return [`several versions are running: the data servers have ${version}, ${names}. Finish the upgrade`]
 }
 
-function chainProblems(picture: ReportedChain, isShortageExplained: boolean): string[] {
-  const { chain, members, wanted, rows } = picture
-  const problems: string[] = []
-  if (lacksMembers(picture) && !isShortageExplained) {
-    const danger = servingCount(picture) === 1 ? ', and is not redundant' : ''
-    problems.push(
-      `${chain} has fewer than ${wanted} serving members${danger}: if this lasts, start another server`,
-    )
-  }
-  for (const { server, replica } of rows) {
+/** Tells a short chain once. The manager's note is preferred, because it says why no server joins. */
+function shortageProblem(picture: ReportedChain, note: string | undefined): string {
+  const shortage = note ?? `${picture.chain} has fewer than ${picture.wanted} serving members`
+  const danger = servingCount(picture) === 1 ? '. It is not redundant' : ''
+  return `${shortage}${danger}: if this lasts, start another server`
+}
+
+function laggingMembers(picture: ReportedChain): string[] {
+  const { chain, members, rows } = picture
+  return rows.flatMap(({ server, replica }) => {
     const lag = replicaLagInEntries(picture, replica)
-    if (lag > LAG_MAX && members.some((member) => member.server === server))
-      problems.push(`${server} lacks ${lag} entries of ${chain}: look at its disk, its network and its load`)
-  }
-  return problems
+    return lag > LAG_MAX && members.some((member) => member.server === server)
+      ? `${server} lacks ${lag} entries of ${chain}: look at its disk, its network and its load`
+      : []
+  })
 }
 
 /**

@@ -180,6 +180,14 @@ test('a node that is down is one problem, in 100 columns', () => {
     expect(line.length).toBeLessThanOrEqual(100)
 })
 
+test('a short chain is one problem, with the reason of the manager', () => {
+  const one = { epoch: 5, members: servingMembers('n1') }
+  const notes = [{ chain: 'c0', reason: 'c0 is 2 short of 3 members; there is no spare server' }]
+  expect(describeHealthProblems(seen([answer('n1', { managerNotes: { zxid: 1, notes } }, one)]))).toEqual([
+    `${notes[0]?.reason}. It is not redundant: if this lasts, start another server`,
+  ])
+})
+
 const treeWithN3 = (registration: object, drains: string[] = []) => ({
   options: CLUSTER,
   servers: new Map([['n3', registration as ServerRegistration]]),

@@ -65,7 +65,7 @@ test.each(['tcp', 'nats'])(
       await page.getByRole('tab', { name: 'Health' }).click()
       await page.getByText('All is well.').waitFor()
       await cluster.process(spare).kill()
-      await page.getByText('c0 has fewer than 3 serving members').waitFor()
+      await page.getByText('if this lasts, start another server').waitFor()
       const shown = () => page.getByRole('region', { name: 'health' }).getByRole('listitem').allTextContents()
       await vi.waitFor(async () => {
         const { stdout } = await catenary(['health', '--json'], { env })
