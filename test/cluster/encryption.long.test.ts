@@ -9,6 +9,7 @@ import { connect } from '../../client/index.ts'
 import { NODE_PORT_OPTION_NAMES } from '../../launcher/node/node-directory.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { FOREIGN_CA, openImpostor } from '../support/impostor.ts'
+import { joinTokenIn } from '../support/join-token.ts'
 import {
   addressOf,
   caOf,
@@ -35,7 +36,7 @@ const [KEY, VALUE] = ['a-private-key', 'a-private-value']
 async function threeNodes(founding = {}, setup?: string): Promise<Run[]> {
   const first = init('a', { ...hostOf('a'), ...founding }, setup)
   await first.status
-  const join = /cat1_\S+/.exec(first.output)?.[0] ?? ''
+  const join = joinTokenIn(first.output)
   const runs: Run[] = []
   for (const name of NAMES) {
     runs.push(node(name, { ...hostOf(name), ...(name !== 'a' && { join }) }, setup))

@@ -6,6 +6,7 @@ import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { readEnsembleAndRoster } from '../../launcher/node/roster.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
+import { joinTokenIn } from '../support/join-token.ts'
 import {
   clientOf,
   command,
@@ -29,7 +30,7 @@ useNodes()
 test('a cluster grows to three copies, replaces its first node, and survives a kill of all nodes', async () => {
   const founding = init('a')
   expect(await founding.status).toBe(0)
-  const token = /cat1_\S+/.exec(founding.output)?.[0] ?? ''
+  const token = joinTokenIn(founding.output)
   const a = node('a')
   await a.says('--join cat1_')
   expect(a.output).not.toMatch(/warning: c0/)

@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { until } from './cluster.ts'
 import { commandsOf, type Example, FIRST_HOST, fileNameOf, HOSTS, keepsRunning } from './examples.ts'
 import { Hosts, type Job } from './hosts.ts'
+import { joinTokenIn } from './join-token.ts'
 
 /** This only catches a command that hangs. `catenary compare` takes minutes. */
 const COMMAND_TIMEOUT_MS = 1_200_000
-const TOKEN = /cat1_[\w-]+/g
 
 export class Reader {
   readonly hosts: Hosts
@@ -44,7 +44,7 @@ export class Reader {
     }
     const typed = command.replace('<token>', this.#token)
     const job = keepsRunning(typed) ? await this.#start(typed, host) : await this.#run(typed, host)
-    this.#token = job.output.match(TOKEN)?.at(-1) ?? this.#token
+    this.#token = joinTokenIn(job.output) || this.#token
     return job.output
   }
 

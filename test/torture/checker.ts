@@ -15,7 +15,7 @@ const GROUP_SECONDS_MAX = 20
 
 export async function checkHistory(
   events: readonly HistoryEvent[],
-  { signal, progress }: { signal: AbortSignal; progress: (checked: number, all: number) => void },
+  { signal, progress }: { signal: AbortSignal; progress: (text: string) => void },
 ): Promise<LinearizabilityVerdict> {
   const groups = keyValueModel.partition(eventsToOperations(events))
   const verdicts: LinearizabilityVerdict[] = []
@@ -24,7 +24,7 @@ export async function checkHistory(
     const deadline = performance.now() + GROUP_SECONDS_MAX * 1000
     const limits = { configurationsMax: CONFIGURATIONS_MAX, expired: () => performance.now() > deadline }
     verdicts.push(checkLinearizability(operations, { model: 'transactions', limits }))
-    progress(verdicts.length, groups.length)
+    progress(`checked ${verdicts.length} of ${groups.length} groups of keys`)
     await nextIteration()
   }
   return combineVerdicts('transactions', verdicts)

@@ -279,8 +279,7 @@ async function checked(
   const mayLoseWrites =
     options.durability !== 'sync' && nemesis.inflicted.some(({ kind }) => kind === 'power-cut')
   if (!mayLoseWrites) talk.say(`checking ${history.operations} operations`)
-  const progress = (count: number, all: number) => talk.progress(`checked ${count} of ${all} groups of keys`)
-  const verdict = mayLoseWrites ? null : await checkHistory(events, { signal: talk.signal, progress })
+  const verdict = mayLoseWrites ? null : await checkHistory(events, talk)
   const isClean = (verdict === null || verdict.conclusion === 'linearizable') && problems.length === 0
   const out = options.out ?? (isClean ? null : mkdtempSync(join(tmpdir(), 'catenary-torture-out-')))
   if (out !== null) {

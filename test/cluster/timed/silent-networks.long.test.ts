@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
 import { readTrimmedFile } from '../../../launcher/node/node-directory.ts'
+import { joinTokenIn } from '../../support/join-token.ts'
 import { startNameServer } from '../../support/name-server.ts'
 import { clientOf, directory, init, node, REDUNDANT, type Run, root, useNodes } from '../../support/nodes.ts'
 import { NamespaceNetwork } from '../../torture/network.ts'
@@ -29,7 +30,7 @@ async function startNodes(hostOf: (name: string) => string, launcher: (name: str
     if (name === 'a') {
       const founding = init(name, options, setup)
       expect(await founding.status).toBe(0)
-      token = /cat1_\S+/.exec(founding.output)?.[0] ?? ''
+      token = joinTokenIn(founding.output)
     }
     runs.set(name, node(name, name === 'a' ? options : { join: token, ...options }, setup))
     await runs.get(name)?.says(name === 'c' ? REDUNDANT : 'is ready')

@@ -55,9 +55,7 @@ export async function runLongRun(options: LongRunOptions, talk: TortureTalk): Pr
     const { record, problems } = await onMachines({ ...options, directory, out }, testbed, history, talk)
     writeFileSync(join(out, 'long-run.svg'), drawLongRun(record))
     talk.say(`checking ${history.operations} operations`)
-    const progress = (count: number, all: number) =>
-      talk.progress(`checked ${count} of ${all} groups of keys`)
-    const checked = await checkHistory(history.events, { signal: talk.signal, progress })
+    const checked = await checkHistory(history.events, talk)
     writeDoubtfulParts(out, history.events, checked, options)
     return { figures: computeFaultImpact(history.events, record.faults, record), checked, problems, out }
   } finally {

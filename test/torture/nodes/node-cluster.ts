@@ -7,6 +7,7 @@ import type { ConnectOptions } from '../../../client/connect.ts'
 import type { CoordinatorStatus } from '../../../coordinator/process/status.ts'
 import { readTrimmedFile } from '../../../launcher/node/node-directory.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
+import { joinTokenIn } from '../../support/join-token.ts'
 import type { SentinelLogin } from '../redis-connections.ts'
 import { type AdminLogin, COORDINATOR_HTTP_PORT, type Machine, SERVER_HTTP_PORT } from './machine.ts'
 
@@ -50,7 +51,7 @@ export class NodeCluster {
     const cluster = new NodeCluster(options)
     const [first, ...others] = options.machines
     if (first === undefined) throw new Error('a cluster needs a machine')
-    const token = tokenIn(await cluster.#run(first.nodeCommand('init', '--host', first.host)))
+    const token = joinTokenIn(await cluster.#run(first.nodeCommand('init', '--host', first.host)))
     const { directory } = first
     const passwordOf = (user: 'admin' | 'app') => readTrimmedFile(directory.passwordFile(user)) ?? ''
     cluster.#admin = { password: passwordOf('admin'), ca: readFileSync(directory.caFile, 'utf8') }
@@ -87,7 +88,7 @@ export class NodeCluster {
   }
 
   async newToken(at: Machine): Promise<string> {
-    return tokenIn(await this.#run(at.nodeCommand('token')))
+    return joinTokenIn(await this.#run(at.nodeCommand('token')))
   }
 
   #run([program = '', ...words]: readonly string[]): Promise<string> {
@@ -166,5 +167,3 @@ export class NodeCluster {
     })
   }
 }
-
-const tokenIn = (output: string) => /cat1_\S+/.exec(output)?.[0] ?? ''
