@@ -105,7 +105,8 @@ export const move = (name: string, more: Options): Run => new Run(['node', 'move
 
 /** Founds a cluster, and starts its first node. Resolves when that is ready. */
 export async function found(name: string, more: Options = {}): Promise<Run> {
-  expect(await init(name, more).status).toBe(0)
+  const founding = init(name, more)
+  expect(await founding.status, founding.output).toBe(0)
   const run = node(name, more)
   await run.says('is ready')
   return run
