@@ -184,7 +184,7 @@ export async function startPatroni(options: {
   for (const name of names) {
     const [postgres = 0, rest = 0] = await findFreePorts(2)
     const [postgresCable, restCable, ...coordinators] = await Promise.all(
-      [postgres, rest, ...coordinatorPorts].map(startTcpProxy),
+      [postgres, rest, ...coordinatorPorts].map((port) => startTcpProxy(port)),
     )
     if (postgresCable === undefined || restCable === undefined) throw new RangeError('no ports')
     const home = join(directory, name)
