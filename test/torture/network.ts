@@ -13,6 +13,8 @@ import { runSystemCommand } from './system-command.ts'
 const PREFIX = '198.18'
 const NAMESPACES = '/run/netns'
 const PROCESSES_MAX = 60
+/** Our rules must come before the one that looks up the routes, which has the priority 32,766. */
+const PRIORITIES = 32_765
 /** Matches the names of our namespaces. The number is the pid of the process that created the namespace. */
 const NAME = /^catenary-(\d+)-/
 
@@ -33,6 +35,7 @@ export class NamespaceNetwork {
   readonly #names: readonly string[]
   /** The addresses that `assign` has given, by the name of the process. */
   readonly #assigned = new Map<string, string>()
+  #ruleCount = 0
   readonly #cleanUp = () => this.#remove()
 
   private constructor(names: readonly string[], subnet: number) {
@@ -149,8 +152,16 @@ export class NamespaceNetwork {
   /**
    * From now on packets from one process to the other vanish in the router. The other direction stays open.
    */
-  async cut(from: string, to: string): Promise<UndoFault> {
-    const rule = ['from', `${this.#addressOf(from)}/32`, 'to', `${this.#addressOf(to)}/32`, 'blackhole']
+  cut(from: string, to: string): Promise<UndoFault> {
+    return this.#drop(`from ${this.#addressOf(from)} to ${this.#addressOf(to)}`)
+  }
+
+  /**
+   * Lets the router drop the packets that match. Each rule has its own priority, because `ip rule del` would
+   * otherwise delete any rule with these addresses, also a narrower one of another fault.
+   */
+  async #drop(selector: string): Promise<UndoFault> {
+    const rule = `priority ${1 + (this.#ruleCount++ % PRIORITIES)} ${selector} blackhole`.split(' ')
     await ip('-n', this.#hub, 'rule', 'add', ...rule)
     return once(() => ip('-n', this.#hub, 'rule', 'del', ...rule))
   }
@@ -170,11 +181,10 @@ export class NamespaceNetwork {
     const undos: UndoFault[] = []
     for (const name of this.#names) {
       const sockets = await ip('netns', 'exec', this.#namespace(name), 'ss', '-tnH', 'state', 'established')
-      for (const [, own, ownPort, other, otherPort] of sockets.matchAll(/([\d.]+):(\d+) +([\d.]+):(\d+)/g)) {
-        const rule = `from ${own} to ${other} ipproto tcp sport ${ownPort} dport ${otherPort} blackhole`
-        await ip('-n', this.#hub, 'rule', 'add', ...rule.split(' '))
-        undos.push(once(() => ip('-n', this.#hub, 'rule', 'del', ...rule.split(' '))))
-      }
+      for (const [, own, ownPort, other, otherPort] of sockets.matchAll(/([\d.]+):(\d+) +([\d.]+):(\d+)/g))
+        undos.push(
+          await this.#drop(`from ${own} to ${other} ipproto tcp sport ${ownPort} dport ${otherPort}`),
+        )
     }
     return undoAll(undos)
   }
