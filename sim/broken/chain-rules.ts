@@ -80,7 +80,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
   'heir-not-told': {
     rule: 'a new member serves only once it has heard what is durable above it',
-    mutant: { change: 'remove', noticed: { seed: 69 } },
+    mutant: { change: 'remove', noticed: { seed: 78 } },
   },
   'gap-ignored': {
     rule: 'a replica links again when there is a gap in what arrives',
@@ -90,12 +90,12 @@ export const BREAKABLE_CHAIN_RULES = {
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
     replica: { sends: rewriteLinkAcceptToCommitSeq },
-    mutant: { change: (_real: unknown, { log }: Replica) => log.commit.seq, noticed: { seed: 3 } },
+    mutant: { change: (_real: unknown, { log }: Replica) => log.commit.seq, noticed: { seed: 6 } },
   },
   'no-handoff': {
     rule: 'a new member serves only once it durably holds what its predecessor held',
     replica: { step: stepServingBeforeCatchUp },
-    mutant: { change: () => true, noticed: { seed: 3 } },
+    mutant: { change: () => true, noticed: { seed: 4 } },
   },
   'joiner-serves-at-once': {
     rule: 'the manager appends a new member as one that does not serve yet',
@@ -157,7 +157,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
   'forget-first-results': {
     rule: 'a retry of a committed write gets the result of the first try',
-    mutant: { change: () => null, noticed: { seed: 1 } },
+    mutant: { change: () => null, noticed: { seed: 2 } },
   },
   'programs-see-the-clean-store': {
     rule: 'a program that writes runs on the newest versions, committed or not',
@@ -165,7 +165,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
   'undeclared-keys-unchecked': {
     rule: 'a replica checks the keys that a program has used without declaring them',
-    mutant: { change: 'remove', noticed: { seed: 20, faults: 'slot-moves,scale-chains', redis: true } },
+    mutant: { change: 'remove', noticed: { seed: 32, faults: 'slot-moves,scale-chains', redis: true } },
   },
   'hashes-without-tombstones': {
     rule: 'whatever ends a hash leaves a tombstone, by which the head deletes its fields',
@@ -187,7 +187,7 @@ export const BREAKABLE_CHAIN_RULES = {
   // (docs/architecture/failover.md).
   'session-outlives-its-server': {
     rule: 'a server whose session is over serves nothing',
-    mutant: { change: 'remove', noticed: { seed: 9 } },
+    mutant: { change: 'remove', noticed: { seed: 11 } },
   },
   'earlier-incarnation-counts': {
     rule: 'a configuration that names an earlier incarnation of a server does not count for this incarnation',

@@ -40,7 +40,7 @@ export const BREAKABLE_RAFT_RULES = {
   },
   'commits-older-terms': {
     rule: 'a leader counts replicas only for entries of its own term (Raft §5.4.2)',
-    mutant: { change: 'remove', noticed: { seed: 63, faults: 'elections' } },
+    mutant: { change: 'remove', noticed: { seed: 108, faults: 'elections' } },
   },
   'reads-without-a-round': {
     rule: 'a leader confirms that it still leads before it answers a sync (Raft §8)',

@@ -39,7 +39,7 @@ export const BREAKABLE_SLOT_MOVE_RULES = {
     rule: 'a chain deletes slots that it has given up only once they belong to another chain',
     mutant: {
       change: (real: () => unknown, { config }: Replica) => (config?.moving === undefined ? real() : []),
-      noticed: { seed: 170, faults: FAULTS },
+      noticed: { exploring: `${ALONE} --moves 2 --writes 0 --crashes 0` },
     },
   },
   'versions-go-back': {

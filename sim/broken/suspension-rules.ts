@@ -8,7 +8,7 @@ export const BREAKABLE_MACHINE_SUSPEND_RULES = {
   },
   'renewal-survives-suspension': {
     rule: 'a renewal that was sent before a suspension gives no lease',
-    mutant: { change: () => false, noticed: { seed: 79, faults: 'suspend' } },
+    mutant: { change: () => false, noticed: { seed: 181, faults: 'suspend' } },
   },
   'cache-survives-suspension': {
     rule: 'a client empties its cache when its machine was suspended',

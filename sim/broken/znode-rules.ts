@@ -16,7 +16,7 @@ export const BREAKABLE_ZNODE_RULES = {
   },
   'missed-events-not-told': {
     rule: 'a client that sets its watches again hears what has changed meanwhile',
-    mutant: { change: () => null, noticed: { seed: 13 } },
+    mutant: { change: () => null, noticed: { seed: 19 } },
   },
   'gap-of-a-session': {
     rule: 'a write of a session takes effect only after the write that was sent before it',
