@@ -46,11 +46,11 @@ test.each(['tcp', 'nats'])(
       await cluster.process(spare).kill()
       const listeners = [...members, 'coordinator-1'].map((name) => `127.0.0.1:${cluster.httpPort(name)}`)
       const page = await openLiveView(['--connect', listeners.join(','), '--transport', transport])
-      await page.getByRole('region', { name: /^server n., tail/ }).waitFor()
+      await page.getByRole('group', { name: /^server n., tail/ }).waitFor()
 
       cluster.process(spare).start()
       await run('scale', '--replicas', '3', '--wait')
-      await page.getByRole('region', { name: `server ${spare}, tail` }).waitFor()
+      await page.getByRole('group', { name: `server ${spare}, tail` }).waitFor()
 
       await run('scale', '--chains', '2', '--wait')
       await page.getByRole('button', { name: 'chain c1' }).waitFor()
@@ -85,22 +85,23 @@ test('the client port of one server is enough to see the whole chain and its hea
       cluster.coordinatorAddresses.join(','),
     ])
     for (const role of ['head', 'middle', 'tail'])
-      await page.getByRole('region', { name: new RegExp(`^server n., ${role}`) }).waitFor()
+      await page.getByRole('group', { name: new RegExp(`^server n., ${role}`) }).waitFor()
     await page.getByRole('img', { name: /Requests answered/ }).waitFor()
     await page.getByRole('tab', { name: 'Health' }).click()
     await page.getByText('All is well.').waitFor()
   }))
 
-test('the cards of idle nodes have the names of the nodes, and no crossed-out lease', async () => {
+test('idle nodes are drawn with their names, and do not lack a lease', async () => {
   const a = await found('a')
   for (const name of ['b', 'c']) await node(name, { join: await tokenOf('a') }).says('is ready')
   await a.says(REDUNDANT)
   const url = `catenary://${addressOf('a')}`
   const page = await openLiveView(['--connect', url, '--secret-file', directory('a').secretFile])
-  const names = async () => (await page.locator('.live-name').allTextContents()).sort()
-  await expect.poll(names).toEqual(['n1', 'n1', 'n2', 'n2', 'n3', 'n3'])
-  await expect.poll(() => page.locator('.ring[aria-label="idle: needs no lease"]').count()).toBe(3)
-  expect(await page.locator('.ring.gone').count()).toBe(0)
+  const count = (name: RegExp) => () => page.getByRole('group', { name }).count()
+  await expect.poll(count(/^server n[123], (head|middle|tail)$/)).toBe(3)
+  await expect.poll(count(/^coordinator n[123], (leader|follower)$/)).toBe(3)
+  const leases = () => page.locator('svg title', { hasText: 'lease' }).allTextContents()
+  await expect.poll(leases).toEqual(Array(3).fill('idle: needs no lease'))
   expect(await page.getByText(/\bZ\d|coordinator-\d/).count()).toBe(0)
   if (process.env['SCREENSHOT'] !== undefined) await page.screenshot({ path: process.env['SCREENSHOT'] })
 })
