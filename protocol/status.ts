@@ -71,6 +71,8 @@ const replicaStatusSchema = v.object({
   commit: optional(number),
   /** Number of entries that wait for their commit. */
   dirty: optional(number),
+  /** Size of the entries in memory: the dirty ones, and recent clean ones. */
+  retainedBytes: optional(number),
   receivingSnapshot: optional(flag),
 
   // Only for replication protocols in which a replica needs a lease to answer reads by itself.

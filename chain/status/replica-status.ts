@@ -25,6 +25,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     upstreamDurable: replica.upstreamDurable,
     commit: log.commit.seq,
     dirty: log.dirtyCount,
+    retainedBytes: log.retainedBytes,
     keys: replica.store.keyCount - foreign.copied,
     holdsForeign: foreign.any,
     hasGivenSlotsUp: orIfDamaged(() => newestSlotHandover(replica), null) !== null,

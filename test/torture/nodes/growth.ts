@@ -6,11 +6,12 @@ import { medianOrZero } from '../../../compare/statistics.ts'
 import { timeUs } from '../clock.ts'
 import type { Machine } from './machine.ts'
 import type { NodeCluster } from './node-cluster.ts'
+import { countZnodesOfRemoved } from './removed-znodes.ts'
 
 const MIB = 1024 ** 2
 /** Each quantity may exceed its earlier peak by this much, because it varies with the node's role. */
 const SLACK = {
-  'server memory, MiB': 32,
+  'server memory without recent writes, MiB': 32,
   'coordinator memory, MiB': 8,
   'server descriptors': 8,
   'coordinator descriptors': 4,
@@ -21,27 +22,55 @@ const SLACK = {
   'client sessions': 8,
 } as const
 
-export type Quantity = keyof typeof SLACK
-const QUANTITIES = Object.keys(SLACK) as Quantity[]
+/**
+ * These rise by design, so they are shown apart. Each replica keeps recent writes up to a fixed size, which
+ * takes it many minutes to reach. Each removal of a node or a chain leaves znodes that keep its name unused.
+ */
+const EXPECTED = [
+  'server memory, MiB',
+  'recent writes at their peak, MiB',
+  'znodes of removed nodes and chains',
+] as const
+
+type CheckedQuantity = keyof typeof SLACK
+export type Quantity = CheckedQuantity | (typeof EXPECTED)[number]
+const CHECKED = Object.keys(SLACK) as CheckedQuantity[]
 export type UsageSample = Readonly<Record<Quantity | 'atUs', number>>
 
-/** Measures a machine that runs a coordinator. Memory is `RssAnon`, which leaves mapped files out. */
-export async function sampleUsage(cluster: NodeCluster, machine: Machine): Promise<UsageSample> {
+/**
+ * Measures a machine that runs a coordinator. Memory is `RssAnon`, which leaves mapped files out. Recent
+ * writes count with their peak since the sample `before`, because the allocator keeps memory that was freed.
+ */
+export async function sampleUsage(
+  cluster: NodeCluster,
+  machine: Machine,
+  before?: UsageSample,
+): Promise<UsageSample> {
   const coordinator = await cluster.coordinatorStatus(machine)
   const servers = await Promise.all(cluster.machines.map((one) => cluster.serverStatus(one)))
   const { pid } = JSON.parse(readFileSync(join(machine.directory.coordinatorPath, 'lock'), 'utf8'))
   const files = readdirSync(machine.dataPath, { recursive: true, encoding: 'utf8' })
   const bytesOf = (file: string) =>
     statSync(join(machine.dataPath, file), { throwIfNoEntry: false })?.size ?? 0
+  const own = servers[cluster.machines.indexOf(machine)]?.replicas ?? []
+  const recentMiB = Math.max(
+    own.reduce((sum, { retainedBytes = 0 }) => sum + retainedBytes, 0) / MIB,
+    before?.['recent writes at their peak, MiB'] ?? 0,
+  )
+  const serverMiB = memoryMiB(machine.pid)
+  const ofRemoved = await countZnodesOfRemoved(machine.directory)
   return {
     atUs: timeUs(),
-    'server memory, MiB': memoryMiB(machine.pid),
+    'server memory, MiB': serverMiB,
+    'server memory without recent writes, MiB': serverMiB - recentMiB,
+    'recent writes at their peak, MiB': recentMiB,
     'coordinator memory, MiB': memoryMiB(pid),
     'server descriptors': readdirSync(`/proc/${machine.pid}/fd`).length,
     'coordinator descriptors': readdirSync(`/proc/${pid}/fd`).length,
     files: files.length,
     'size of files, MiB': files.reduce((sum, file) => sum + bytesOf(file), 0) / MIB,
-    znodes: coordinator.znodes,
+    znodes: coordinator.znodes - ofRemoved,
+    'znodes of removed nodes and chains': ofRemoved,
     'coordinator sessions': coordinator.sessions,
     'client sessions': Math.max(
       ...servers.flatMap(({ replicas }) => replicas.map(({ sessions }) => sessions)),
@@ -60,7 +89,7 @@ function thirdsOf(samples: readonly UsageSample[], quantity: Quantity): number[]
 
 /** A quantity grows if its median in the last third is above its peak in the first third, and the slack. */
 export const growingQuantities = (samples: readonly UsageSample[]): Quantity[] =>
-  QUANTITIES.filter((quantity) => {
+  CHECKED.filter((quantity) => {
     const [first = [], , last = []] = thirdsOf(samples, quantity)
     return first.length > 0 && medianOrZero(last) > Math.max(...first) + SLACK[quantity]
   })
@@ -70,7 +99,7 @@ export function formatUsage(samples: readonly UsageSample[]): string {
     `${Math.round(medianOrZero(values))} (${Math.round(Math.max(0, ...values))})`
   return formatTable(
     ['median (peak)', 'first third', 'second third', 'last third'],
-    QUANTITIES.map((quantity) => [quantity, ...thirdsOf(samples, quantity).map(cell)]),
+    [...CHECKED, ...EXPECTED].map((quantity) => [quantity, ...thirdsOf(samples, quantity).map(cell)]),
     (column) => column > 0,
   )
 }

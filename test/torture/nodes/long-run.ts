@@ -187,7 +187,7 @@ async function runRounds(
     while (goesOn()) {
       await rounds.runOne()
       await sleep(rng.between(...CALM_MS))
-      if (rounds.steady !== null) usage.push(await sampleUsage(cluster, rounds.steady))
+      if (rounds.steady !== null) usage.push(await sampleUsage(cluster, rounds.steady, usage.at(-1)))
     }
   }
   const beganMs = performance.now()

@@ -1,0 +1,36 @@
+import { readFileSync } from 'node:fs'
+import { readClusterMetadata } from '../../../cli/cluster/cluster-tree.ts'
+import type { NodeDirectory } from '../../../launcher/node/node-directory.ts'
+import { readEnsembleAndRoster, serverIdForNode } from '../../../launcher/node/roster.ts'
+import { withTemporarySession } from '../../../launcher/node/sessions.ts'
+import {
+  chainConfigPath,
+  drainOrderPath,
+  leaseFencePath,
+  leasePath,
+  replicaReportsParentPath,
+} from '../../../runtime/cluster-znodes.ts'
+import { readSecretFile } from '../../../runtime/security/secret.ts'
+import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
+
+const TIMEOUT_MS = 60_000
+
+/** Counts the znodes that removed nodes and chains leave for ever (docs/PROTOCOL.md, "Znodes"). */
+export async function countZnodesOfRemoved({ state, secretFile, caFile }: NodeDirectory): Promise<number> {
+  const tls = { ca: readFileSync(caFile, 'utf8') }
+  const access = { ...deriveZnodeAuthAndAcl(readSecretFile(secretFile)), tls }
+  const session = { members: state.coordinators, clusterId: state.clusterId, access, timeoutMs: TIMEOUT_MS }
+  const count = await withTemporarySession(session, async (client) => {
+    const { roster } = await readEnsembleAndRoster(client)
+    const servers = roster.flatMap(({ number, isRemoved }) => (isRemoved ? serverIdForNode(number) : []))
+    const { removed: chains } = await readClusterMetadata(client)
+    const paths = [
+      ...servers.flatMap((server) => [leasePath(server), leaseFencePath(server), drainOrderPath(server)]),
+      ...chains.flatMap((chain) => [chainConfigPath(chain), replicaReportsParentPath(chain)]),
+    ]
+    const found = await Promise.all(paths.map((path) => client.exists(path)))
+    return found.filter((stat) => stat !== null).length
+  })
+  if (count === null) throw new Error('the coordinators have not answered')
+  return count
+}
