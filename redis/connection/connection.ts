@@ -244,6 +244,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (this.#closed) return
     this.#isQueued = false
     const { reply } = this.listener
+    const { takenBytes } = this.#reader
     this.#working = true
     reply.protocol = this.protocol
     try {
@@ -257,7 +258,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     } finally {
       this.#working = false
       this.#flush(reply)
-      if (this.queue.isAbandoned) this.#closeUnlessWriting()
+      // On a busy machine, the time slice may end before the next request, which may be a write.
+      const hasMissedTurn = this.#isQueued && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytes
+      if (this.queue.isAbandoned && !hasMissedTurn) this.#closeUnlessWriting()
       this.#balance()
     }
   }

@@ -1,10 +1,11 @@
 /** Tests the client's cache against a real server. */
 
 import { connect as dial } from 'node:net'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { CacheDelegationTable } from '../../chain/client-caches/delegation-table.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { asChainId } from '../../protocol/ids.ts'
+import type { WorkQueue } from '../../server/scheduler.ts'
 import { replicaIn } from '../support/protocols.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -76,6 +77,11 @@ test('a closed client keeps nobody waiting', async () => {
 })
 
 test('Redis writes of cached keys are applied although their client has hung up', async () => {
+  // On a busy machine, a time slice may end before its first request.
+  let checks = 0
+  const queues: WorkQueue = Object.getPrototypeOf(solo.server.scheduler.queue())
+  const slices = vi.spyOn(queues, 'isOver', 'get').mockImplementation(() => ++checks % 4 !== 0)
+  onTestFinished(() => slices.mockRestore())
   const keys = Array.from({ length: 20 }, (_, i) => `sent/${i}`)
   for (const key of keys) await caching.get(key)
   const socket = dial(solo.listener.port, '127.0.0.1')
