@@ -258,11 +258,14 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     } finally {
       this.#working = false
       this.#flush(reply)
-      // On a busy machine, the time slice may end before the next request, which may be a write.
-      const hasMissedTurn = this.#isQueued && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytes
-      if (this.queue.isAbandoned && !hasMissedTurn) this.#closeUnlessWriting()
+      if (this.queue.isAbandoned && !this.#hasMissedTurn(takenBytes)) this.#closeUnlessWriting()
       this.#balance()
     }
+  }
+
+  /** Whether the time slice has ended before the next request, which may be a write, as on a busy machine. */
+  #hasMissedTurn(takenBytesBefore: number): boolean {
+    return this.#isQueued && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytesBefore
   }
 
   #loop(reply: ReplyWriter): void {
