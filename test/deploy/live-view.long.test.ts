@@ -65,7 +65,9 @@ test.each(['tcp', 'nats'])(
       await page.getByRole('tab', { name: 'Health' }).click()
       await page.getByText('All is well.').waitFor()
       await cluster.process(spare).kill()
-      await page.getByText('if this lasts, start another server').waitFor()
+      await page
+        .getByText(/^c0 (has fewer than 3 serving|is 1 short of 3) members.*: if this lasts/)
+        .waitFor()
       const shown = () => page.getByRole('region', { name: 'health' }).getByRole('listitem').allTextContents()
       await vi.waitFor(async () => {
         const { stdout } = await catenary(['health', '--json'], { env })
@@ -97,9 +99,11 @@ test('idle nodes are drawn with their names, and do not lack a lease', async () 
   await a.says(REDUNDANT)
   const url = `catenary://${addressOf('a')}`
   const page = await openLiveView(['--connect', url, '--secret-file', directory('a').secretFile])
-  const count = (name: RegExp) => () => page.getByRole('group', { name }).count()
-  await expect.poll(count(/^server n[123], (head|middle|tail)$/)).toBe(3)
-  await expect.poll(count(/^coordinator n[123], (leader|follower)$/)).toBe(3)
+  const count = (label: string) => () => page.getByRole('group', { name: new RegExp(`^${label}$`) }).count()
+  for (const name of ['n1', 'n2', 'n3']) {
+    await expect.poll(count(`server ${name}, (head|middle|tail)`)).toBe(1)
+    await expect.poll(count(`coordinator ${name}, (leader|follower)`)).toBe(1)
+  }
   const leases = () => page.locator('svg title', { hasText: 'lease' }).allTextContents()
   await expect.poll(leases).toEqual(Array(3).fill('idle: needs no lease'))
   expect(await page.getByText(/\bZ\d|coordinator-\d/).count()).toBe(0)

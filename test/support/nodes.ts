@@ -13,10 +13,9 @@ import type { NodePorts } from '../../launcher/node/node-directory.ts'
 import { NODE_PORT_OPTION_NAMES, NodeDirectory, readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { readEnsembleAndRoster } from '../../launcher/node/roster.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
-import { readSecretFile } from '../../runtime/security/secret.ts'
-import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
 import { httpGet } from '../../transport/http-get.ts'
+import { sessionOfNode } from './node-session.ts'
 
 const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
 export const REDUNDANT = 'Any one node may fail'
@@ -156,12 +155,7 @@ export async function clientOf(names: readonly string[], tls: { ca?: string } = 
   return client
 }
 
-export const sessionAt = (name: string) => ({
-  members: directory(name).state.coordinators,
-  clusterId: directory(name).state.clusterId,
-  access: { ...deriveZnodeAuthAndAcl(readSecretFile(directory(name).secretFile)), tls: caOf(name) },
-  timeoutMs: 60_000,
-})
+export const sessionAt = (name: string) => sessionOfNode(directory(name))
 export const rolesAt = async (name: string) =>
   (await withTemporarySession(sessionAt(name), readEnsembleAndRoster))?.config.rows.map(
     ({ number, role }) => `${number} ${role}`,

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { readClusterMetadata } from '../../../cli/cluster/cluster-tree.ts'
 import type { NodeDirectory } from '../../../launcher/node/node-directory.ts'
 import { readEnsembleAndRoster, serverIdForNode } from '../../../launcher/node/roster.ts'
@@ -10,17 +9,11 @@ import {
   leasePath,
   replicaReportsParentPath,
 } from '../../../runtime/cluster-znodes.ts'
-import { readSecretFile } from '../../../runtime/security/secret.ts'
-import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
-
-const TIMEOUT_MS = 60_000
+import { sessionOfNode } from '../../support/node-session.ts'
 
 /** Counts the znodes that removed nodes and chains leave for ever (docs/PROTOCOL.md, "Znodes"). */
-export async function countZnodesOfRemoved({ state, secretFile, caFile }: NodeDirectory): Promise<number> {
-  const tls = { ca: readFileSync(caFile, 'utf8') }
-  const access = { ...deriveZnodeAuthAndAcl(readSecretFile(secretFile)), tls }
-  const session = { members: state.coordinators, clusterId: state.clusterId, access, timeoutMs: TIMEOUT_MS }
-  const count = await withTemporarySession(session, async (client) => {
+export async function countZnodesOfRemoved(directory: NodeDirectory): Promise<number> {
+  const count = await withTemporarySession(sessionOfNode(directory), async (client) => {
     const { roster } = await readEnsembleAndRoster(client)
     const servers = roster.flatMap(({ number, isRemoved }) => (isRemoved ? serverIdForNode(number) : []))
     const { removed: chains } = await readClusterMetadata(client)
