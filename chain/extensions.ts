@@ -417,8 +417,11 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   isOvertaken: isHeadReplacedWhileDirty,
 
   onConfig(replica, { wasHead }, out) {
-    // A new head restarts the idle timeout of every client session.
-    if (!wasHead) replica.clientSessions.heard.clear()
+    // A new head does not know when a client session was last heard. It has only the time marks.
+    if (!wasHead) {
+      replica.clientSessions.heard.clear()
+      replica.clientSessions.firstMet.clear()
+    }
     replica.slots.pageRequest = null
     endRecountsOfOtherMoves(replica)
     replica.expiry.verdicts.askAnew()

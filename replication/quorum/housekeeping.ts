@@ -4,7 +4,7 @@
  */
 import { BackgroundStepBudget } from '../../chain/background/budget.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { scanForIdleSessionsStep } from '../../chain/sessions/idle-sessions.ts'
+import { scanForIdleSessionsStep, sessionSearchIntervalMs } from '../../chain/sessions/idle-sessions.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { TOMBSTONE_KEY_PREFIX, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
 import type { Key, Millis, SessionId } from '../../protocol/ids.ts'
@@ -60,11 +60,11 @@ export class LeaderGarbageCollector {
 
   #idleSessions(store: CleanStore, limits: ChainLimits, nowMs: Millis): SessionId[] {
     if (this.#sessionsAfter === null) {
-      if (this.#scannedAt !== null && nowMs - this.#scannedAt < limits.sessionIdleMs / 60) return []
+      if (this.#scannedAt !== null && nowMs - this.#scannedAt < sessionSearchIntervalMs(limits)) return []
       this.#scannedAt = nowMs
     }
     const { idle, next } = scanForIdleSessionsStep(
-      { store, limits, nowMs, sessionHeard: this.#heard },
+      { store, limits, nowMs, heard: this.#heard, firstMet: this.#heard },
       this.#sessionsAfter,
     )
     this.#sessionsAfter = next

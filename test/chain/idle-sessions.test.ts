@@ -1,0 +1,109 @@
+/** An idle client session expires after an hour, also if no head lasts that long. */
+import { expect, test } from 'vitest'
+import { readTimeMarks } from '../../chain/sessions/time-marks.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
+import {
+  asIncarnation,
+  asKey,
+  asMillis,
+  asRequestId,
+  asServerId,
+  asSessionId,
+  asSessionRequestNumber,
+  type SessionId,
+} from '../../protocol/ids.ts'
+import { LoneHead } from '../support/lone-head.ts'
+
+const MINUTE = 60_000
+
+/** A head whose time passes in minutes. After `failOver`, it knows as little as any new head. */
+class AgingHead extends LoneHead {
+  minutes = 0
+  wallAheadMs = 0
+
+  open(): SessionId {
+    this.write({ type: 'open-session' })
+    this.commit()
+    return asSessionId(this.replica.log.last)
+  }
+
+  put(session: SessionId, number: number): void {
+    const requestNumber = asSessionRequestNumber(number)
+    this.run({
+      type: 'write',
+      request: asRequestId(3),
+      owner: NON_USER_SESSION_OWNER,
+      identity: { session, requestNumber, answeredBelow: requestNumber },
+      command: { type: 'delete', key: asKey('k'), condition: null },
+    })
+    this.commit()
+  }
+
+  failOver(): void {
+    const other = { server: asServerId('n0'), incarnation: asIncarnation(1), serving: true, leaving: false }
+    this.configure({ members: [other, ...(this.replica.config?.members ?? [])] })
+    this.configure({})
+  }
+
+  passMinute(): void {
+    const nowMs = asMillis(1000 + ++this.minutes * MINUTE)
+    this.run({ type: 'clock', nowMs, wallMs: asMillis(nowMs + this.wallAheadMs) })
+    this.tick()
+  }
+
+  /** Lets time pass, with a failover every two minutes. */
+  suffer(until: () => boolean, eachMinute = () => {}): void {
+    while (!until() && this.minutes < 300) {
+      if (this.minutes % 2 === 0) this.failOver()
+      eachMinute()
+      this.passMinute()
+    }
+  }
+
+  hasEnded = (session: SessionId) => this.store.session(session) === null
+}
+
+test.each([
+  ['one step', {}],
+  ['many steps', { backgroundItemsMax: 1 }],
+])('an idle session expires after an hour of failovers, if a search takes %s', (_name, limits) => {
+  const head = new AgingHead({ limits })
+  const [idle, busy] = [head.open(), head.open()]
+  head.suffer(
+    () => head.hasEnded(idle),
+    () => head.put(busy, head.minutes + 1),
+  )
+  expect(head.minutes).toBeGreaterThan(60)
+  expect(head.minutes).toBeLessThanOrEqual(64)
+  expect(head.hasEnded(busy)).toBe(false)
+})
+
+test('sessions that are left behind every minute do not pile up, and nothing remains at the end', () => {
+  const head = new AgingHead()
+  head.suffer(
+    () => head.minutes === 200,
+    () => head.open(),
+  )
+  expect(head.store.sessionCount).toBeLessThan(66)
+  expect(readTimeMarks(head.replica)?.origins.length).toBeLessThanOrEqual(61)
+
+  head.suffer(() => head.minutes === 270)
+  const entries = head.entries.length
+  head.suffer(() => head.minutes === 280)
+  expect([head.store.sessionCount, head.entries.length]).toEqual([0, entries])
+})
+
+test('a clock that jumps ahead does not end the session of a client that retries', () => {
+  const head = new AgingHead()
+  const [retrying, gone] = [head.open(), head.open()]
+  head.put(retrying, 1)
+  head.suffer(() => head.minutes === 4)
+  head.wallAheadMs = 24 * 60 * MINUTE
+  head.failOver()
+  for (let minute = 0; minute < 3; minute++) {
+    head.passMinute()
+    head.setClock(1000 + head.minutes * MINUTE + 30_000)
+    head.put(retrying, 1)
+  }
+  expect([head.hasEnded(retrying), head.hasEnded(gone)]).toEqual([false, true])
+})
