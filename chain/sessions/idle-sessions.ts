@@ -88,6 +88,7 @@ export function expireIdleSessions(replica: Replica, out: ReplicaOutbox): boolea
   clientSessions.timeMarks =
     others.findLast(({ owner }) => owner === TIME_MARKS_OWNER)?.session ?? clientSessions.timeMarks
   const marks = readTimeMarks(replica)
+  // Mutant: sessions-outlive-heads
   const idleUpTo = seqAtTime(marks, wallMs - limits.sessionIdleMs)
   const dirty = getUncommittedSessionIndex(replica)
   for (const { session, lastSeq } of others) {

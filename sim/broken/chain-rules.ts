@@ -183,6 +183,10 @@ export const BREAKABLE_CHAIN_RULES = {
     rule: 'only its owner can use a client session',
     mutant: { change: ownedByTheSender, noticed: { seed: 2 } },
   },
+  'sessions-outlive-heads': {
+    rule: 'a new head does not begin the timeout of an idle client session anew',
+    mutant: { change: () => 0, noticed: { story: 'session-time-marks' } },
+  },
   // Rules that distinguish the incarnations of a server, such as its runs before and after a restart
   // (docs/architecture/failover.md).
   'session-outlives-its-server': {
