@@ -22,7 +22,7 @@ export type CoordinatorMessage =
   | { readonly type: 'address'; readonly address: string }
 
 /** Message codes. Raft's own messages have lower codes. */
-const CODES = { forward: 100, rejected: 101, heard: 102 } as const
+const CODES = { forward: 100, rejected: 101, heard: 102, address: 103 } as const
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
@@ -38,8 +38,7 @@ export function coordinatorMessageToArray(message: CoordinatorMessage): unknown[
     case 'heard':
       return [CODES.heard, new Uint8Array(BigInt64Array.from(message.sessions).buffer)]
     case 'address':
-      // An older build takes this for a `heard` without sessions, which has no effect.
-      return [CODES.heard, new Uint8Array(0), message.address]
+      return [CODES.address, message.address]
   }
 }
 
@@ -76,9 +75,10 @@ export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorM
   return { ensembleId, messages: rest.map(fromWireArray) }
 }
 
+/** Ignores further items of the array, which are fields of a later release. */
 function fromWireArray(array: unknown): CoordinatorMessage {
-  const [code, value, address] = Array.isArray(array) ? array : []
-  if (code === CODES.heard && typeof address === 'string') return { type: 'address', address }
+  const [code, value] = Array.isArray(array) ? array : []
+  if (code === CODES.address && typeof value === 'string') return { type: 'address', address: value }
   if (code === CODES.forward && value instanceof Uint8Array) return { type: 'forward', command: value }
   if (code === CODES.rejected && Number.isSafeInteger(value)) return { type: 'rejected', connection: value }
   if (code === CODES.heard && value instanceof Uint8Array && value.length % 8 === 0) {

@@ -1,0 +1,30 @@
+import { describe, expect, test } from 'vitest'
+import {
+  type CoordinatorMessage,
+  coordinatorMessageToArray,
+  decodeCoordinatorMessageBatch,
+  encodeCoordinatorMessageBatch,
+} from '../../../coordinator/process/peer-messages.ts'
+import { asTerm } from '../../../coordinator/raft/ids.ts'
+
+/** The type demands an example of every kind of message. */
+const MESSAGES: { [Message in CoordinatorMessage as Message['type']]: Message[] } = {
+  raft: [{ type: 'raft', message: { type: 'timeout-now', term: asTerm(3) } }],
+  forward: [{ type: 'forward', command: Uint8Array.of(1, 2) }],
+  rejected: [{ type: 'rejected', connection: 7 }],
+  heard: [
+    { type: 'heard', sessions: [1n, -1n] },
+    { type: 'heard', sessions: [] },
+  ],
+  address: [{ type: 'address', address: 'a.test:2881' }],
+}
+
+describe.each(Object.values(MESSAGES).flat())('the message $type', (message) => {
+  test.each([['text'], [1], [true], [null], [Uint8Array.of(1)], [[1]]])(
+    'means the same if a later release appends %j',
+    (field) => {
+      const payload = encodeCoordinatorMessageBatch('id', [[...coordinatorMessageToArray(message), field]])
+      expect(decodeCoordinatorMessageBatch(payload).messages).toEqual([message])
+    },
+  )
+})
