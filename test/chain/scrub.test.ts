@@ -195,7 +195,8 @@ test('a scrub begins by itself, goes on at a new head, and rests for a day', () 
   chain.tick(400)
   expect(chain.progress).toMatchObject({ beganAtWallMs, rows: 32 })
   for (let i = 0; i < 10; i++) chain.tick(400)
-  expect(chain.progress).toMatchObject({ beganAtWallMs, isRunning: false, rows: 51 })
+  // The session has been silent for minutes, so there is one more row: that of the time marks.
+  expect(chain.progress).toMatchObject({ beganAtWallMs, isRunning: false, rows: 52 })
   const { requestCount } = chain
   chain.tick(23 * 3_600_000)
   expect(chain.requestCount).toBe(requestCount)
