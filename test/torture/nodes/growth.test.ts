@@ -1,13 +1,20 @@
 import { expect, test } from 'vitest'
-import { growingQuantities, type UsageSample } from './growth.ts'
+import { afterWarmUp, growingQuantities, type UsageSample } from './growth.ts'
 
-const samplesOf = (descriptors: (round: number) => number) =>
-  Array.from({ length: 60 }, (_, round) => ({ 'server descriptors': descriptors(round) }) as UsageSample)
+function growthOf(descriptors: (round: number) => number) {
+  const sample = (round: number) => ({ atUs: round, 'server descriptors': descriptors(round) }) as UsageSample
+  return growingQuantities(afterWarmUp(Array.from({ length: 120 }, (_, round) => sample(round))))
+}
 
 test('a descriptor that leaks in every second round counts as growth', () => {
-  expect(growingQuantities(samplesOf((round) => 70 + round / 2))).toEqual(['server descriptors'])
+  expect(growthOf((round) => 70 + round / 2)).toEqual(['server descriptors'])
 })
 
 test('use that comes and goes does not', () => {
-  expect(growingQuantities(samplesOf((round) => (round % 7 === 0 ? 120 : 70 + (round % 5))))).toEqual([])
+  expect(growthOf((round) => (round % 7 === 0 ? 120 : 70 + (round % 5)))).toEqual([])
+})
+
+test('a rise that ends during the warm-up does not, but a later one does', () => {
+  expect(growthOf((round) => (round < 50 ? 70 : 100))).toEqual([])
+  expect(growthOf((round) => (round < 90 ? 70 : 100))).toEqual(['server descriptors'])
 })

@@ -81,6 +81,15 @@ export async function sampleUsage(
 const memoryMiB = (pid: number | null) =>
   Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
 
+/**
+ * Returns the samples of the second half of the time. A new process grows until it has had each role once:
+ * it compiles code, and keeps the buffers that it needed as head, as leader, or to bring a peer up to date.
+ */
+export function afterWarmUp(samples: readonly UsageSample[]): UsageSample[] {
+  const middleUs = ((samples[0]?.atUs ?? 0) + (samples.at(-1)?.atUs ?? 0)) / 2
+  return samples.filter(({ atUs }) => atUs >= middleUs)
+}
+
 /** Returns the values of a quantity in the first, the second and the last third of the samples. */
 function thirdsOf(samples: readonly UsageSample[], quantity: Quantity): number[][] {
   const end = (third: number) => Math.round((third * samples.length) / 3)

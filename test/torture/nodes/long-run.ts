@@ -1,7 +1,7 @@
 /**
  * The long run: README's cluster under every fault, with the clients and the checker of the torture
- * (docs/TORTURE.md). After half of the time, a rolling upgrade begins. In the last third, one node is not
- * restarted, and is measured after each round.
+ * (docs/TORTURE.md). After a quarter of the time, a rolling upgrade begins. In the last two thirds, one node
+ * is not restarted, and is measured after each round.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -24,7 +24,7 @@ import { type TortureOptions, TortureRefusal, type TortureResult, type TortureTa
 import { TortureWorkload } from '../workload.ts'
 import { Backups } from './backups.ts'
 import { ExpiringKeys } from './expiring-keys.ts'
-import { formatUsage, growingQuantities, sampleUsage, type UsageSample } from './growth.ts'
+import { afterWarmUp, formatUsage, growingQuantities, sampleUsage, type UsageSample } from './growth.ts'
 import { checkLastingKeys, writeLastingKeys } from './lasting-keys.ts'
 import { Machine } from './machine.ts'
 import type { FaultTargets } from './machine-faults.ts'
@@ -41,8 +41,8 @@ const PAUSE_MS_MAX = 150
 /** A group of keys is read for the last time, and deleted, when it is this old. */
 const KEYS_LIVE_MS = 180_000
 const CALM_MS = [2000, 8000] as const
-/** Growth is not checked in less time than this, because a young process still fills its buffers. */
-const STEADY_MS_MIN = 10 * 60_000
+/** Growth is checked only in a node that has run this long, of which the first half is its warm-up. */
+const STEADY_MS_MIN = 20 * 60_000
 
 export async function runLongRun(options: LongRunOptions, talk: TortureTalk): Promise<TortureResult> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-torture-'))
@@ -165,11 +165,11 @@ async function suffer(
       `expiring keys: ${expiring.checked.present} read before their end, ${expiring.checked.absent} after it`,
     )
     const steadyMs = (record.toUs - (usage[0]?.atUs ?? record.toUs)) / 1000
-    talk.say(
-      `one node was not restarted in the last ${(steadyMs / 60_000).toFixed(1)} minutes:\n${formatUsage(usage)}`,
-    )
+    const warm = afterWarmUp(usage)
+    talk.say(`one node was not restarted in the last ${(steadyMs / 60_000).toFixed(1)} minutes`)
+    talk.say(`its use in the second half of that time:\n${formatUsage(warm)}`)
     if (steadyMs < STEADY_MS_MIN) talk.say('that is too short to tell whether anything grows')
-    else problems.push(...growingQuantities(usage).map((quantity) => `this grows with time: ${quantity}`))
+    else problems.push(...growingQuantities(warm).map((quantity) => `this grows with time: ${quantity}`))
     return { record, problems: [...problems, ...rounds.problems, ...expiring.problems] }
   } finally {
     retiring.abort()
@@ -177,7 +177,7 @@ async function suffer(
   }
 }
 
-/** Runs rounds until the time is over, and the last third has had its whole length. Adds to `usage`. */
+/** Runs rounds until the time is over, and the steady node has had two thirds of it. Adds to `usage`. */
 async function runRounds(
   rounds: Rounds,
   cluster: NodeCluster,
@@ -191,16 +191,16 @@ async function runRounds(
     }
   }
   const beganMs = performance.now()
-  await runWhile(() => performance.now() < beganMs + durationMs / 2)
+  await runWhile(() => performance.now() < beganMs + durationMs / 4)
   rounds.toUpgrade = [...cluster.machines]
-  await runWhile(() => rounds.toUpgrade.length > 0 || performance.now() < beganMs + (2 * durationMs) / 3)
+  await runWhile(() => rounds.toUpgrade.length > 0 || performance.now() < beganMs + durationMs / 3)
   const steady = rng.pick(cluster.machines.filter(({ hasCoordinator }) => hasCoordinator))
   const { pid } = steady
   rounds.steady = steady
   usage.push(await sampleUsage(cluster, steady))
-  const endsMs = performance.now() + durationMs / 3
+  const endsMs = performance.now() + (2 * durationMs) / 3
   await runWhile(() => performance.now() < endsMs)
-  if (steady.pid !== pid) throw new Error(`${steady.name} was restarted in the last third`)
+  if (steady.pid !== pid) throw new Error(`${steady.name} was restarted while it was measured`)
 }
 
 /** Keeps the amount of data the same, until the signal. */

@@ -21,7 +21,7 @@ import {
 /** Share of the rounds that have two faults. */
 const TWO_FAULTS_SHARE = 0.35
 /** Share of the kills, pauses and power cuts that hit all machines, where the round allows it. */
-const ALL_MACHINES_SHARE = 0.2
+const ALL_MACHINES_SHARE = 0.4
 const LASTS_MS = [300, 20_000] as const
 const SECOND_BEGINS_MS_MAX = 3000
 const RANDOM_KINDS = (Object.keys(MACHINE_FAULTS) as MachineFaultKind[]).filter((kind) => kind !== 'upgrade')
