@@ -35,6 +35,9 @@ let queue = Promise.resolve()
 export class FileReadAhead {
   readonly #path: string
   readonly #fileBytes: () => number
+  readonly #closing = new AbortController()
+  /** The read that has left the queue last. This promise never rejects. */
+  #reading = Promise.resolve()
   #items = 0
   #pageFaults = 0
   #begunAtMs = Number.NEGATIVE_INFINITY
@@ -64,25 +67,32 @@ export class FileReadAhead {
     if (this.#fileBytes() <= CHUNK_BYTES || bytes > MEMORY_SHARE * memoryBytes()) return
     if (nowMs - this.#begunAtMs < PAUSE_MS) return
     this.#begunAtMs = nowMs
-    // An error needs no report here. A request that needs the same page meets it, too.
-    queue = queue.then(() => this.#read()).catch(() => {})
+    queue = queue.then(() => {
+      // An error needs no report here. A request that needs the same page meets it, too.
+      this.#reading = this.#read().catch(() => {})
+      return this.#reading
+    })
   }
 
-  close(): void {
+  /** Stops reading. Resolves when the file is closed, and never rejects. */
+  close(): Promise<void> {
     all.delete(this)
+    this.#closing.abort()
+    return this.#reading
   }
 
   async #read(): Promise<void> {
-    if (!all.has(this)) return
+    const { signal } = this.#closing
+    if (signal.aborted) return
     // Only the page cache needs the bytes, so all chunks share one buffer.
     const chunks = new Array<Buffer>(CHUNKS_AT_ONCE).fill(Buffer.allocUnsafeSlow(CHUNK_BYTES))
     const file = await open(join(this.#path, DATA_FILE), 'r')
     try {
-      while (all.has(this)) {
+      while (!signal.aborted) {
         const begunMs = performance.now()
         if ((await file.readv(chunks)).bytesRead === 0) return
         // Leave half of the disk's time to the syncs of the log.
-        await sleep(performance.now() - begunMs, undefined, { ref: false })
+        await sleep(performance.now() - begunMs, undefined, { ref: false, signal })
       }
     } finally {
       await file.close()

@@ -105,7 +105,7 @@ export class StoreFile implements CompactableFile {
     try {
       return [...this.#file.readSessions()]
     } catch (error) {
-      this.readAhead.close()
+      void this.readAhead.close()
       void this.#file.close()
       throw error
     }
@@ -273,7 +273,7 @@ export class StoreFile implements CompactableFile {
   /** Abandons a running compaction, and closes the file. Every `Reading` must have ended. */
   async close(): Promise<void> {
     this.#isClosed = true
-    this.readAhead.close()
+    await this.readAhead.close()
     while (this.#background.size > 0) await Promise.all(this.#background)
     await runInWriterThread(async () => ({ type: 'close', file: buildLmdbOpenOptions(this.#path) }))
     await this.#opened?.close()
