@@ -3,13 +3,12 @@
  * same, whether they are held as objects or packed as bytes.
  */
 import { setImmediate } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { InMemoryChainLog } from '../../chain/log.ts'
 import { ENTRIES_PER_PACKED_BLOCK, RetainedCleanEntries } from '../../chain/store/retained-entries.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
+import { collectGarbage } from '../support/collect-garbage.ts'
 
 function entryOf(seq: number, bytes = 8): Entry {
   const result = { type: 'written', version: asSeq(seq), number: null } as const
@@ -119,7 +118,6 @@ test('a large entry that the log has forgotten no longer takes memory', async ()
   })
   log.trim(1_500_000)
   await setImmediate()
-  setFlagsFromString('--expose-gc')
-  runInNewContext('gc')()
+  collectGarbage()
   expect(entries.map((entry) => entry.deref()?.seq)).toEqual([undefined, undefined, log.last])
 })

@@ -13,6 +13,7 @@ import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { ClosedReasons } from '../fuzz/closed-reasons.ts'
 import { FuzzError, heldBy, type Target } from '../fuzz/target.ts'
+import { collectGarbage } from './collect-garbage.ts'
 import { startSoloServer } from './solo-server.ts'
 
 const HOST = '127.0.0.1'
@@ -21,7 +22,17 @@ const COORDINATOR = 'coordinator-1'
 /** A short timeout, so that the sessions of hostile clients expire soon. */
 const SESSION_TIMEOUT_MS = 4000
 
+function usedBytes(): number {
+  const { heapUsed, external } = process.memoryUsage()
+  return heapUsed + external
+}
+
 export async function startSoloTarget({ secret }: { readonly secret: string | null }): Promise<Target> {
+  // Earlier test files ran in this process, and what they left is not the target's memory. The first
+  // collection only begins to free their buffers.
+  collectGarbage()
+  collectGarbage()
+  const foreignBytes = usedBytes()
   const proof =
     secret === null ? null : createLinkAuthentication(new ClusterSecret(Buffer.from(secret)), null)
   const reasons = new ClosedReasons()
@@ -76,10 +87,7 @@ export async function startSoloTarget({ secret }: { readonly secret: string | nu
       const [bug] = [...solo.bugs, ...failures]
       if (bug !== undefined) throw new FuzzError(`a server failed: ${bug}`, { cause: bug })
     },
-    memory: () => {
-      const { heapUsed, external } = process.memoryUsage()
-      return { all: heapUsed + external }
-    },
+    memory: () => ({ all: usedBytes() - foreignBytes }),
     held: () =>
       Promise.resolve({
         ...heldBy(member.status()),
