@@ -196,10 +196,21 @@ test.skipIf(!MAY_MOUNT)(
       let count = 0
       const put = () => client.put(`key/${count}`, new Uint8Array(1_000_000).fill(count++))
       await put()
-      // Another program takes the reserve, too. The changes of that write have not reached the store yet.
+      // Another program takes the reserve, too, while a write is on its way to n2. If n2 saw the full disk
+      // first, the manager would take it out of the chain before anything fails. So both are paused.
+      const [n2, manager] = [cluster.process('n2'), cluster.process('coordinator-1')]
+      manager.signal('SIGSTOP')
+      n2.signal('SIGSTOP')
+      const written = put()
+      await until(
+        'n1 has the write',
+        async () => (await cluster.serverStatus('n1'))?.replicas[0]?.dirty === 1,
+      )
       expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
-      await put()
+      n2.signal('SIGCONT')
       await until('n2 has failed', async () => (await healthz()).status !== 200)
+      manager.signal('SIGCONT')
+      await written
       const health = await healthz()
       expect(health.status).toBe(503)
       // Either the log or the store may be the first to find the disk full.
