@@ -6,19 +6,31 @@ import { syncDirectory, syncDirectoryAsync } from './wal/segments.ts'
 
 /**
  * Replaces a file atomically, and makes it durable before returning. After a power cut, the file has either
- * all of its old content or all of its new content.
+ * all of its old content or all of its new content. A failed write leaves no temporary file, because callers
+ * try again while a disk is full.
  */
 export function writeFileAtomically(path: string, content: string): void {
-  const temporary = writeTemporary(path, content)
-  fs.renameSync(temporary, path)
+  const temporary = temporaryFor(path)
+  try {
+    writeAndSync(temporary, content)
+    fs.renameSync(temporary, path)
+  } catch (error) {
+    removeIfPossible(temporary)
+    throw error
+  }
   syncDirectory(dirname(path))
 }
 
 /** Replaces a file like `writeFileAtomically`, but does not block the event loop. */
 export async function writeFileAtomicallyAsync(path: string, content: string): Promise<void> {
   const temporary = temporaryFor(path)
-  await writeAndSyncAside(temporary, 'wx', content)
-  await fs.promises.rename(temporary, path)
+  try {
+    await writeAndSyncAside(temporary, 'wx', content)
+    await fs.promises.rename(temporary, path)
+  } catch (error) {
+    removeIfPossible(temporary)
+    throw error
+  }
   await syncDirectoryAsync(dirname(path))
 }
 
@@ -45,16 +57,22 @@ export const overwriteFileStartAsync = (path: string, content: string | Uint8Arr
 
 const temporaryFor = (path: string): string => `${path}.${randomBytes(6).toString('hex')}.tmp`
 
-function writeTemporary(path: string, content: string): string {
-  const temporary = temporaryFor(path)
-  const fd = fs.openSync(temporary, 'wx')
+function removeIfPossible(path: string): void {
+  try {
+    fs.unlinkSync(path)
+  } catch {
+    // The caller reports the error of the write, which says more.
+  }
+}
+
+function writeAndSync(path: string, content: string): void {
+  const fd = fs.openSync(path, 'wx')
   try {
     fs.writeFileSync(fd, content)
     fs.fsyncSync(fd)
   } finally {
     fs.closeSync(fd)
   }
-  return temporary
 }
 
 /**
