@@ -54,7 +54,11 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
       const role = isMember(status) ? '' : ', as a spare'
       say(`Node ${status.server} is ready at ${formatAddress({ host, port: ports.port })}${role}.`)
       if (isNew) say(nextSteps(parts))
-      directory.update({ isNew: false })
+      try {
+        directory.update({ isNew: false })
+      } catch {
+        // A full disk must not end the node. The next start only prints the next steps again.
+      }
     }
     const { seen } = parts.keeper
     if (isReady && !status.hearsCoordinators) sayOnce('Cluster: this node does not reach the coordinators.')

@@ -80,7 +80,10 @@ export interface MembershipOptions {
     ServerRegistration,
     'clusterId' | 'incarnation' | 'holds' | 'seen' | 'sessionTimeoutMs' | 'followedTimeoutMs' | 'draining'
   >
-  /** Returns a number greater than every earlier one. It is durable when the caller gets it. */
+  /**
+   * Returns a number greater than every earlier one. It is durable when the caller gets it.
+   * @throws if it cannot be stored, which counts as a failure of the disk.
+   */
   readonly nextIncarnation: () => Incarnation | Promise<Incarnation>
   /** Called with each new session, so that other components can set their watches. */
   readonly onSession?: (client: CoordinatorClient) => void

@@ -66,13 +66,15 @@ export class ClusterMembershipAgent {
   /**
    * Connects to the coordinators of our own cluster, and then begins an incarnation. Meanwhile the server
    * keeps serving its chains.
+   *
+   * @param admit - returns the number of the incarnation, or null if none can begin.
    */
-  async #findTree(admit: () => Incarnation | Promise<Incarnation>): Promise<void> {
+  async #findTree(admit: () => Incarnation | Promise<Incarnation | null>): Promise<void> {
     const found = await this.#ownTree.find()
     if (found === null) return
     this.#options.memory?.learnOptions(found.options)
     const incarnation = await admit()
-    if (this.#closed) return found.client.close()
+    if (this.#closed || incarnation === null) return found.client.close()
     this.#beginIncarnation(found, incarnation)
   }
 
@@ -149,16 +151,23 @@ export class ClusterMembershipAgent {
     this.#endIncarnation(incarnation)
     if (this.#closed || this.#server.storageError !== null) return
     this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
-    this.#inBackground(
-      this.#findTree(async () => {
-        this.#server.loseSession()
-        const next = await this.#options.nextIncarnation()
-        if (this.#closed) return next
-        this.#logger.warn({ incarnation: next }, 'rejoining as a new incarnation')
-        this.#server.beginIncarnation(next)
-        return next
-      }),
-    )
+    this.#inBackground(this.#findTree(() => this.#rejoin()))
+  }
+
+  /** Leaves all chains, and returns the number of a new incarnation. Returns null if the disk has failed. */
+  async #rejoin(): Promise<Incarnation | null> {
+    this.#server.loseSession()
+    let next: Incarnation
+    try {
+      next = await this.#options.nextIncarnation()
+    } catch (error) {
+      this.#server.failStorage(error as Error)
+      return null
+    }
+    if (this.#closed) return null
+    this.#logger.warn({ incarnation: next }, 'rejoining as a new incarnation')
+    this.#server.beginIncarnation(next)
+    return next
   }
 
   #endIncarnation(incarnation: IncarnationState): void {

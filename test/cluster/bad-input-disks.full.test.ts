@@ -12,10 +12,12 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { coordinator } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
 import { connect } from '../../client/index.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import type { LocalProcess } from '../../launcher/local-process.ts'
+import { serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
 import { builtEntry, startTestCluster, type TestCluster, until, untilDropped } from '../support/cluster.ts'
 
 const KEYS = 200
@@ -232,6 +234,36 @@ test.skipIf(!MAY_MOUNT)(
       for (let n = 0; n < count; n++)
         expect((await client.get(`key/${n}`))?.value[0], `key/${n}`).toBe(n & 0xff)
       await client.close()
+    } finally {
+      await cluster.kill()
+      execFileSync('umount', [disk])
+      rmSync(directory, { recursive: true, force: true })
+    }
+  },
+)
+
+test.skipIf(!MAY_MOUNT)(
+  'a server whose session expires while its disk is full waits for room, and returns',
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'catenary-cluster-'))
+    const cluster = await prepareLocalCluster({ directory, entry: builtEntry(), coordinators: 1 })
+    const [n2, disk] = [cluster.process('n2'), join(directory, 'n2')]
+    mkdirSync(disk)
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=72m', 'tmpfs', disk])
+    try {
+      for (const each of cluster.processes) each.start()
+      await cluster.untilWhole()
+      n2.signal('SIGSTOP')
+      const tree = coordinator({ servers: cluster.coordinatorAddresses })
+      const isExpired = async () => (await tree.exists(serverRegistrationPath('n2'))) === null
+      await until('the session has expired', isExpired).finally(() => tree.close())
+      expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
+      n2.signal('SIGCONT')
+      await until('n2 has met the full disk', () => n2.output.includes('ENOSPC'))
+      expect(n2.output).toMatch(/ENOSPC.*nextIncarnation.*the disk failed: leaving every chain/)
+      expect(readdirSync(disk).filter((name) => name.endsWith('.tmp'))).toEqual([])
+      rmSync(join(disk, 'filler'))
+      await cluster.untilWhole()
     } finally {
       await cluster.kill()
       execFileSync('umount', [disk])
