@@ -106,8 +106,9 @@ describe('every method of the client on a real cluster', () => {
   })
 
   test('expiry: set with the value, kept, changed, cleared; an expired key is gone for every reader', async () => {
+    await client.put('expires', 'late', { expiresInMs: 3_600_000 })
+    expect((await client.get('expires'))?.expiresAt?.getTime()).toBeGreaterThan(Date.now() + 3_000_000)
     await client.put('expires', 'soon', { expiresInMs: 400 })
-    expect((await client.get('expires'))?.expiresAt?.getTime()).toBeGreaterThan(Date.now() - 60_000)
     const at = new Date(Date.now() + 3_600_000)
     await client.put('later', '1', { expiresAt: at })
     await client.put('later', '2', { keepExpiry: true })
