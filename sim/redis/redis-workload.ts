@@ -1,5 +1,6 @@
 /** The Redis part of a run: listeners and proxies on the data servers, their clients, and the last checks. */
 
+import { DEFAULT_PLANNER_LIMITS } from '../../coordinator/manager/limits.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
 import type { SimCluster } from '../cluster.ts'
@@ -29,6 +30,13 @@ const DONE_WITHIN_S = 120
  * reads its clock only once for several requests.
  */
 const CLOCK_STEP_US = 2_000
+
+/**
+ * Whether so many messages are so late that a link can count as slow without any fault. A late message takes
+ * up to ten times the usual latency, and holds up those behind it.
+ */
+const hasSlowLinks = ({ slowMessageShare, latencyUs }: FaultPlan['environment']): boolean =>
+  slowMessageShare >= 0.1 && (10 * latencyUs[1]) / 1000 >= DEFAULT_PLANNER_LIMITS.dragMs
 
 /** Draws which servers are proxies: all, none or some of them. */
 export function drawProxyModePredicate(rng: Rng): (server: string) => boolean {
@@ -85,11 +93,12 @@ export class RedisWorkload {
   }
 
   /** Ends the time of the faults. If there were none, long work must not have changed any chain. */
-  onHealed({ actions }: FaultPlan): void {
+  onHealed({ actions, environment }: FaultPlan): void {
     const { cluster } = this.#context
     this.#context.phase = 'healed'
     // A chain across sites changes by itself, to put them in order.
-    if (actions.length === 0 && cluster.shape.sites === undefined && this.#configs !== this.#firstConfigs)
+    const isCalm = actions.length === 0 && cluster.shape.sites === undefined && !hasSlowLinks(environment)
+    if (isCalm && this.#configs !== this.#firstConfigs)
       this.#context.fail(
         'ledger-1',
         'no request gets a member dropped or demoted',
