@@ -177,23 +177,32 @@ const MAY_MOUNT = (() => {
   }
 })()
 
+/** Runs a story in a cluster with one coordinator, in which n2 has a disk of 72 MiB. */
+async function withSmallDisk(
+  options: { readonly sessionTimeoutMs?: number },
+  story: (cluster: LocalCluster, disk: string) => Promise<void>,
+): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'catenary-cluster-'))
+  const cluster = await prepareLocalCluster({ directory, entry: builtEntry(), coordinators: 1, ...options })
+  const disk = join(directory, 'n2')
+  mkdirSync(disk)
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=72m', 'tmpfs', disk])
+  try {
+    for (const each of cluster.processes) each.start()
+    await cluster.untilWhole()
+    await story(cluster, disk)
+  } finally {
+    await cluster.kill()
+    execFileSync('umount', [disk])
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
+
 test.skipIf(!MAY_MOUNT)(
   'a full disk: the server leaves its chains and says why, and returns when there is space',
-  async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'catenary-cluster-'))
-    const cluster = await prepareLocalCluster({
-      directory,
-      entry: builtEntry(),
-      coordinators: 1,
-      sessionTimeoutMs: 8000,
-    })
-    const disk = join(directory, 'n2')
-    mkdirSync(disk)
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=72m', 'tmpfs', disk])
-    const healthz = () => fetch(`http://127.0.0.1:${cluster.httpPort('n2')}/healthz`)
-    try {
-      for (const each of cluster.processes) each.start()
-      await cluster.untilWhole()
+  () =>
+    withSmallDisk({ sessionTimeoutMs: 8000 }, async (cluster, disk) => {
+      const healthz = () => fetch(`http://127.0.0.1:${cluster.httpPort('n2')}/healthz`)
       const client = await connect({ servers: cluster.clientServers, timeoutMs: 20_000 })
       let count = 0
       const put = () => client.put(`key/${count}`, new Uint8Array(1_000_000).fill(count++))
@@ -234,25 +243,14 @@ test.skipIf(!MAY_MOUNT)(
       for (let n = 0; n < count; n++)
         expect((await client.get(`key/${n}`))?.value[0], `key/${n}`).toBe(n & 0xff)
       await client.close()
-    } finally {
-      await cluster.kill()
-      execFileSync('umount', [disk])
-      rmSync(directory, { recursive: true, force: true })
-    }
-  },
+    }),
 )
 
 test.skipIf(!MAY_MOUNT)(
   'a server whose session expires while its disk is full waits for room, and returns',
-  async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'catenary-cluster-'))
-    const cluster = await prepareLocalCluster({ directory, entry: builtEntry(), coordinators: 1 })
-    const [n2, disk] = [cluster.process('n2'), join(directory, 'n2')]
-    mkdirSync(disk)
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=72m', 'tmpfs', disk])
-    try {
-      for (const each of cluster.processes) each.start()
-      await cluster.untilWhole()
+  () =>
+    withSmallDisk({}, async (cluster, disk) => {
+      const n2 = cluster.process('n2')
       n2.signal('SIGSTOP')
       const tree = coordinator({ servers: cluster.coordinatorAddresses })
       const isExpired = async () => (await tree.exists(serverRegistrationPath('n2'))) === null
@@ -264,10 +262,5 @@ test.skipIf(!MAY_MOUNT)(
       expect(readdirSync(disk).filter((name) => name.endsWith('.tmp'))).toEqual([])
       rmSync(join(disk, 'filler'))
       await cluster.untilWhole()
-    } finally {
-      await cluster.kill()
-      execFileSync('umount', [disk])
-      rmSync(directory, { recursive: true, force: true })
-    }
-  },
+    }),
 )
