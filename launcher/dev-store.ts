@@ -2,6 +2,7 @@
  * Runs a whole store in this process: one coordinator, its manager, and the data servers n1, n2 and so on.
  * They are the same parts as in a cluster, and talk to each other over loopback.
  */
+
 import { randomUUID } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,6 +19,7 @@ import { startCoordinatorProcess } from '../coordinator/process/coordinator-proc
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import { asChainId, asServerId, type ServerId } from '../protocol/ids.ts'
 import type { ChainResetOrder } from '../protocol/orders.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../protocol/versions.ts'
 import { replicationProtocolByName } from '../replication/hosts.ts'
 import { chainConfigPath, chainResetOrderPath, serverRegistrationPath } from '../runtime/cluster-znodes.ts'
 import { packageVersion } from '../runtime/package-version.ts'
@@ -202,7 +204,12 @@ async function settleOptions(
 ): Promise<ClusterOptions> {
   const found = await readClusterOptions(session, () => {})
   if (found === null) {
-    const options = { ...NEW_STORE, clusterId: randomUUID(), replicationFactor: replicas ?? 1 }
+    const options = {
+      ...NEW_STORE,
+      clusterId: randomUUID(),
+      replicationFactor: replicas ?? 1,
+      protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
+    }
     await createClusterZnode(session, options)
     return options
   }

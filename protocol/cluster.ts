@@ -94,6 +94,12 @@ export interface ClusterOptions {
    * switches to this one.
    */
   readonly replaced?: string
+  /**
+   * The newest version of the protocol, and so of the files and znodes, that the processes of this cluster
+   * may use. A new cluster begins with the newest one of its build, and only `catenary upgrade finish` raises
+   * it. Read it with `protocolVersionOf`.
+   */
+  readonly protocolVersion?: number
 }
 
 export const ZOOKEEPER_APPS = ['off', 'tls', 'plain'] as const
@@ -119,6 +125,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   generation: optionalIfValid(positiveCountSchema),
   revision: optionalIfValid(positiveCountSchema),
   replaced: optionalIfValid(v.string()),
+  protocolVersion: optionalIfValid(countSchema),
 })
 
 export const DEFAULT_SERVER_SILENCE_TIMEOUT_MS = 500

@@ -11,6 +11,7 @@ import { asMillis, type Millis } from '../../protocol/ids.ts'
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { formatSlotRanges } from '../../protocol/slots.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import {
   BALANCE_ORDER_PATH,
@@ -384,7 +385,11 @@ export class ManagerLoop implements Manager {
   }
 
   async #createCluster(term: Term): Promise<VersionedClusterOptions | null> {
-    const mine: ClusterOptions = { clusterId: this.#ports.newClusterId(), ...this.#options.options }
+    const mine: ClusterOptions = {
+      clusterId: this.#ports.newClusterId(),
+      protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
+      ...this.#options.options,
+    }
     if (await createClusterZnode(this.#client, mine))
       this.#logger.info(mine, `a new cluster: ${mine.chainCount} chains of ${mine.replicationFactor} members`)
     return await this.#findCluster(term)

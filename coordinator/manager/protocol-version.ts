@@ -15,9 +15,9 @@ import { type ChainConfigChange, type ChainPlanningContext, targetMemberCount } 
  * are upgraded: a server that is restarting is not registered, and may come back with its old release.
  */
 export function proposeProtocolVersionUpgrade(chain: ChainPlanningContext): ChainConfigChange | null {
-  const { view, state, config } = chain
+  const { view, config } = chain
   const ofServers = [...view.servers.values()].map(protocolVersionOf)
-  const protocolVersion = Math.min(state.limits.protocolVersionMax, ...ofServers)
+  const protocolVersion = Math.min(protocolVersionOf(view.options), ...ofServers)
   if (protocolVersion <= protocolVersionOf(config)) return null
   if (chain.inGrace || config.members.length < targetMemberCount(chain) || !isChainSteady(view, chain))
     return null
