@@ -1,5 +1,3 @@
-import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-
 /** Timeouts and limits of the planner. All durations are in milliseconds. */
 export interface PlannerLimits {
   /**
@@ -88,8 +86,6 @@ export interface PlannerLimits {
   readonly handoverDeadlineMs: number
   /** Pause before a move that was taken back as stalled begins again. */
   readonly moveBackoffMs: number
-  /** The newest protocol version that the manager knows. No chain gets a newer one. */
-  readonly protocolVersionMax: number
 }
 
 export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
@@ -118,5 +114,4 @@ export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
   copyDeadlineMs: 60_000,
   handoverDeadlineMs: 5_000,
   moveBackoffMs: 30_000,
-  protocolVersionMax: SUPPORTED_PROTOCOL_VERSIONS.newest,
 }

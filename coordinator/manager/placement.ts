@@ -10,7 +10,6 @@ import {
 import { desiredChainLength, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { type SlotRange, splitSlotsEvenly, subtractRanges } from '../../protocol/slots.ts'
-import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from '../../protocol/versions.ts'
 import { hasWrongClock } from './clock-rules.ts'
 import { registeredMembersNotLeaving } from './health-reports.ts'
 import { whyUnfitToJoin } from './probation.ts'
@@ -103,7 +102,7 @@ const wantedServers = (view: ManagerClusterView): ServerRegistration[] =>
 /** Registered servers that may be given a new chain. */
 export const serversEligibleForNewChain = (view: ManagerClusterView): ServerRegistration[] =>
   wantedServers(view).filter(
-    (server) => !server.full && protocolVersionOf(server) >= FIRST_UPGRADABLE_PROTOCOL_VERSION,
+    (server) => !server.full && protocolVersionOf(server) >= protocolVersionOf(view.options),
   )
 
 const zoneCount = (servers: readonly ServerRegistration[]) => new Set(servers.map(failureDomain)).size
@@ -183,11 +182,13 @@ export function buildInitialChainConfig(
   const members = withNeighbours(chosen, load).map(
     ({ server, incarnation }): Member => ({ server, incarnation, serving: true, leaving: false }),
   )
+  const { protocolVersion } = view.options
   const config: ChainConfig = {
     chain: asChainId(`c${index}`),
     epoch: asEpoch(1),
     members,
     joining: null,
+    ...(protocolVersion !== undefined && { protocolVersion }),
     slots: initialHashSlots(view, index),
   }
   load.add(config)

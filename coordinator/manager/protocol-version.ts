@@ -5,22 +5,20 @@
 
 import { protocolVersionOf } from '../../protocol/chain-config.ts'
 import { isChainSteady } from './balance.ts'
-import { type ChainConfigChange, type ChainPlanningContext, targetMemberCount } from './chain-context.ts'
+import type { ChainConfigChange, ChainPlanningContext } from './chain-context.ts'
 
 /**
- * Raises a chain's protocol version when a rolling upgrade is over. After that, servers with an older release
- * cannot join the chain (see `eligibleSpareServers`).
+ * Gives a chain the cluster's protocol version, after an operator has finished an upgrade. From then on,
+ * servers with an older release cannot join the chain (see `eligibleSpareServers`).
  *
- * The version is raised only if the chain has all its members. It is not enough that all registered servers
- * are upgraded: a server that is restarting is not registered, and may come back with its old release.
+ * The members are checked again, because one may have gone back while the operator's command was on its way.
  */
 export function proposeProtocolVersionUpgrade(chain: ChainPlanningContext): ChainConfigChange | null {
   const { view, config } = chain
-  const ofServers = [...view.servers.values()].map(protocolVersionOf)
-  const protocolVersion = Math.min(protocolVersionOf(view.options), ...ofServers)
-  if (protocolVersion <= protocolVersionOf(config)) return null
-  if (chain.inGrace || config.members.length < targetMemberCount(chain) || !isChainSteady(view, chain))
-    return null
-  const reason = `all servers speak version ${protocolVersion} of the protocol: ${config.chain} uses it from now on`
+  const protocolVersion = protocolVersionOf(view.options)
+  if (protocolVersion <= protocolVersionOf(config) || !isChainSteady(view, chain)) return null
+  const versions = config.members.map(({ server }) => protocolVersionOf(view.servers.get(server) ?? {}))
+  if (Math.min(...versions) < protocolVersion) return null
+  const reason = `the upgrade is finished: ${config.chain} uses version ${protocolVersion} of the protocol from now on`
   return { step: 'raise-version', protocolVersion, reason }
 }

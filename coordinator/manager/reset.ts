@@ -1,4 +1,9 @@
-import { type ChainConfig, lastMembersOf, toServerIds } from '../../protocol/chain-config.ts'
+import {
+  type ChainConfig,
+  lastMembersOf,
+  protocolVersionOf,
+  toServerIds,
+} from '../../protocol/chain-config.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { hasFixedMembers, isLeaderless, rebuildsDamagedMembers } from '../../protocol/replication.ts'
 import { isOutOfService } from './health-reports.ts'
@@ -33,6 +38,8 @@ export function planForcedChainReset(
       refused: `reset of ${chain}: ${reset.server} has restarted since (incarnation ${seed.incarnation}, not ${reset.incarnation})`,
     }
   }
+  if (protocolVersionOf(seed) < protocolVersionOf(view.options))
+    return { refused: `reset of ${chain}: ${seed.server} runs an earlier release; upgrade it first` }
   const isLastMember = config !== null && lastMembersOf(config).includes(seed.server)
   const alive = config?.members.find(
     (member) =>
@@ -65,6 +72,7 @@ export function planForcedChainReset(
         lastMembers: [seed.server],
         ...(wentOnAlone && { wentOnAlone }),
       }),
+      ...(config?.protocolVersion !== undefined && { protocolVersion: config.protocolVersion }),
       ...(config?.moving !== undefined && { moving: config.moving }),
       ...(config?.moved !== undefined && { moved: config.moved }),
       ...(config?.givenUpTo !== undefined && { givenUpTo: config.givenUpTo }),

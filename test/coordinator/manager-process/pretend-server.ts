@@ -1,6 +1,7 @@
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { type ChainConfig, parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
 
 let lives = 0
 
@@ -28,7 +29,16 @@ export class PretendServer {
 
   async register(draining = false): Promise<void> {
     const { id, incarnation } = this
-    const registration = { server: id, incarnation, host: 'h', port: 1, httpPort: 2, zone: id, dataId: id }
+    const registration = {
+      server: id,
+      incarnation,
+      host: 'h',
+      port: 1,
+      httpPort: 2,
+      zone: id,
+      dataId: id,
+      protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
+    }
     const json = JSON.stringify({ ...registration, holds: this.#holds, draining })
     await this.client.ensurePath('/catenary/servers')
     await this.client.create(`/catenary/servers/${id}`, json, { ephemeral: true })

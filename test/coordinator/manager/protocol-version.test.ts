@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { asServerId } from '../../../protocol/ids.ts'
 import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from '../../../protocol/versions.ts'
 import { config, next, server, type ViewSketch, view } from './sketch.ts'
 
@@ -10,24 +11,33 @@ const servers = (...versions: number[]) =>
 const whole = config(4, 'n1 n2 n3')
 const raised = { ...whole, protocolVersion: NEW }
 
-const proposed = (sketch: ViewSketch, protocolVersionMax = NEW) =>
-  planClusterChanges(view(sketch), newPlannerState({ protocolVersionMax })).proposals.map(
-    ({ config }) => config,
-  )
+const proposed = (sketch: ViewSketch) =>
+  planClusterChanges(view(sketch), newPlannerState()).proposals.map(({ config }) => config)
+const finished = { protocolVersion: NEW }
 
-test('a chain gets a new version once, when all servers and the manager have it', () => {
-  expect(proposed({ servers: servers(NEW, NEW, NEW), chain: whole })).toEqual([{ ...raised, epoch: 5 }])
-  expect(proposed({ servers: servers(NEW, NEW, NEW), chain: raised })).toEqual([])
-  expect(proposed({ servers: servers(NEW, NEW, NEW), chain: whole }, OLD)).toEqual([])
+test('a chain gets a new version once, and only after the operator has finished the upgrade', () => {
+  const upgraded = servers(NEW, NEW, NEW)
+  expect(proposed({ servers: upgraded, chain: whole })).toEqual([])
+  expect(proposed({ servers: upgraded, chain: whole, ...finished })).toEqual([{ ...raised, epoch: 5 }])
+  expect(proposed({ servers: upgraded, chain: raised, ...finished })).toEqual([])
 })
 
-test.each<[string, ViewSketch]>([
-  ['a member is old', { servers: servers(NEW, NEW, OLD), chain: whole }],
-  ['a spare is old', { servers: servers(NEW, NEW, NEW, OLD), chain: whole }],
-  ['a member is away', { servers: servers(NEW, NEW), chain: config(4, 'n1 n2') }],
-  ['the manager is new', { servers: servers(NEW, NEW, NEW), chain: whole, electedAtMs: 100_000 }],
-])('a chain keeps its version while %s', (_, sketch) => {
-  expect(proposed(sketch)).toEqual([])
+test('a chain keeps its version while a member is old, but not because a spare is', () => {
+  expect(proposed({ servers: servers(NEW, NEW, OLD), chain: whole, ...finished })).toEqual([])
+  expect(proposed({ servers: servers(NEW, NEW, NEW, OLD), chain: whole, ...finished })).toHaveLength(1)
+})
+
+test('a new chain begins with the version of its cluster, on servers that have it', () => {
+  expect(proposed({ servers: servers(NEW, NEW, NEW) })[0]?.protocolVersion).toBeUndefined()
+  expect(proposed({ servers: servers(NEW, NEW, NEW), ...finished })).toMatchObject([finished])
+  expect(proposed({ servers: servers(NEW, NEW, OLD), ...finished })).toEqual([])
+})
+
+test('a reset keeps the version, and needs a server that has it', () => {
+  const reset = { server: asServerId('n1'), incarnation: null }
+  const sketch = { chain: { ...config(4, 'n2 n3'), ...finished }, reset, ...finished }
+  expect(proposed({ servers: servers(NEW), ...sketch })).toMatchObject([finished])
+  expect(proposed({ servers: servers(OLD), ...sketch })).toEqual([])
 })
 
 test('an older server does not join a chain that uses the new version, and the version does not fall', () => {

@@ -167,8 +167,7 @@ describe('a lost site', () => {
     const servers = ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' }))
     const sketch = view({ servers, chain: config(5, 'n1 n2 n3') })
     const options = { ...sketch.options, placement: placed('a:2,b:1') }
-    const limits = { protocolVersionMax: 0 }
-    expect(planClusterChanges({ ...sketch, options }, newPlannerState(limits)).misplaced[0]?.reason).toMatch(
+    expect(planClusterChanges({ ...sketch, options }, newPlannerState()).misplaced[0]?.reason).toMatch(
       /^c0 has 0 of 1 members in site b: start a server with --site b/,
     )
   })

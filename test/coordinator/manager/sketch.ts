@@ -150,6 +150,7 @@ export interface ViewSketch {
   readonly health?: readonly HealthReport[]
   readonly probations?: readonly ServerDemotionRecord[]
   readonly demoteSlow?: boolean
+  readonly protocolVersion?: number
   readonly aloneAfterMs?: number | 'never'
   readonly replication?: ManagerClusterView['options']['replication']
   readonly durability?: ManagerClusterView['options']['durability']
@@ -184,6 +185,7 @@ export const view = (sketch: ViewSketch): ManagerClusterView => ({
     durability: sketch.durability ?? 'sync',
     replication: sketch.replication ?? 'craq',
     ...(sketch.aloneAfterMs !== undefined && { aloneAfterMs: sketch.aloneAfterMs }),
+    ...(sketch.protocolVersion !== undefined && { protocolVersion: sketch.protocolVersion }),
     sessionTimeoutMs: 6_000,
     demoteSlow: sketch.demoteSlow ?? true,
   },
