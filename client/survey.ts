@@ -3,6 +3,7 @@
  * hands, and the first server that answers may then be a foreign one.
  */
 
+import { formatAddress } from '../protocol/address.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientBatch } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
@@ -19,7 +20,8 @@ const OTHERS_MS = 1000
  * Asks each address once for its cluster map.
  *
  * @param addresses - by their peer names, `@host:port`.
- * @param options.clusterId - ends the wait as soon as a server of this cluster has sent its chains.
+ * @param options.clusterId - ends the wait as soon as a server of this cluster has sent its chains, and lists
+ * all silent addresses as its own. Behind any other address may be a newer generation of the cluster.
  * @returns the maps by `host:port`, without the servers that are down or silent, or that refuse our login.
  */
 export async function surveyAddresses(
@@ -54,8 +56,10 @@ export async function surveyAddresses(
     onPayload(peer, payload) {
       const map = mapIn(payload)
       if (map !== null) maps.set(peer.slice(1), map)
-      if (map !== null && map.clusterId === clusterId && map.chains.length > 0) end()
       onAnswer(peer)
+      if (map === null || map.clusterId !== clusterId || map.chains.length === 0) return
+      const listed = Object.values(map.addresses).map((address) => `@${formatAddress(address)}`)
+      if ([...waiting].every((silent) => listed.includes(silent))) end()
     },
     onRefused: onAnswer,
     onDown: settle,
@@ -84,13 +88,16 @@ function mapIn(payload: Uint8Array): ClusterMap | null {
 }
 
 /**
- * Returns the maps of the cluster to use: those of `clusterId`, or else all.
+ * Returns the maps of the cluster to use, which is that of `clusterId`, or else the only one. Maps of an older
+ * generation are left out.
  *
  * @throws {StoreError} `OTHER_CLUSTER`: several clusters have answered, and nothing says which one is meant.
  */
 export function mapsOfOneCluster(maps: ReadonlyMap<string, ClusterMap>, clusterId?: string): ClusterMap[] {
   const chosen = [...maps.values()].filter((map) => map.clusterId === (clusterId ?? map.clusterId))
-  if (new Set(chosen.map((map) => map.clusterId)).size <= 1) return chosen
+  const newest = Math.max(...chosen.map(({ generation = 0 }) => generation))
+  if (new Set(chosen.map((map) => map.clusterId)).size <= 1)
+    return chosen.filter(({ generation = 0 }) => generation === newest)
   const found = [...maps].map(([address, map]) => `${address} to "${map.clusterId}"`).sort()
   throw new StoreError(
     'OTHER_CLUSTER',

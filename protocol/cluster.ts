@@ -81,9 +81,9 @@ export interface ClusterOptions {
    */
   readonly aloneAfterMs?: number | 'never'
   /**
-   * How many times an operator has recovered the cluster on a new set of coordinators. A server ignores
-   * coordinators that report a lower generation than it knows, because they belong to an abandoned set.
-   * Absent means 0.
+   * Rises whenever an operator leaves directories behind that could still form a cluster with this id: at a
+   * recovery on a new set of coordinators, and when a node moves. Servers ignore coordinators, and clients
+   * ignore servers, that report a lower generation than they know. Absent means 0.
    */
   readonly generation?: number
   /** How many times an operator has changed these options. Absent means 0. */
@@ -306,6 +306,8 @@ export interface ReplicaReport {
  */
 export interface ClusterMap {
   readonly clusterId: string
+  /** The newest `ClusterOptions.generation` that the server knows. Absent means 0. */
+  readonly generation?: number
   readonly chains: readonly ChainConfig[]
   /**
    * Which members of a chain answer strong reads. Default: `any`. Eventual and bounded reads are answered by

@@ -1,9 +1,11 @@
 /** The configurations and addresses that this server knows, for its replicas, its links and its clients. */
+
 import { type ChainConfig, lastSlotMoveNumber } from '../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddressAndLocation, ServerRegistration } from '../protocol/cluster.ts'
 import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { ChangefeedCommand, Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
+import { mayGoBackToRelease03 } from '../protocol/release-0-3.ts'
 import {
   findUnsupportedFeature,
   type ReplicationProtocolTraits,
@@ -186,8 +188,13 @@ export class ClusterView {
   }
 
   get map(): ClusterMap {
+    // Servers of 0.3.0 name no generation, so a client that had seen one would ignore them.
+    const options = this.#memory?.options
+    const generation = options && !mayGoBackToRelease03(options) ? options.generation : undefined
+    if (this.#map?.generation !== generation) this.#map = null
     this.#map ??= {
       clusterId: this.#clusterId,
+      ...(generation !== undefined && { generation }),
       readers: this.protocol.readers,
       ...(this.protocol.writers === 'any' && { writers: 'any' }),
       ...(supportsFeature(this.protocol, 'delegations') && { delegates: true }),

@@ -44,12 +44,14 @@ export async function discoverCluster(target: ClusterTarget): Promise<Discovered
 }
 
 /** Locates a target like `discoverCluster`, but always asks a data server. */
-export async function discoverClusterViaServer(target: ClusterTarget): Promise<DiscoveredClusterTarget> {
-  const { profile, user } = target
-  const known = target.coordinators.length > 0 ? target.coordinators : target.likelyCoordinators
-  const timeoutMs = known.length > 0 ? Math.min(target.timeoutMs, PATIENCE_MS) : target.timeoutMs
+export async function discoverClusterViaServer(given: ClusterTarget): Promise<DiscoveredClusterTarget> {
+  const { profile, user } = given
+  const known = given.coordinators.length > 0 ? given.coordinators : given.likelyCoordinators
+  const timeoutMs = known.length > 0 ? Math.min(given.timeoutMs, PATIENCE_MS) : given.timeoutMs
+  const { outdated, ...cluster } = await onlyClusterAt(given, timeoutMs)
+  const target = { ...given, servers: given.servers.filter((address) => !outdated.includes(address)) }
   const asked = await probeServers(
-    { ...target, ...(await onlyClusterAt(target, timeoutMs)), timeoutMs },
+    { ...target, ...cluster, timeoutMs },
     {
       wantsTicket: needsTicket(target) || learnsCa(target),
       isEnough: (all) =>
@@ -105,16 +107,26 @@ export async function discoverClusterViaServer(target: ClusterTarget): Promise<D
 }
 
 /**
- * Returns the id of the cluster at the target's addresses, if it has several and does not name the id.
+ * Asks all of the target's addresses, unless the cluster itself has listed them in the profile.
  *
- * @throws {RefusedError} several clusters answer there.
+ * @returns the id of the cluster there, and the addresses at which an older generation of it answers.
+ * @throws {RefusedError} several clusters answer there, and the target names none.
  */
-async function onlyClusterAt(target: ClusterTarget, timeoutMs: number): Promise<{ clusterId?: string }> {
-  if (target.clusterId !== undefined || target.transport !== 'tcp' || target.servers.length < 2) return {}
+async function onlyClusterAt(
+  target: ClusterTarget,
+  timeoutMs: number,
+): Promise<{ clusterId?: string; outdated: readonly string[] }> {
+  const isListed = target.servers.every((address) => target.profile?.servers.includes(address))
+  if (isListed || target.transport !== 'tcp' || target.servers.length < 2) return { outdated: [] }
   const maps = await surveyServers(toConnectOptions(target), timeoutMs)
   try {
-    const [map] = mapsOfOneCluster(maps)
-    return map === undefined ? {} : { clusterId: map.clusterId }
+    const current = mapsOfOneCluster(maps, target.clusterId)
+    const clusterId = current[0]?.clusterId
+    const outdated = target.servers.filter((address) => {
+      const map = maps.get(address)
+      return map !== undefined && map.clusterId === clusterId && !current.includes(map)
+    })
+    return { ...(clusterId !== undefined && { clusterId }), outdated }
   } catch (error) {
     throw new RefusedError(target, (error as Error).message)
   }

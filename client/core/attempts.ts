@@ -159,6 +159,8 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
   const route = chain === null ? null : state.routing.route(chain)
   if (route === null || session === null || chain === null)
     return backOffBeforeRetry(state, request, { refresh: true }, out)
+  if (request.sessionId !== null && request.sessionId === session.abandonedId)
+    return onSessionExpired(state, request, out)
 
   // 1. Give up a number that has become too low. If an attempt with that number may have been applied, a new
   //    number could apply the write twice. Then only ask the chain what became of that attempt.
@@ -188,6 +190,21 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
   request.epoch = route.config.epoch
   sendRequestAttempt(state, request, server, out)
   unblockNextWrites(state, request)
+}
+
+/**
+ * Handles a session that the chain has expired, or the client has abandoned. The write is retried in a new
+ * session, unless one of its attempts may have been applied.
+ */
+export function onSessionExpired(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
+  const { session, sessionId } = request
+  if (session !== null && session.id === sessionId) session.id = null
+  if (mayWriteHaveBeenApplied(request)) {
+    const message = 'its session expired, so the result of an earlier try is unknown'
+    return failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
+  }
+  releaseRequestNumber(state, request)
+  dispatchRequest(state, request, out)
 }
 
 /**

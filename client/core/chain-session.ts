@@ -22,6 +22,8 @@ export class ChainWriteSession<Request> {
    * expired.
    */
   id: SessionId | null = null
+  /** The id of the session that `abandon` has given up. No write is sent under it again. */
+  abandonedId: SessionId | null = null
   /**
    * False if our user may not write to this chain. Read-only transactions are then sent without a session.
    */
@@ -52,10 +54,17 @@ export class ChainWriteSession<Request> {
 
   open(id: SessionId): void {
     this.id = id
+    if (id === this.abandonedId) this.abandonedId = null
     this.mayOpen = true
     this.#next = 1
     this.#answeredBelow = 1
     this.#answered.clear()
+  }
+
+  /** Gives up the open session, because the chain may know its id as that of another client's session. */
+  abandon(): void {
+    this.abandonedId = this.id ?? this.abandonedId
+    this.id = null
   }
 
   get hasRoom(): boolean {

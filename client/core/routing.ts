@@ -85,6 +85,8 @@ export class RequestRouter {
    * ignored.
    */
   clusterId: string | null
+  /** The newest generation of our cluster that any map has named. */
+  generation = 0
   /**
    * Which replicas answer strong reads in this cluster: any, only the head, or only the tail. This overrides
    * the client's read policy.
@@ -172,14 +174,29 @@ export class RequestRouter {
   }
 
   /**
+   * Whether a map is from our cluster, and not from directories that it has left behind in a move or a
+   * recovery. Those have the same id, but a lower generation.
+   */
+  accepts({ clusterId, generation = 0 }: ClusterMap): boolean {
+    return clusterId === (this.clusterId ?? clusterId) && generation >= this.generation
+  }
+
+  /**
    * Adopts the newer parts of a map. A map may be newer for one chain and older for another, because servers
    * learn of configurations at different times.
    *
    * @returns the chains that have a newer configuration now.
    */
   adopt(map: ClusterMap, setAddress: SetAddress): ChainId[] {
-    this.clusterId ??= map.clusterId
-    if (map.clusterId !== this.clusterId) return []
+    if (!this.accepts(map)) return []
+    this.clusterId = map.clusterId
+    if ((map.generation ?? 0) > this.generation) {
+      // The epochs of two generations cannot be compared, because the older one may have gone on by itself.
+      this.generation = map.generation ?? 0
+      this.#chains.clear()
+      this.#fillSlots()
+      this.#forgetUnknownServers(map, setAddress)
+    }
     this.#readers = map.readers ?? 'any'
     this.delegates = map.delegates ?? false
     this.isLeaderless = map.writers === 'any'

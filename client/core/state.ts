@@ -147,7 +147,7 @@ export interface ClientState {
   readonly cacheFills: Map<number, CacheFill>
   /**
    * When the client last noticed that the machine had been suspended. The clock stops during a suspension, so
-   * a lease that was requested before this time cannot be trusted.
+   * a lease that was requested before this time cannot be trusted. A new generation of the cluster sets it too.
    */
   sleptAtMs: number
   nowMs: Millis

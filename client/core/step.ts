@@ -25,7 +25,7 @@ import {
   endRequestAttempt,
   failRequest,
   isRequestSafeToRetry,
-  releaseRequestNumber,
+  onSessionExpired,
   releaseWindowBytes,
   restartAsNewWrite,
   sendRequestAttempt,
@@ -50,13 +50,7 @@ import {
 import { REQUEST_PHASE_TRANSITIONS } from './phases.ts'
 import { keepsWaiting, noteWriteProgress } from './resends.ts'
 import { countReadCandidates } from './routing.ts'
-import {
-  type ClientState,
-  createPendingRequest,
-  mayWriteHaveBeenApplied,
-  type PendingRequest,
-  usesWriteSessions,
-} from './state.ts'
+import { type ClientState, createPendingRequest, type PendingRequest, usesWriteSessions } from './state.ts'
 import { checkUnansweredAttempt, recordHedgedReadWinner } from './unanswered-attempts.ts'
 import {
   hasLowerRequestNumber,
@@ -93,10 +87,7 @@ export function step(state: ClientState, event: ClientStateMachineEvent, out: Cl
       refreshStaleClusterMap(state, out)
       break
     case 'slept':
-      state.sleptAtMs = event.nowMs
-      returnAllDelegations(state, out)
-      // The next key from a replica would share that replica's old expiry time, which is now too late.
-      state.delegations.clear()
+      distrustDelegations(state, out)
       break
     case 'close':
       onClose(state, out)
@@ -196,7 +187,10 @@ function onMessage(
     }
     case 'map-reply':
       onMap(state, message.map, out)
-      if (message.call === state.refresh?.call) onClusterMapArrived(state, out)
+      if (message.call === state.refresh?.call) {
+        if (state.routing.accepts(message.map)) onClusterMapArrived(state, out)
+        else onClusterMapRequestLost(state, out)
+      }
       if (state.routing.isLeaderless) onReached(state, from, out)
       break
     case 'failed':
@@ -293,8 +287,13 @@ function noteSeen({ session }: PendingRequest, result: Exclude<OperationResult, 
  * those that wait for a server which has lost its role.
  */
 function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
-  const wasKnown = state.routing.known
+  const { known: wasKnown, generation } = state.routing
   const newer = new Set<ChainId | null>(mergeClusterMap(state, map, out))
+  if (wasKnown && state.routing.generation > generation) {
+    // This client may have used directories that the cluster has left behind. What they granted is void.
+    for (const session of state.sessions.values()) session.abandon()
+    distrustDelegations(state, out)
+  }
   if (newer.size === 0) return
   // End all these attempts before any is repeated. A write is then held until the one before it was resent.
   for (const [call, request] of [...state.calls]) {
@@ -311,6 +310,14 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
     request.backoffs = 0 // the new head may get the configuration a moment after this client
     dispatchRequest(state, request, out)
   }
+}
+
+/** Empties the cache, and ignores the delegations that have been asked for until now. */
+function distrustDelegations(state: ClientState, out: ClientOutbox): void {
+  state.sleptAtMs = state.nowMs
+  returnAllDelegations(state, out)
+  // The next key from a replica would share that replica's old expiry time, which is now too late.
+  state.delegations.clear()
 }
 
 /** Whether the attempt in flight may be repeated, and went to a server that no longer takes such requests. */
@@ -380,21 +387,6 @@ function onOtherCluster(
   if (state.routing.servers.every((server) => state.inOtherCluster.has(server)))
     return failRequest(state, request, failure, out)
   retryElsewhere(state, request, out)
-}
-
-/**
- * Handles a session that the chain has expired. The write is retried in a new session, unless one of its
- * attempts may have been applied.
- */
-function onSessionExpired(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
-  const { session, sessionId } = request
-  if (session !== null && session.id === sessionId) session.id = null
-  if (mayWriteHaveBeenApplied(request)) {
-    const message = 'its session expired, so the result of an earlier try is unknown'
-    return failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
-  }
-  releaseRequestNumber(state, request)
-  dispatchRequest(state, request, out)
 }
 
 /**

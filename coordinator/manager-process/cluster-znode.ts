@@ -21,10 +21,10 @@ export interface VersionedClusterOptions {
  */
 export async function readClusterOptions(
   client: CoordinatorClient,
-  onChange: () => void,
+  onChange?: () => void,
 ): Promise<{ readonly options: ClusterOptions | null; readonly version: number } | null> {
   try {
-    const { data, stat } = await client.getData(CLUSTER_ZNODE_PATHS.cluster, { watch: onChange })
+    const { data, stat } = await client.getData(CLUSTER_ZNODE_PATHS.cluster, onChange && { watch: onChange })
     return { options: clusterOptionsFromJson(new TextDecoder().decode(data)), version: stat.version }
   } catch (error) {
     if (!isCoordinatorError(error, 'NO_NODE')) throw error

@@ -39,7 +39,7 @@ interface OldTree {
 export async function readZnodesBeforeRecovery(client: CoordinatorClient): Promise<OldTree> {
   await ensureClusterParentZnodes(client)
   await client.sync(CLUSTER_ZNODE_PATHS.cluster)
-  const found = await readClusterOptions(client, () => {})
+  const found = await readClusterOptions(client)
   const names = await client.getChildren(CLUSTER_ZNODE_PATHS.chains)
   const chains = await Promise.all(names.map((chain) => readChainZnode(client, chain)))
   if (found !== null && found.options === null)
@@ -82,11 +82,14 @@ export async function writeRecoveredClusterState(
     await client.multi(written.slice(i, i + CHAINS_AT_ONCE).flatMap(steps))
   const present = old.cluster?.options
   // Keep the options that the coordinators have, unless the recovered options are newer. That happens if the
-  // coordinators have lost an operator's last change.
-  if (isOurs && newestClusterOptions([present ?? options, options]) === present) return written
-  const identity = isOurs ? { generation: present?.generation, replaced: present?.replaced } : {}
-  const replaced = isOurs ? undefined : present?.clusterId
-  const data = JSON.stringify({ ...options, ...identity, ...(replaced !== undefined && { replaced }) })
+  // coordinators have lost an operator's last change. The generation is always the recovered one or higher,
+  // because a server that has seen a move ignores coordinators that were set back to before it.
+  const kept = isOurs ? present : undefined
+  const data = JSON.stringify({
+    ...newestClusterOptions([kept ?? options, options]),
+    generation: Math.max(kept?.generation ?? 0, options.generation ?? 0) || undefined,
+    replaced: kept ? kept.replaced : (present?.clusterId ?? options.replaced),
+  })
   if (old.cluster !== null) {
     await client.setData(CLUSTER_ZNODE_PATHS.cluster, data, old.cluster.version)
     return written

@@ -3,6 +3,7 @@
 import { isIP } from 'node:net'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
@@ -169,14 +170,16 @@ function waitingText({ state }: NodeDirectory): string {
 }
 
 /**
- * Enters the node's new address into the roster, once no other copy of its directory runs. Only then does
- * the node give that address to the ensemble, and start its server.
+ * Enters the node's new address into the roster, once no other copy of its directory runs, and raises the
+ * cluster's generation above that of the directory which may have stayed behind. Only then does the node give
+ * that address to the ensemble, and start its server.
  */
 async function finishMove(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
   if (directory.state.coordinator !== 'founding')
     await retryOnSessionLossOrMissingZnode(async () => {
       await refuseIfClusterHasOtherCopy(client, directory, directory.state.host)
       await addToRoster(client, directory.state)
+      await changeClusterOptions(client, ({ generation = 0 }) => ({ generation: generation + 1 }))
     })
   directory.update({ movedFrom: null })
 }

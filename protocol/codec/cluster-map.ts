@@ -2,6 +2,7 @@ import * as v from 'valibot'
 import { chainConfigSchema } from '../chain-config.ts'
 import type { ClusterMap } from '../cluster.ts'
 import {
+  countSchema,
   lenientObjectSchema,
   optionalIfValid,
   parseJsonOrThrow,
@@ -13,6 +14,7 @@ import { CodecError } from './fields.ts'
 
 const clusterMapSchema: Schema<ClusterMap> = lenientObjectSchema({
   clusterId: v.string(),
+  generation: optionalIfValid(countSchema),
   writers: v.exactOptional(v.picklist(['head', 'any'])),
   readers: v.optional(v.picklist(['any', 'head', 'tail']), 'any'),
   delegates: optionalIfValid(v.literal(true)),

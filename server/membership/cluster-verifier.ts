@@ -96,8 +96,8 @@ export class ClusterIdentityVerifier {
 
   /**
    * Whether this coordinator's data is at least as new as what this server remembers. `generation` grows each
-   * time an operator recovers the cluster. A coordinator from before the recovery may start again with its
-   * old data, and must be ignored.
+   * time an operator recovers the cluster or moves a node. A coordinator from before that may start again
+   * with its old data, and must be ignored.
    */
   #isNewest({ generation = 0 }: ClusterOptions): boolean {
     const { memory, coordinators } = this.#options

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { findFreePorts } from '../../launcher/free-ports.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 import {
+  addressOf,
   clientOf,
   command,
   directory,
@@ -148,6 +149,26 @@ test('all nodes move at once after a kill, although one comes late and the other
   await Promise.all(NAMES.map((name) => start(name).says(REDUNDANT)))
   const values = await (await clientOf(['c'])).getMany(['first', 'second'])
   expect(values.map((value) => value?.text())).toEqual(['1', '2'])
+})
+
+test('no client that reaches the moved nodes uses the directories that they have left behind', async () => {
+  const runs = await threeNodes()
+  await Promise.all(runs.map((run) => run.end('SIGTERM')))
+  for (const name of NAMES) copy(name, `${name}2`)
+  await Promise.all(NAMES.map((name) => moved(`${name}2`, { host: after(name), nodes: ALL })))
+  await Promise.all(NAMES.map((name) => node(`${name}2`, { host: after(name) }).says(REDUNDANT)))
+  await Promise.all(['a', 'b'].map((name) => node(name, { host: before(name) }).says('is ready')))
+
+  const counts: number[] = []
+  for (let i = 0; i < 10; i++) {
+    const client = await clientOf(i % 2 === 0 ? ['a', 'a2'] : ['a2', 'a'])
+    counts.push(Number(await client.increment('counter')))
+  }
+  expect(counts).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
+  expect(await (await clientOf(['a'])).get('counter')).toBeNull()
+  expect(await command('settings --auto-compact off', ['a', 'a2'])).toMatchObject({ status: 0 })
+  expect((await command('settings', ['a2'])).output).toMatch(/auto-compact\W+off/)
+  expect((await command('health', ['a', 'a2'])).output).toContain(`answers at ${addressOf('a')}`)
 })
 
 test('the only voter of two nodes with TLS moves, and the learner stays where it is', async () => {

@@ -17,7 +17,7 @@ import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
 import { httpGet } from '../../transport/http-get.ts'
 import { sessionOfNode } from './node-session.ts'
 
-const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
+export const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
 export const REDUNDANT = 'Any one node may fail'
 
 export let root = ''
@@ -57,8 +57,8 @@ export class Run {
   readonly child: ChildProcess
 
   /** @param setup - commands of a shell, which then becomes the program. */
-  constructor(args: readonly string[], setup = ':') {
-    this.child = spawn('sh', ['-c', `${setup}; exec "$@"`, 'sh', process.execPath, PROGRAM, ...args], {
+  constructor(args: readonly string[], setup = ':', program = PROGRAM) {
+    this.child = spawn('sh', ['-c', `${setup}; exec "$@"`, 'sh', process.execPath, program, ...args], {
       env: { ...process.env, XDG_CONFIG_HOME: root },
     })
     for (const stream of [this.child.stdout, this.child.stderr])
@@ -88,7 +88,7 @@ export const files = (name: string) =>
 type Options = Readonly<Record<string, string | number>>
 
 /** The options that `more` lacks are 127.0.0.1 and free ports. */
-function flagsOf(name: string, more: Options): string[] {
+export function flagsOf(name: string, more: Options): string[] {
   const ports = Object.fromEntries(NODE_PORT_OPTION_NAMES.map((port) => [port, 0]))
   const options = { data: join(root, name), host: '127.0.0.1', ...ports, ...more }
   return Object.entries(options).map(([option, value]) => `--${option}=${value}`)
@@ -149,6 +149,7 @@ export async function clientOf(names: readonly string[], tls: { ca?: string } = 
     user: 'admin',
     password: passwordOf('admin'),
     timeoutMs: 60_000,
+    connectTimeoutMs: 60_000,
     tls,
   })
   clients.push(client)

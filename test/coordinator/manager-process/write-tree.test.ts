@@ -39,11 +39,13 @@ async function recovered(there: ClusterOptions, kept: ClusterOptions): Promise<u
 test('coordinators that were set back learn again what an operator had changed last', async () => {
   const there = { ...CLUSTER, replicationFactor: 3, revision: 1, generation: 2 }
   const kept = { ...CLUSTER, replicationFactor: 5, revision: 4, generation: 3 }
-  // `generation` keeps the coordinators' value, because their tree of znodes was not replaced.
-  expect(await recovered(there, kept)).toEqual({ ...kept, generation: 2 })
+  expect(await recovered(there, kept)).toEqual(kept)
 })
 
-test('coordinators that know a newer change keep it', async () => {
+test('coordinators that know a newer change keep it, and get the generation that the servers accept', async () => {
   const there = { ...CLUSTER, replicationFactor: 5, revision: 4 }
-  expect(await recovered(there, { ...CLUSTER, revision: 1, generation: 1 })).toEqual(there)
+  expect(await recovered(there, { ...CLUSTER, revision: 1, generation: 2 })).toEqual({
+    ...there,
+    generation: 2,
+  })
 })
