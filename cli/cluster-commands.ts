@@ -37,6 +37,7 @@ export const CLUSTER_COMMAND_LOADERS = {
   compact: async () => (await import('./commands/compact.ts')).compactCommand,
   scrub: async () => (await import('./commands/scrub.ts')).scrubCommand,
   settings: async () => (await import('./commands/settings.ts')).settingsCommand,
+  upgrade: async () => (await import('./commands/upgrade.ts')).upgradeCommand,
   slots: async () => (await import('./commands/slots.ts')).slotsCommand,
   znode: async () => (await import('./commands/znode.ts')).znodeCommand,
   user: async () => (await import('./commands/user.ts')).userCommand,

@@ -32,7 +32,7 @@ const TASKS = [
       [['login', 'logout'], 'Save the address and the user for all commands'],
       [['health', 'status'], 'Report problems; show the chains and members'],
       [['user', 'secret'], 'Manage users; make the secret of a cluster'],
-      [['scale', 'settings'], 'Change replicas and chains; change settings'],
+      [['scale', 'settings', 'upgrade'], 'Change replicas or settings; finish an upgrade'],
       [['rebalance', 'compact', 'scrub'], 'Balance servers; free disk space; find damage'],
       [['chain', 'slots', 'znode'], 'See and change members, slots and znodes by hand'],
     ],

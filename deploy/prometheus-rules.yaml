@@ -156,4 +156,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Several versions run
-          action: Finish the upgrade.
+          action: Upgrade the other nodes.

@@ -442,6 +442,7 @@ async function findCluster(
   data: DataDirectory,
 ) {
   const memory = new SavedClusterState(data.path)
+  memory.beforeStoring = (stored) => data.raiseFormatFor(stored)
   const cluster = await clusterOptions(options, ports, memory.options)
   data.adoptCluster(cluster.clusterId)
   memory.learnOptions(cluster)
@@ -493,10 +494,13 @@ async function clusterOptions(
         return null
       })
       const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))
-      // If the coordinators serve another cluster, start with the options that this server has stored for its
-      // own cluster. The class `ClusterMembershipAgent` handles the mismatch later.
-      if (cluster !== null)
-        return remembered && remembered.clusterId !== cluster.clusterId ? remembered : cluster
+      // If the coordinators serve another cluster or an older generation, start with the options that this
+      // server has stored. The class `ClusterMembershipAgent` handles the mismatch later.
+      if (cluster !== null) {
+        const isOurs = cluster.clusterId === remembered?.clusterId
+        const isCurrent = isOurs && (cluster.generation ?? 0) >= (remembered.generation ?? 0)
+        return isCurrent ? cluster : (remembered ?? cluster)
+      }
       if (isLate && remembered !== null) {
         options.logger.warn(
           { coordinators: options.coordinators },

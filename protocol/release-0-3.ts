@@ -10,6 +10,9 @@ import type { ClusterOptions } from './cluster.ts'
 /** The only protocol version that 0.3.0 speaks. */
 export const RELEASE_0_3_PROTOCOL_VERSION = 9
 
+/** The only format of data directories on which 0.3.0 starts. */
+export const RELEASE_0_3_DIRECTORY_FORMAT = 6
+
 /** Whether a node of this cluster may still run 0.3.0, or go back to it. New formats must then wait. */
 export const mayGoBackToRelease03 = (options: Pick<ClusterOptions, 'protocolVersion'>): boolean =>
   protocolVersionOf(options) <= RELEASE_0_3_PROTOCOL_VERSION

@@ -10,6 +10,7 @@ import {
   describeHealthProblems,
   describeOngoingClusterChanges,
 } from '../health/problems.ts'
+import { describeUnfinishedUpgrade } from '../health/upgrade-findings.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
 import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
@@ -43,6 +44,7 @@ export const healthCommand = defineCommand({
         problems,
         progress,
         integrity,
+        upgrade: describeUnfinishedUpgrade(findings),
         unencrypted: describePlainTraffic(findings),
         processes: rowsOf(findings),
       })
@@ -110,6 +112,7 @@ export function formatHealthReport(findings: CollectedClusterState, problems: re
     ...describeOngoingClusterChanges(findings),
     ...describeRepairsAndScrubs(findings),
     ...describePlainTraffic(findings),
+    ...describeUnfinishedUpgrade(findings),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,
   ].join('\n')

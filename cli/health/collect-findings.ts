@@ -5,6 +5,7 @@ import { surveyServers } from '../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import type { ServerStatus } from '../../client/index.ts'
+import { mapsOfOneCluster } from '../../client/survey.ts'
 import type { EnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
@@ -34,7 +35,7 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
   const [{ servers, silence }, { addresses, config }, foreignAddresses] = await Promise.all([
     lookAtServers(target),
     fetchEnsemble(target),
-    findForeignAddresses(target),
+    findForeignAddresses({ ...target, servers: [...new Set([...given.servers, ...target.servers])] }),
   ])
   const seen = await Promise.all(
     addresses.map(async (address, i) => ({
@@ -71,15 +72,14 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
   }
 }
 
-/** Returns the target's addresses at which a server of another cluster accepts our login. */
+/** Returns the addresses at which a server of another cluster, or of an older generation, accepts our login. */
 async function findForeignAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
   if (target.clusterId === undefined || target.transport !== 'tcp' || target.servers.length < 2) return []
   // Without the id, the survey waits for all addresses.
   const { clusterId: _, ...options } = toConnectOptions(target)
   const maps = await surveyServers(options, target.timeoutMs)
-  return [...maps]
-    .flatMap(([address, { clusterId }]) => (clusterId === target.clusterId ? [] : address))
-    .sort()
+  const ours = mapsOfOneCluster(maps, target.clusterId)
+  return [...maps].flatMap(([address, map]) => (ours.includes(map) ? [] : address)).sort()
 }
 
 /** Asks all data servers. If none answers, that is a finding, and the coordinators are still checked. */
@@ -127,6 +127,9 @@ async function lookAtCoordinator(
   return {
     ...(seen ?? { client: formatAddress(address), answers: false, serves: false, state: 'does not answer' }),
     version: facts.get('catenary.version') ?? null,
+    ...(facts.has('catenary.protocol.version') && {
+      protocolVersion: Number(facts.get('catenary.protocol.version')),
+    }),
     freeMiB: Number.isNaN(free) ? null : free,
   }
 }

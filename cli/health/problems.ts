@@ -19,6 +19,8 @@ import { describeDamageProblems } from './damage-findings.ts'
 export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
   /** The coordinator's version, or null if it does not report one. */
   readonly version: string | null
+  /** The newest protocol version that it speaks. Read it with `protocolVersionOf`. */
+  readonly protocolVersion?: number
   readonly freeMiB: number | null
   /** Whether the ensemble's configuration gives it no vote. A coordinator that is down cannot say that. */
   readonly isLearner?: boolean
@@ -204,7 +206,7 @@ const servingCount = ({ members }: ReportedChain) => members.filter(({ serving }
 const lacksMembers = (chain: ReportedChain) => chain.wanted !== null && servingCount(chain) < chain.wanted
 
 /** Names a coordinator by its node, or else by its address. */
-const coordinatorText = (nodes: readonly ClusterNode[], client: string): string =>
+export const coordinatorText = (nodes: readonly ClusterNode[], client: string): string =>
   `coordinator ${nodeNameOfCoordinator(nodes, client) ?? client}`
 
 function coordinatorProblems(
@@ -269,7 +271,7 @@ function versionProblems({ coordinators, servers, nodes = [] }: CollectedCluster
   const others = coordinators.filter((one) => one.version !== null && one.version !== version)
   if (ofServers.size !== 1 || others.length === 0) return []
   const names = others.map((one) => `${coordinatorText(nodes, one.client)} ${one.version}`).join(', ')
-  return [`several versions are running: the data servers have ${version}, ${names}. Finish the upgrade`]
+  return [`several versions are running: the data servers have ${version}, ${names}. Upgrade the others`]
 }
 
 /** Tells a short chain once. The manager's note is preferred, because it says why no server joins. */

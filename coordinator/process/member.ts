@@ -31,6 +31,7 @@ import { treeMemoryBytes, type ZnodeTree } from '../znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../znodes/watches.ts'
 import { EMPTY_PROCESS_DIAGNOSTICS } from '../zookeeper/server-view.ts'
 import { ZookeeperListener, type ZookeeperListenerDependencies } from '../zookeeper/service.ts'
+import { clusterOptionsInTree } from './cluster-options.ts'
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
 import type { EnsembleIdentity } from './ensemble.ts'
 import { CommandForwarder, type CommandForwarderDependencies } from './forwarder.ts'
@@ -400,9 +401,8 @@ export class CoordinatorMember {
    * that waited for it.
    */
   #apply(entry: LogEntry): void {
-    const founded = this.#machine.ensemble !== null
     const { command, result } = this.#machine.apply(entry)
-    if (!founded && this.#machine.ensemble !== null) this.#adopt(this.#machine.ensemble)
+    this.#updateIdentity()
     this.#sessions.onApplied(command, result, this.#nowMs)
     this.#forwarder.onApplied(command)
     this.#queue.step({ type: 'applied', command, result })
@@ -410,7 +410,7 @@ export class CoordinatorMember {
 
   #restore(snapshot: Parameters<CoordinatorStateMachine['restore']>[0]): void {
     this.#machine.restore(snapshot)
-    if (this.#machine.ensemble !== null) this.#adopt(this.#machine.ensemble)
+    this.#updateIdentity()
     this.#queue.step({ type: 'restored', tree: this.#machine.tree })
   }
 
@@ -429,12 +429,15 @@ export class CoordinatorMember {
   }
 
   /**
-   * Binds the data directory to this ensemble. Fails if it belongs to another one, because their data must
-   * never mix.
+   * Binds the data directory to this ensemble, and gives it the format of the cluster in the tree. Fails if it
+   * belongs to another ensemble, because their data must never mix.
    */
-  #adopt({ id }: EnsembleIdentity): void {
+  #updateIdentity(): void {
+    const { identity } = this.#ports
+    const { ensemble, tree } = this.#machine
     try {
-      this.#ports.identity.adoptCluster(id)
+      if (ensemble !== null) identity.adoptCluster(ensemble.id)
+      identity.raiseFormatFor(clusterOptionsInTree(tree) ?? {})
     } catch (error) {
       this.fail(asError(error))
     }

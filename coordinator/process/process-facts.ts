@@ -4,6 +4,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import { bracketedHost } from '../../protocol/address.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { residentBytes } from '../../runtime/resident-bytes.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
@@ -25,6 +26,7 @@ export function collectProcessDiagnostics(
       ['host.name', os.hostname()],
       ['node.version', process.version],
       ['catenary.version', packageVersion()],
+      ['catenary.protocol.version', SUPPORTED_PROTOCOL_VERSIONS.newest],
       ...(options.httpPort ? [['catenary.http.port', options.httpPort()] as const] : []),
       ['disk.free', `${megabytes(diskSpaceAt(options.data.path).freeBytes)}MB`],
       ['os.name', os.type()],

@@ -2,10 +2,14 @@
  * Answers `POST /join` at a node of the cluster. It checks the token, dials back, and hands out the secret.
  * It writes nothing, so a refused or interrupted request leaves no trace.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { readClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { formatRemoteAddress } from '../../protocol/address.ts'
+import { protocolVersionOf } from '../../protocol/chain-config.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
@@ -52,8 +56,12 @@ export function joinRequestRoute(options: {
     if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
     running.add(join.id)
     const late = sleep(COORDINATORS_MS, null, { ref: false })
-    const isValid = await Promise.race([isTokenRecorded(client, join.token).catch(() => null), late])
-    const problem = isValid ? await addressProblem(join.application, directory.state.host, tls) : null
+    const reads = Promise.all([isTokenRecorded(client, join.token), readClusterOptions(client)])
+    const [isValid = null, cluster] = (await Promise.race([reads.catch(() => null), late])) ?? []
+    const problem = isValid
+      ? (versionProblem(join.application, cluster?.options ?? {}) ??
+        (await addressProblem(join.application, directory.state.host, tls)))
+      : null
     running.delete(join.id)
     if (!isValid) return refuse(isValid === null ? 'busy' : 'revoked')
     const host = JSON.stringify(join.application.host)
@@ -67,6 +75,11 @@ export function joinRequestRoute(options: {
     response.end(join.reply(verdict))
   }
 }
+
+const versionProblem = (application: JoinRequestPayload, cluster: Pick<ClusterOptions, 'protocolVersion'>) =>
+  protocolVersionOf(application) < protocolVersionOf(cluster)
+    ? 'the cluster uses the formats of a later release than this node runs. Install that release here'
+    : null
 
 async function addressProblem(
   application: JoinRequestPayload,

@@ -10,6 +10,7 @@ import { BlockList, createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { formatAddress } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { type Binding, boundAddress } from '../../runtime/binding.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
@@ -77,7 +78,8 @@ export async function withPortsListening<Result>(
       })
       servers.push(server)
     }
-    return await work({ host, ports: DIALLED.map((name) => ports[name]), challenge, answer })
+    const protocolVersion = SUPPORTED_PROTOCOL_VERSIONS.newest
+    return await work({ host, ports: DIALLED.map((name) => ports[name]), challenge, answer, protocolVersion })
   } finally {
     const closed = servers.map((server) => new Promise((resolve) => server.close(resolve)))
     for (const socket of sockets) socket.destroy()

@@ -7,6 +7,7 @@
 import type { Logger } from 'pino'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { readClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
 import {
   type EnsembleConfigLine,
@@ -20,6 +21,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
+import { directoryFormatFor } from '../../runtime/storage/directory-format.ts'
 import { createDirectoryDurably } from '../../runtime/storage/wal/segments.ts'
 import type { CoordinatorChildProcess } from './coordinator-child.ts'
 import {
@@ -68,7 +70,8 @@ export class EnsembleReconciler {
       this.#remember(config.rows)
       void this.#work()
     })
-    parts.client.watchData(CLUSTER_ZNODE_PATHS.nodes, () => void (this.#isStopped || this.#work()))
+    for (const path of [CLUSTER_ZNODE_PATHS.nodes, CLUSTER_ZNODE_PATHS.cluster])
+      parts.client.watchData(path, () => void (this.#isStopped || this.#work()))
   }
 
   stop(): void {
@@ -108,6 +111,7 @@ export class EnsembleReconciler {
       this.#parts.onClone(error.message)
     }
     const { config, roster } = await readEnsembleAndRoster(client)
+    const cluster = await readClusterOptions(client)
     if (this.#isStopped) return true
     if (roster.some(({ id, isRemoved }) => id === directory.state.id && isRemoved)) {
       directory.update({ isRemoved: true, coordinator: 'removed' })
@@ -118,6 +122,7 @@ export class EnsembleReconciler {
     this.seen = { rows: config.rows, roster }
     const members = config.rows.map(configLineToEnsembleMember)
     directory.update({
+      format: directoryFormatFor(cluster?.options ?? {}, directory.state.format),
       coordinators: coordinatorsToRemember(config.rows, { ...directory.state, number }),
       movedCoordinators: directory.state.movedCoordinators.filter(({ from }) =>
         members.some((member) => isSameCoordinator(from, member)),

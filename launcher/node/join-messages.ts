@@ -4,7 +4,7 @@
  * with it and the result of a key exchange, so a token that leaks later does not decrypt a recorded reply.
  */
 import * as v from 'valibot'
-import { parseJsonWithSchema, portSchema, type SchemaOutput } from '../../protocol/json.ts'
+import { countSchema, parseJsonWithSchema, portSchema, type SchemaOutput } from '../../protocol/json.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { decryptText, deriveKey, encryptText, KeyExchange } from './encryption.ts'
 import { coordinatorListSchema } from './node-directory.ts'
@@ -21,6 +21,8 @@ const applicationSchema = v.object({
   ports: v.pipe(v.array(portSchema), v.maxLength(8)),
   challenge: v.string(),
   answer: v.string(),
+  /** The newest protocol version that the new node speaks. Read it with `protocolVersionOf`. */
+  protocolVersion: v.exactOptional(countSchema),
 })
 
 export type JoinDecision = SchemaOutput<typeof verdictSchema>

@@ -13,7 +13,7 @@ import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
 import { hasWrongChecksum, withChecksum } from '../../runtime/storage/checked-json.ts'
 import { KEEP_DIRECTORY_ADVICE } from '../../runtime/storage/data-directory.ts'
-import { checkDirectoryFormat, DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
+import { checkDirectoryFormat, READABLE_DIRECTORY_FORMATS } from '../../runtime/storage/directory-format.ts'
 import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
 import { restrictToOwner } from '../../runtime/storage/private-files.ts'
 import { createDirectoryDurably } from '../../runtime/storage/wal/segments.ts'
@@ -51,7 +51,7 @@ export const coordinatorListSchema = v.pipe(v.array(coordinatorSchema), v.minLen
 /** The content of `node.json`. */
 export type PersistedNodeState = SchemaOutput<typeof stateSchema>
 const stateSchema = v.object({
-  format: v.literal(DIRECTORY_FORMAT_VERSION),
+  format: v.picklist(READABLE_DIRECTORY_FORMATS),
   /** The name of the cluster in its tokens. */
   cluster: v.string(),
   /** The id in the cluster's tree, by which the node knows its coordinators. Null until the tree exists. */

@@ -21,7 +21,10 @@ import {
   type ProcessTlsCertificates,
 } from '../../runtime/security/tls.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
-import { DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
+import {
+  DIRECTORY_FORMAT_VERSION,
+  READABLE_DIRECTORY_FORMATS,
+} from '../../runtime/storage/directory-format.ts'
 import { findFreePorts } from '../free-ports.ts'
 import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
 import {
@@ -95,6 +98,7 @@ export async function foundCluster(
   directory.create(
     {
       ...newState({ ...listening, tls: own }),
+      format: DIRECTORY_FORMAT_VERSION,
       cluster: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
       clusterId: null,
       number: 1,
@@ -276,7 +280,7 @@ async function newPorts({ ports: given }: NodeAddressOptions): Promise<NodePorts
 
 const newState = ({ host, ports, binding, tls }: NodeListeners) =>
   ({
-    format: DIRECTORY_FORMAT_VERSION,
+    format: READABLE_DIRECTORY_FORMATS[0], // until the node knows the version of its cluster
     id: randomUUID(),
     host,
     ports,

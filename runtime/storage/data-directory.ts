@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { Incarnation } from '../../protocol/ids.ts'
 import { asIncarnation } from '../../protocol/ids.ts'
 import { lenientObjectSchema, parseJsonOrThrow, type SchemaOutput } from '../../protocol/json.ts'
@@ -9,7 +10,7 @@ import type { Logger } from '../logger.ts'
 import { packageVersion } from '../package-version.ts'
 import { writeFileAtomically, writeFileAtomicallyAsync } from './atomic-file.ts'
 import { hasWrongChecksum, withChecksum } from './checked-json.ts'
-import { checkDirectoryFormat, DIRECTORY_FORMAT_VERSION } from './directory-format.ts'
+import { checkDirectoryFormat, directoryFormatFor, READABLE_DIRECTORY_FORMATS } from './directory-format.ts'
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts'
 import { restrictToOwner } from './private-files.ts'
 import { createDirectoryDurably } from './wal/segments.ts'
@@ -21,7 +22,7 @@ export const KEEP_DIRECTORY_ADVICE =
 /** The content of `identity.json`. */
 type Identity = SchemaOutput<typeof identitySchema>
 const identitySchema = lenientObjectSchema({
-  format: v.literal(DIRECTORY_FORMAT_VERSION),
+  format: v.picklist(READABLE_DIRECTORY_FORMATS),
   kind: v.picklist(['server', 'coordinator']),
   id: v.string(),
   /** The cluster that the data belongs to; null until the process has joined one. */
@@ -53,6 +54,11 @@ export interface DataDirectory {
   adoptCluster(clusterId: string): void
   /** Binds the data to another cluster, durably. Only an operator's command may do this. */
   moveToCluster(clusterId: string): void
+  /**
+   * Raises the format's number durably, if this protocol version needs that. Call it before the directory
+   * stores anything of that version.
+   */
+  raiseFormatFor(cluster: Pick<ClusterOptions, 'protocolVersion'>): void
   /**
    * Returns a number greater than every earlier one of this directory, and at least `Date.now()`. It is
    * durable on return.
@@ -99,7 +105,7 @@ export function openDataDirectory(options: {
       refuseForeignFiles(path)
       const [dataId, version] = [randomUUID(), packageVersion()]
       identity = {
-        format: DIRECTORY_FORMAT_VERSION,
+        format: READABLE_DIRECTORY_FORMATS[0], // until the process knows the version of its cluster
         kind,
         id,
         clusterId: null,
@@ -178,16 +184,24 @@ class LockedDataDirectory implements DataDirectory {
     this.#update({ ...this.#identity, clusterId })
   }
 
+  raiseFormatFor(cluster: Pick<ClusterOptions, 'protocolVersion'>): void {
+    const format = directoryFormatFor(cluster, this.#identity.format)
+    if (format !== this.#identity.format) this.#update({ ...this.#identity, format })
+  }
+
   nextIncarnation(): Incarnation {
     this.#update(this.#nextIdentity())
     return asIncarnation(this.#identity.incarnation)
   }
 
   async nextIncarnationAside(): Promise<Incarnation> {
-    const identity = this.#nextIdentity()
-    await writeFileAtomicallyAsync(this.#file, identityText(identity))
-    this.#identity = identity
-    return asIncarnation(identity.incarnation)
+    this.#identity = this.#nextIdentity()
+    // If another change was written meanwhile, this write may have replaced it, and is repeated.
+    for (let written = null; written !== this.#identity; ) {
+      written = this.#identity
+      await writeFileAtomicallyAsync(this.#file, identityText(written))
+    }
+    return asIncarnation(this.#identity.incarnation)
   }
 
   #nextIdentity(): Identity {

@@ -1,6 +1,9 @@
 /** The one check by which servers, coordinators and nodes refuse a data directory of another format. */
+
 import * as v from 'valibot'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
+import { mayGoBackToRelease03, RELEASE_0_3_DIRECTORY_FORMAT } from '../../protocol/release-0-3.ts'
 import { packageVersion } from '../package-version.ts'
 
 /**
@@ -8,7 +11,22 @@ import { packageVersion } from '../package-version.ts'
  * entry does when it is applied. Servers, coordinators and nodes share the number, so either all processes of
  * a cluster refuse their directories or none does. The earlier version can then still start the whole cluster.
  */
-export const DIRECTORY_FORMAT_VERSION = 6
+export const DIRECTORY_FORMAT_VERSION = 7
+
+/** The formats on which this build starts, the oldest first. */
+export const READABLE_DIRECTORY_FORMATS = [RELEASE_0_3_DIRECTORY_FORMAT, DIRECTORY_FORMAT_VERSION] as const
+export type DirectoryFormat = (typeof READABLE_DIRECTORY_FORMATS)[number]
+
+/**
+ * Returns the format that a directory must have before it stores anything of this protocol version. So the
+ * previous release starts on a directory until the upgrade is finished, and refuses it from then on.
+ *
+ * @param present - the format that the directory has. A format never falls.
+ */
+export const directoryFormatFor = (
+  cluster: Pick<ClusterOptions, 'protocolVersion'>,
+  present: DirectoryFormat,
+): DirectoryFormat => (mayGoBackToRelease03(cluster) ? present : DIRECTORY_FORMAT_VERSION)
 
 /** The fields that mean the same in every format, past and future. */
 const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknown()) })
@@ -22,15 +40,15 @@ const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknow
  */
 export function checkDirectoryFormat(path: string, json: string): void {
   const found = parseJsonWithSchema(formatSchema, json)
-  if (found === null || found.format === DIRECTORY_FORMAT_VERSION) return
+  if (found === null || READABLE_DIRECTORY_FORMATS.some((format) => format === found.format)) return
   const writer = typeof found.version === 'string' ? ` from version ${found.version}` : ''
   const advice =
     found.format < DIRECTORY_FORMAT_VERSION
       ? 'Start the cluster with the build that used it last, and run its `catenary backup take`. Then start this build on empty ' +
-        'directories, and run `catenary restore`, once with --tree. "Upgrading" in docs/OPERATIONS.md has the steps.'
+        'directories, and run `catenary restore`. "Upgrading" in docs/OPERATIONS.md has the steps.'
       : 'Start the newer version that has written it. The data is not damaged.'
   throw new Error(
     `data directory ${path} has format ${found.format}${writer}, and this build of version ${packageVersion()} ` +
-      `reads only format ${DIRECTORY_FORMAT_VERSION}. Nothing was changed. ${advice}`,
+      `reads only the formats ${READABLE_DIRECTORY_FORMATS.join(' and ')}. Nothing was changed. ${advice}`,
   )
 }

@@ -30,6 +30,8 @@ export class SavedClusterState {
   onFailure: (error: Error) => void = () => {}
   /** Called after every change of the options. */
   onOptions: (options: ClusterOptions) => void = () => {}
+  /** Called before options or a configuration are stored. If it throws, that write has failed. */
+  beforeStoring: (stored: Pick<ClusterOptions, 'protocolVersion'>) => void = () => {}
 
   /**
    * @param directory - the data directory. A damaged file counts as missing, because the
@@ -61,7 +63,10 @@ export class SavedClusterState {
   learnOptions(options: ClusterOptions): void {
     if (JSON.stringify(options) === JSON.stringify(this.#options)) return
     const json = JSON.stringify(withChecksum(options))
-    this.#write(() => writeFileAtomicallyAsync(join(this.#directory, OPTIONS), `${json}\n`))
+    this.#write(async () => {
+      this.beforeStoring(options)
+      await writeFileAtomicallyAsync(join(this.#directory, OPTIONS), `${json}\n`)
+    })
     this.#options = options
     this.onOptions(options)
   }
@@ -72,6 +77,7 @@ export class SavedClusterState {
     const directory = join(this.#directory, CONFIGURATIONS)
     this.#write(async () => {
       if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
+      this.beforeStoring(config)
       if (!existsSync(directory)) {
         mkdirSync(directory)
         await syncDirectoryAsync(this.#directory)

@@ -25,6 +25,9 @@ export class SimCoordinatorIdentityFile {
     this.#clusterId = clusterId
   }
 
+  /** The simulator has only one release, so its directories have no format. */
+  raiseFormatFor(): void {}
+
   nextIncarnation(): Incarnation {
     this.#needRoom()
     this.#incarnation = Math.max(this.#disk.process.wallMs(), this.#incarnation + 1)

@@ -251,3 +251,20 @@ test('a clock that disagrees with the others is named, whatever the time is on t
     expect.stringMatching(/^the clock of n1 is 60 s behind/),
   ])
 })
+
+test('an unfinished upgrade is a reminder that names the older processes, and no problem', () => {
+  const report = (ofServer: number, ofCoordinator: number, ofCluster: number) => {
+    const servers = new Map(
+      three.map(({ server }) => [server, { server, protocolVersion: ofServer } as ServerRegistration]),
+    )
+    const findings = seen(three, {
+      coordinators: [coordinator({ protocolVersion: ofCoordinator })],
+      tree: { options: { ...CLUSTER, protocolVersion: ofCluster }, servers, drains: [] },
+    })
+    return formatHealthReport(findings, describeHealthProblems(findings))
+  }
+  expect(report(9, 9, 9)).not.toContain('upgrade')
+  expect(report(10, 9, 9)).toMatch(/Upgrade coordinator a:2181\. Then.*upgrade finish.*\nall is well$/)
+  expect(report(10, 10, 9)).toMatch(/proved itself.*upgrade finish.*\nall is well$/)
+  expect(report(10, 10, 10)).not.toContain('upgrade')
+})

@@ -2,12 +2,14 @@
  * Upgrades a cluster under load, server by server, to a build with new fields. The clients keep the old
  * build.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { parseChainConfigJson, protocolVersionOf } from '../../protocol/chain-config.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { catenary } from '../cli/run-catenary.ts'
 import { until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 import { buildNextRelease, lineAbout, NEXT_VERSION } from '../support/next-release.ts'
@@ -70,6 +72,9 @@ test(
       expect(await versionOfChain()).toBe(SUPPORTED_PROTOCOL_VERSIONS.newest)
 
       await upgrade('n3')
+      expect(await versionOfChain()).toBe(SUPPORTED_PROTOCOL_VERSIONS.newest)
+      const env = { CATENARY_SERVERS: cluster.clientServers.join(',') }
+      expect(await catenary(['upgrade', 'finish'], { env })).toMatchObject({ status: 0 })
       await until('the chain has the next version', async () => (await versionOfChain()) === NEXT_VERSION)
       await until('the members behind the head have read stamps', () => readersOf('stamp').length === 2)
 

@@ -8,7 +8,7 @@ import { startDevStore } from '../../../launcher/dev-store.ts'
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
-import { DIRECTORY_FORMAT_VERSION } from '../../../runtime/storage/directory-format.ts'
+import { READABLE_DIRECTORY_FORMATS } from '../../../runtime/storage/directory-format.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
 import { startLockHolder } from './lock-holder.ts'
 
@@ -112,6 +112,20 @@ describe('identity', () => {
     expect(() => n1()).toThrow(/that file is lost. Keep the directory/)
   })
 
+  test('the format rises with the version of the cluster, also beside another write, and never falls', async () => {
+    const stored = () => JSON.parse(fs.readFileSync(join(path, 'identity.json'), 'utf8'))
+    const data = n1()
+    data.raiseFormatFor({})
+    expect(stored().format).toBe(6)
+    const next = data.nextIncarnationAside()
+    data.raiseFormatFor({ protocolVersion: 10 })
+    const incarnation = await next
+    data.raiseFormatFor({})
+    data.close()
+    expect(stored()).toMatchObject({ format: 7, incarnation })
+    n1().close()
+  })
+
   const openers = {
     server: ['identity.json', n1],
     coordinator: ['identity.json', () => openDataDirectory({ path, kind: 'coordinator', id: 'n1' })],
@@ -128,7 +142,7 @@ describe('identity', () => {
         fs.statSync(path).mode,
         fs.readdirSync(path).map((file) => [file, fs.readFileSync(join(path, file), 'utf8')]),
       ]
-      for (let format = 1; format < DIRECTORY_FORMAT_VERSION; format++) {
+      for (let format = 1; format < READABLE_DIRECTORY_FORMATS[0]; format++) {
         fs.writeFileSync(join(path, name), JSON.stringify({ format }))
         const before = state()
         expect(open).toThrow(new RegExp(`has format ${format},.*catenary backup.*catenary restore`))

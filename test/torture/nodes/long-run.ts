@@ -194,6 +194,7 @@ async function runRounds(
   await runWhile(() => performance.now() < beganMs + durationMs / 4)
   rounds.toUpgrade = [...cluster.machines]
   await runWhile(() => rounds.toUpgrade.length > 0 || performance.now() < beganMs + durationMs / 3)
+  await cluster.repeat(() => cluster.command('upgrade', 'finish'))
   const steady = rng.pick(cluster.machines.filter(({ hasCoordinator }) => hasCoordinator))
   const { pid } = steady
   rounds.steady = steady

@@ -1,0 +1,54 @@
+import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { protocolVersionOf } from '../../protocol/chain-config.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { defineCommand } from '../command.ts'
+import { collectClusterState } from '../health/collect-findings.ts'
+import { assessUpgrade, type UpgradeProgress } from '../health/upgrade-findings.ts'
+import { printToStdout } from '../output/print.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../target/connect-coordinators.ts'
+import { resolveClusterTarget } from '../target/target.ts'
+
+const finishUpgradeCommand = defineCommand({
+  command: 'finish',
+  describe: 'Let the cluster use the formats of the new release. No node can go back afterwards',
+  options: coordinatorConnectionOptions,
+  examples: { '$0 upgrade finish': 'when all nodes run the new release, and it has proved itself' },
+  epilogue:
+    'All nodes, data servers and coordinators must run, with the same release. Remove a node that is lost for good. A separate `catenary manager` is not checked: upgrade it first.',
+  handler: async (args) => {
+    const findings = await collectClusterState(resolveClusterTarget(args))
+    await withDiscoveredCoordinatorSession(args, async (client) => {
+      if (findings.tree === undefined)
+        throw new Error(
+          'the registered servers could not be read: nothing was changed. See `catenary health`',
+        )
+      const progress = assessUpgrade(findings)
+      const target = Math.max(progress.newest, SUPPORTED_PROTOCOL_VERSIONS.newest)
+      if (protocolVersionOf(findings.tree.options) >= target)
+        return printToStdout('There is nothing to finish: the cluster uses the newest formats.')
+      const obstacle = whyUpgradeCannotFinish(progress, target)
+      if (obstacle !== null) throw new Error(`${obstacle}. Nothing was changed`)
+      await changeClusterOptions(client, (options) => ({
+        protocolVersion: Math.max(protocolVersionOf(options), target),
+      }))
+      printToStdout('The upgrade is finished. The cluster uses the newest formats, and no node can go back.')
+    })
+  },
+})
+
+function whyUpgradeCannotFinish({ newest, older, absent }: UpgradeProgress, target: number): string | null {
+  if (absent.length > 0)
+    return `the release of ${absent.join(', ')} is unknown. Start what is down, or remove what is lost for good`
+  if (newest < target) return 'the cluster runs an earlier release than this command. Upgrade its nodes first'
+  return older.length > 0 ? `an earlier release still runs at ${older.join(', ')}` : null
+}
+
+export const upgradeCommand = defineCommand({
+  command: 'upgrade',
+  describe: 'Finish a rolling upgrade. Until then, every node can go back to the release before',
+  commands: [finishUpgradeCommand],
+  examples: { '$0 upgrade finish': 'makes the upgrade final' },
+})

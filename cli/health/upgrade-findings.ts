@@ -1,0 +1,58 @@
+/** Says how far a rolling upgrade has come, for `catenary health` and `catenary upgrade finish`. */
+
+import { protocolVersionOf, toServerIds } from '../../protocol/chain-config.ts'
+import { type CollectedClusterState, coordinatorText } from './problems.ts'
+
+export interface UpgradeProgress {
+  /** The newest protocol version that any process of the cluster speaks. */
+  readonly newest: number
+  /** The processes that run an earlier release. */
+  readonly older: readonly string[]
+  /** The processes whose release is unknown, because they do not run. */
+  readonly absent: readonly string[]
+}
+
+/** Compares the versions of all nodes, registered servers, members of chains, and coordinators. */
+export function assessUpgrade({
+  tree,
+  chains,
+  coordinators,
+  nodes = [],
+}: CollectedClusterState): UpgradeProgress {
+  const servers = new Set<string>([
+    ...nodes.flatMap(({ name, isRemoved }) => (isRemoved ? [] : name)),
+    ...chains.flatMap(({ members }) => toServerIds(members)),
+    ...(tree?.servers.keys() ?? []),
+  ])
+  // Apache ZooKeeper reports no version of ours, and needs no upgrade.
+  const areOurs = nodes.length > 0 || coordinators.some(({ version }) => version !== null)
+  const processes = [
+    ...[...servers].map((name) => ({ name, speaks: tree?.servers.get(name) })),
+    ...(areOurs ? coordinators : []).map((one) => ({
+      name: coordinatorText(nodes, one.client),
+      speaks: one.version === null ? undefined : one,
+    })),
+  ]
+  const newest = Math.max(...processes.map(({ speaks }) => protocolVersionOf(speaks ?? {})))
+  return {
+    newest,
+    older: processes.flatMap(({ name, speaks }) =>
+      speaks && protocolVersionOf(speaks) < newest ? name : [],
+    ),
+    absent: processes.flatMap(({ name, speaks }) => (speaks ? [] : name)),
+  }
+}
+
+/**
+ * Reminds of an upgrade that has begun and is not finished. That is no problem, because an operator may watch
+ * the new release for days.
+ */
+export function describeUnfinishedUpgrade(findings: CollectedClusterState): string[] {
+  const { newest, older } = assessUpgrade(findings)
+  if (findings.tree === undefined || newest <= protocolVersionOf(findings.tree.options)) return []
+  const next =
+    older.length === 0 ? 'When the new release has proved itself' : `Upgrade ${older.join(', ')}. Then`
+  return [
+    `The upgrade is not finished: every node can still go back, and what needs a new format waits. ${next}, run \`catenary upgrade finish\`.`,
+  ]
+}

@@ -1,0 +1,14 @@
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
+import type { ZnodeTree } from '../znodes/tree.ts'
+
+/** The parsed options by the znode's data, because a coordinator asks after every entry. */
+const parsed = new WeakMap<Uint8Array, ClusterOptions | null>()
+
+/** Returns the options of the cluster that this tree holds, or null if it holds no valid ones. */
+export function clusterOptionsInTree(tree: ZnodeTree): ClusterOptions | null {
+  const data = tree.nodes.get(CLUSTER_ZNODE_PATHS.cluster)?.data ?? null
+  if (data === null) return null
+  if (!parsed.has(data)) parsed.set(data, clusterOptionsFromJson(new TextDecoder().decode(data)))
+  return parsed.get(data) ?? null
+}

@@ -1,0 +1,131 @@
+/** Upgrades real nodes of 0.3.0 beside a writer, goes back, upgrades again, and finishes. */
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import type { connect } from '../../client/index.ts'
+import { withTemporarySession } from '../../launcher/node/sessions.ts'
+import { parseChainConfigJson } from '../../protocol/chain-config.ts'
+import { buildOfCommit } from '../support/build-of-commit.ts'
+import { joinTokenIn } from '../support/join-token.ts'
+import {
+  addressOf,
+  clientOf,
+  command,
+  flagsOf,
+  PROGRAM,
+  passwordOf,
+  REDUNDANT,
+  Run,
+  refused,
+  root,
+  sessionAt,
+  tokenOf,
+  useNodes,
+} from '../support/nodes.ts'
+
+useNodes()
+
+const NAMES = ['a', 'b', 'c'] as const
+const REMINDER = 'catenary upgrade finish'
+
+const formatsOf = (name: string): number[] =>
+  ['node.json', 'server/identity.json', 'coordinator/identity.json'].map(
+    (file) => JSON.parse(readFileSync(join(root, name, file), 'utf8')).format,
+  )
+
+const versionOfChain = () =>
+  withTemporarySession(sessionAt('a'), async (tree) => {
+    const { data } = await tree.getData('/catenary/chains/c0')
+    return parseChainConfigJson(Buffer.from(data).toString())?.protocolVersion
+  })
+
+test('every node can go back to 0.3.0 until the upgrade is finished, and none afterwards', async () => {
+  const release = buildOfCommit('6b98e824')
+  const earlier = join(release, 'dist/cli/main.js')
+  const runs = new Map<string, Run>()
+  const start = (name: string, program: string, more = {}) => {
+    const run = new Run(['node', ...flagsOf(name, more)], ':', program)
+    runs.set(name, run)
+    return run
+  }
+  const roll = async (names: readonly string[], program: string) => {
+    for (const name of names) {
+      await runs.get(name)?.end('SIGTERM')
+      await start(name, program).says(REDUNDANT)
+    }
+  }
+  const health = async () => (await command('health', NAMES)).output
+  const finish = () => command('upgrade finish', NAMES)
+
+  const founding = new Run(['node', 'init', ...flagsOf('a', {})], ':', earlier)
+  expect(await founding.status, founding.output).toBe(0)
+  await start('a', earlier).says('is ready')
+  await start('b', earlier, { join: joinTokenIn(founding.output) }).says('is ready')
+  await start('c', earlier, { join: joinTokenIn(founding.output) }).says(REDUNDANT)
+
+  // One application has the client of 0.3.0, and the other that of this build.
+  const library: { connect: typeof connect } = createRequire(earlier)(join(release, 'dist/client/index.cjs'))
+  const login = { user: 'app', password: passwordOf('app'), tls: {} }
+  const oldClient = await library.connect({
+    servers: NAMES.map(addressOf),
+    ...login,
+    timeoutMs: 60_000,
+    connectTimeoutMs: 60_000,
+  })
+  const newClient = await clientOf(NAMES)
+  let isWriting = true
+  let count = 0
+  const writing = Promise.all(
+    [oldClient, newClient].map(async (client) => {
+      for (; isWriting; await sleep(10)) {
+        await client.increment('count')
+        count++
+      }
+    }),
+  ).finally(() => oldClient.close())
+  writing.catch(() => {}) // it is awaited below
+
+  try {
+    expect(await health()).not.toContain(REMINDER)
+    expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('Upgrade its nodes') })
+    await roll(['a', 'b'], PROGRAM)
+    expect(await health()).toContain(`Upgrade n3, coordinator n3. Then, run \`${REMINDER}\``)
+    expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('still runs at n3') })
+    await roll(['c'], PROGRAM)
+    await expect.poll(health).toMatch(/proved itself, run `catenary upgrade finish`.*\nall is well/s)
+
+    // What this build writes meanwhile must suit 0.3.0, too.
+    const backup = join(root, 'all.backup')
+    for (const words of ['settings --plain-redis off', 'scrub', 'compact', `backup ${backup}`])
+      expect(await command(words, NAMES), words).toMatchObject({ status: 0 })
+    expect(await new Run(['backup', 'verify', backup], ':', earlier).status).toBe(0)
+    expect(await versionOfChain()).toBeUndefined()
+
+    await roll(NAMES, earlier)
+    await expect.poll(health).toContain('all is well')
+    await roll(NAMES, PROGRAM)
+
+    await runs.get('c')?.end('SIGTERM')
+    expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('release of n3') })
+    await start('c', PROGRAM).says(REDUNDANT)
+    expect(NAMES.flatMap(formatsOf)).toEqual(Array(9).fill(6))
+    expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('is finished') })
+    await expect.poll(() => NAMES.flatMap(formatsOf)).toEqual(Array(9).fill(7))
+    await expect.poll(versionOfChain).toBe(10)
+    expect(await health()).not.toContain(REMINDER)
+    expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('nothing to finish') })
+
+    await refused(start('d', earlier, { join: await tokenOf('a') }), 'Install that release here')
+    await runs.get('c')?.end('SIGTERM')
+    await refused(start('c', earlier), 'has format 7')
+    await roll(['c', 'a', 'b'], PROGRAM)
+    await expect.poll(health).toContain('all is well')
+  } finally {
+    isWriting = false
+    await writing
+  }
+  expect(count).toBeGreaterThan(100)
+  expect((await newClient.get('count'))?.text()).toBe(`${count}`)
+})
