@@ -2,6 +2,7 @@
  * The standard output and error of a server. Their reader may be gone or stuck, and their disk may be full.
  * None of that may end or delay the server, so lines that cannot be written are dropped and counted.
  */
+import { escapeOutput } from '../protocol/escape-text.ts'
 
 /** The most output that waits in memory for a slow reader. */
 const WAITING_BYTES_MAX = 1024 * 1024
@@ -13,7 +14,10 @@ let droppedCount = 0
 /** The number of lines that this process has dropped. */
 export const droppedLineCount = (): number => droppedCount
 
-/** Writes whole lines, and neither throws nor waits. It can be the destination of a pino logger. */
+/**
+ * Writes whole lines without terminal controls, and neither throws nor waits. It can be the destination of a
+ * pino logger.
+ */
 export class LossyOutput {
   readonly #stream: NodeJS.WriteStream
   /** The lines that were dropped since the last note about that. */
@@ -30,7 +34,7 @@ export class LossyOutput {
 
   write(text: string): void {
     if (this.#stream.writableLength > WAITING_BYTES_MAX) this.#drop(text)
-    else this.#stream.write(text, (error) => (error ? this.#drop(text) : this.#reportDropped()))
+    else this.#stream.write(escapeOutput(text), (error) => (error ? this.#drop(text) : this.#reportDropped()))
   }
 
   #drop(text: string): void {

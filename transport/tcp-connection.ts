@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
+import { escapeLine } from '../protocol/escape-text.ts'
 import {
   decodeHello,
   encodeFrame,
@@ -419,8 +420,9 @@ export class TcpConnection {
    * Reports a protocol error of the peer, and closes. Frames written before, such as our hello, are still
    * sent.
    */
-  refuse(reason: string): void {
+  refuse(text: string): void {
     if (this.#over) return
+    const reason = escapeLine(text) // it may quote the peer
     this.#events.onProtocolError(reason)
     this.part(reason)
   }

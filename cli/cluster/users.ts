@@ -3,6 +3,7 @@
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type AccessGrant, grantFromText, grantToText } from '../../protocol/access.ts'
+import { escapeLine } from '../../protocol/escape-text.ts'
 import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import {
   GRANTS_PER_USER_MAX,
@@ -92,7 +93,7 @@ export function withoutGrants(had: readonly AccessGrant[], removed: readonly Acc
 }
 
 export const formatGrants = (grants: readonly AccessGrant[]): string =>
-  grants.length === 0 ? '(nothing)' : grants.map(grantToText).join(', ')
+  grants.length === 0 ? '(nothing)' : escapeLine(grants.map(grantToText).join(', '))
 
 /** A user in the list. `znode` is null if the znode's content is invalid. */
 interface ListedUser {

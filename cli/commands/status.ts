@@ -66,10 +66,10 @@ async function watch(args: Arguments): Promise<void> {
     const shown = await Promise.race([stop, statusText(args, args.json).catch((error: Error) => error)])
     if (shown instanceof Error && isPermanentError(shown)) throw shown
     if (shown instanceof Error) printToStderr(`catenary: ${shown.message}`)
-    else if (shown !== undefined)
-      printToStdout(
-        `${onTerminal ? HOME_AND_CLEAR : ''}${args.json ? '' : `${new Date().toISOString()}\n`}${shown}`,
-      )
+    else if (shown !== undefined) {
+      if (onTerminal) process.stdout.write(HOME_AND_CLEAR)
+      printToStdout(`${args.json ? '' : `${new Date().toISOString()}\n`}${shown}`)
+    }
     await Promise.race([stop, sleep(EVERY_MS, undefined, { ref: true })])
   }
   process.exit(0) // do not wait for a pending status request

@@ -43,7 +43,8 @@ export class ComparisonProgressBar {
 
   /** Prints a line that stays, above the bar. */
   say(text: string): void {
-    printToStderr(`${this.#bar === null ? '' : '\r\x1b[2K'}${text}`)
+    if (this.#bar !== null) process.stderr.write('\r\x1b[2K')
+    printToStderr(text)
   }
 
   end(): void {

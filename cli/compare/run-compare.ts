@@ -213,7 +213,9 @@ function report(results: ExperimentResults, { name, out }: { name: string; out: 
 
 /** Formats a table without lines between its rows. A long cell continues in the next row. */
 function compactTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const folded = rows.map((row) => row.map((cell) => cell.replace(/(?=.{61})(.{1,60}) /g, '$1\n')))
+  const folded = rows.map((row) =>
+    row.map((cell) => cell.replace(/(?=.{61})(.{1,60}) /g, '$1\n').split('\n')),
+  )
   const lines = formatTable(head, folded).split('\n')
   return lines.filter((line, i) => i === 2 || !line.startsWith('├')).join('\n')
 }

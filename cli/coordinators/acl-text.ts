@@ -1,4 +1,5 @@
 /** Access lists in the notation of ZooKeeper's shell: `world:anyone:cdrwa,digest:ann:aGFzaA==:r`. */
+import { escapeLine } from '../../protocol/escape-text.ts'
 import { ACL_PERMISSION_BITS } from '../../protocol/zookeeper/ops.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -16,7 +17,7 @@ export const formatPermissions = (perms: number): string =>
   LETTERS.flatMap(([letter, bit]) => ((perms & bit) === 0 ? [] : [letter])).join('') || 'none'
 
 export const formatAcl = (acl: readonly Acl[]): string =>
-  acl.map(({ perms, id }) => `${id.scheme}:${id.id}:${formatPermissions(perms)}`).join(',')
+  acl.map(({ perms, id }) => escapeLine(`${id.scheme}:${id.id}:${formatPermissions(perms)}`)).join(',')
 
 /**
  * Parses an ACL.

@@ -28,10 +28,12 @@ export class StartupMutingLogStream {
 
   onReady(): void {
     clearTimeout(this.#slowStart)
+    this.#readable.flush()
     this.#held = null
   }
 
   onStop(): void {
+    this.#readable.flush()
     this.#held = []
   }
 }

@@ -1,4 +1,5 @@
 /** Reports the items of another store that cannot be stored here. */
+import { escapeLine } from '../../protocol/escape-text.ts'
 
 /** Maximum number of items that are listed at the end of an import. */
 const NAMED_MAX = 100
@@ -7,7 +8,7 @@ const NAMED_MAX = 100
 function listed(leftOut: readonly string[]): string {
   const lines = leftOut.slice(0, NAMED_MAX)
   if (leftOut.length > NAMED_MAX) lines.push(`and ${leftOut.length - NAMED_MAX} more`)
-  return `this cannot be stored here:\n${lines.map((line) => `  ${line}`).join('\n')}`
+  return `this cannot be stored here:\n${lines.map((line) => `  ${escapeLine(line)}`).join('\n')}`
 }
 
 /**

@@ -1,5 +1,7 @@
 /** Converts keys and values, which are bytes, to text for people. */
+
 import { isUtf8 } from 'node:buffer'
+import { escapeLine, escapeLines } from '../../protocol/escape-text.ts'
 
 const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array) =>
   Buffer.from(buffer, byteOffset, byteLength)
@@ -17,13 +19,13 @@ const escaped = (char: string) => NAMED[char] ?? hex(char.charCodeAt(0))
  */
 export function escapeForTerminal(bytes: Uint8Array): string {
   const text = textOf(bytes)
-  return text === null ? showBinary(bytes) : text.replace(/[\0-\x08\x0b-\x1f\x7f-\x9f]/g, escaped)
+  return text === null ? showBinary(bytes) : escapeLines(text)
 }
 
 /** Shows bytes in one line, for tables and lists. */
 export function escapeToOneLine(bytes: Uint8Array): string {
   const text = textOf(bytes)
-  return text === null ? showBinary(bytes) : text.replace(/[\0-\x1f\x7f-\x9f]/g, escaped)
+  return text === null ? showBinary(bytes) : escapeLine(text)
 }
 
 const showBinary = (bytes: Uint8Array): string =>

@@ -1,5 +1,6 @@
 import type { Argv } from 'yargs'
 import { StoreError } from '../../protocol/errors.ts'
+import { escapeLine } from '../../protocol/escape-text.ts'
 import { withoutPasswords } from './hide-passwords.ts'
 import { printToStderr } from './print.ts'
 
@@ -18,7 +19,7 @@ export function exitWithError(message: string | null, error: Error | undefined, 
 function explain(
   error: Error & { code?: unknown; port?: unknown; address?: unknown; path?: unknown },
 ): string {
-  if (error instanceof StoreError) return `${error.code}: ${error.message}`
+  if (error instanceof StoreError) return `${error.code}: ${escapeLine(error.message)}`
   if (error.code === 'EADDRINUSE') {
     return `port ${error.port} of ${error.address} is in use: choose another port, or stop the program that uses it`
   }

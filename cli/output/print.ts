@@ -1,9 +1,13 @@
-/** Output of commands: data on standard output, everything else on standard error. */
+/**
+ * Output of commands: data on standard output, everything else on standard error. Terminal controls are
+ * escaped in all lines. A caller that puts foreign text into a line also escapes its line breaks.
+ */
 
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import type { Writable } from 'node:stream'
 import Table from 'cli-table3'
+import { escapeLine, escapeOutput } from '../../protocol/escape-text.ts'
 import { withoutPasswords } from './hide-passwords.ts'
 
 /** Exit status of a program that SIGPIPE has ended, so that a script with `pipefail` notices. */
@@ -41,7 +45,7 @@ export class BufferedLineWriter {
 
   /** Adds a line. Await it in a loop, because it waits for a slow reader. */
   line(text: string): Promise<void> {
-    return this.write(`${text}\n`)
+    return this.write(`${escapeOutput(text)}\n`)
   }
 
   /** Adds a text that has its own line ends. */
@@ -70,14 +74,14 @@ export class BufferedLineWriter {
 }
 
 export const printToStdout = (text: string): void => {
-  process.stdout.write(`${text}\n`)
+  process.stdout.write(`${escapeOutput(text)}\n`)
 }
 
 export const printJson = (data: unknown): void => printToStdout(JSON.stringify(data))
 
 /** Prints a message to standard error, so that it does not mix with the data. */
 export const printToStderr = (text: string): void => {
-  process.stderr.write(`${withoutPasswords(text)}\n`)
+  process.stderr.write(`${escapeOutput(withoutPasswords(text))}\n`)
 }
 
 /** Reports a failure. The command goes on and ends with status 1. */
@@ -86,16 +90,23 @@ export function printErrorAndSetExitCode(text: string): void {
   process.exitCode = 1
 }
 
-/** @param right - whether each column is right-aligned. Default: columns that hold only numbers are. */
+type Cell = string | number | readonly string[]
+
+const cellText = (cell: Cell): string => [cell].flat().map(String).map(escapeLine).join('\n')
+
+/**
+ * Formats a table. A text is shown in one line, and a list of texts in one line for each.
+ * @param right - whether each column is right-aligned. Default: columns that hold only numbers are.
+ */
 export function formatTable(
   head: readonly string[],
-  rows: readonly (readonly (string | number)[])[],
+  rows: readonly (readonly Cell[])[],
   right = (column: number) =>
     rows.length > 0 && rows.every((row) => typeof row[column] === 'number' || row[column] === ''),
 ): string {
   const colAligns = head.map((_, column) => (right(column) ? 'right' : 'left'))
-  const built = new Table({ head: [...head], style: { head: [], border: [] }, colAligns })
-  built.push(...rows.map((row) => [...row]))
+  const built = new Table({ head: head.map(escapeLine), style: { head: [], border: [] }, colAligns })
+  built.push(...rows.map((row) => row.map(cellText)))
   return built.toString()
 }
 

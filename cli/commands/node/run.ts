@@ -49,7 +49,9 @@ export const runNodeCommand = defineCommand({
     if (tokenFile !== null) checkWritable(tokenFile, args.data)
     const tls = parseServerTlsOptions(args)
     const { stdout, stderr } = serverOutput()
-    const log = level === undefined ? createPrettyLogStream() : stderr
+    const pretty = createPrettyLogStream()
+    process.once('exit', pretty.flush)
+    const log = level === undefined ? pretty : stderr
     const fromFile = file === undefined ? null : { file }
     const start: Parameters<typeof runServerUntilSignal>[1] = async (logger) => {
       const { startNode } = await import('../../../launcher/node/start-node.ts')

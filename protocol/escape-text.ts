@@ -1,0 +1,24 @@
+/**
+ * Escapes text for logs and terminals. Names, keys, paths and messages come from other people, and must not
+ * begin a line, control the terminal, or change the order in which text is shown.
+ */
+
+const UNSAFE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu
+const NAMED: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
+
+const hex = (char: string, digits: number) => char.charCodeAt(0).toString(16).padStart(digits, '0')
+const unicodeEscape = (char: string) => `\\u${hex(char, 4)}`
+const shortEscape = (char: string) =>
+  NAMED[char] ?? (char > '\xff' ? unicodeEscape(char) : `\\x${hex(char, 2)}`)
+const isLayout = (char: string) => char === '\n' || char === '\t'
+
+/** Returns the text as one line. */
+export const escapeLine = (text: string): string => text.replace(UNSAFE, shortEscape)
+
+/** Like `escapeLine`, but keeps line feeds and tabs. */
+export const escapeLines = (text: string): string =>
+  text.replace(UNSAFE, (char) => (isLayout(char) ? char : shortEscape(char)))
+
+/** Like `escapeLines`, but in the notation of JSON. So output that is JSON keeps its meaning. */
+export const escapeOutput = (text: string): string =>
+  text.replace(UNSAFE, (char) => (isLayout(char) ? char : unicodeEscape(char)))
