@@ -32,6 +32,11 @@ export interface ScramPasswordRecord {
   readonly iterations: number
   readonly storedKey: Uint8Array
   readonly serverKey: Uint8Array
+  /**
+   * True if the password had the generated form when it was set, and so cannot be guessed. A proof does not
+   * show that. Absent means that the password may be weak.
+   */
+  readonly isGenerated?: boolean | undefined
 }
 
 export interface UserDirectory {
@@ -259,6 +264,11 @@ export class ScramServer {
   /** The user name that the client has sent, or '' before its first message. */
   get user(): string {
     return this.#user
+  }
+
+  /** Whether the named user has a password that cannot be guessed. */
+  get isPasswordGenerated(): boolean {
+    return this.#found?.isGenerated === true
   }
 
   /** @returns the challenge. @throws {ScramError} the text is not a valid first message. */

@@ -1,8 +1,8 @@
 /**
  * Authenticates incoming connections with SCRAM (protocol/scram.ts). To slow down password guessing, the
  * reply to a wrong password is delayed. An attacker could guess over many connections at once, so all logins
- * from an address are refused while it has too many delayed replies. The cluster's own servers are exempt,
- * because their secret cannot be guessed.
+ * from an address are refused while it has too many delayed replies. The cluster's own servers and users with
+ * a generated password are exempt, because their passwords cannot be guessed.
  */
 
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../protocol/access.ts'
@@ -148,11 +148,14 @@ export class InboundConnectionLogin {
       return null
     }
     this.#waitsFor = 'nothing'
-    if (this.#gate.isBusyWith(this.#network) && this.#scram.user !== CLUSTER_MEMBER_PRINCIPAL.name) {
+    const isBusy = this.#gate.isBusyWith(this.#network)
+    const isExempt = this.#scram.isPasswordGenerated || this.#scram.user === CLUSTER_MEMBER_PRINCIPAL.name
+    const verdict = isBusy && !isExempt ? null : this.#scram.onFinal(text)
+    // A wrong proof for an exempt user gets the same answer, or it would show that the user exists.
+    if (verdict === null || (isBusy && verdict.type === 'refused')) {
       connection.sendProof(loginRefusalMessage('other-error'))
       throw new FrameError('too many wrong logins have come from its address')
     }
-    const verdict = this.#scram.onFinal(text)
     if (verdict.type === 'refused') {
       const isEarly = !this.#wasComplete && verdict.code === 'invalid-proof'
       this.#refuse(isEarly ? 'came before this process had read its users' : verdict.reason, verdict.code)

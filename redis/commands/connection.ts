@@ -1,5 +1,6 @@
 /** Commands on the connection itself. */
 
+import { unbracketedHost } from '../../protocol/address.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { DEFAULT_USER } from '../access/logins.ts'
 import { mayStaySubscribed } from '../access/permissions.ts'
@@ -32,7 +33,7 @@ const BUSY =
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.'
 
 async function login(session: RedisSession, user: string, password: string): Promise<void> {
-  const address = session.remote.replace(/:\d+$/, '')
+  const address = unbracketedHost(session.remote.replace(/:\d+$/, ''))
   const result = await session.listener.access.login(user, fromUtf8(password), address)
   if (result === 'refused') throw new ReplyError(WRONG_PASSWORD)
   if (result === 'busy') throw new ReplyError(BUSY)

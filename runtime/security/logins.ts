@@ -4,12 +4,19 @@
  * CPU time, so only a few run at a time. Logins from the client network with the fewest failures are checked
  * first, so that password guessing cannot lock users out. A user who does not share an address with an
  * attacker waits for at most one check per other address.
+ *
+ * A wrong password takes one of its network's slots for that second. While all are taken, no password that
+ * could be guessed is compared with anything, not even with a remembered one. Otherwise the quick answer to
+ * the right one would let an attacker guess without a limit.
  */
+
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
+import { hasGeneratedForm } from '../../protocol/generated-password.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
+import { createClosedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
 import { DUMMY_PASSWORD_RECORD, verifyPassword } from './passwords.ts'
 import type { AdminLoginTickets } from './tickets.ts'
@@ -20,8 +27,8 @@ import type { AdminLoginTickets } from './tickets.ts'
  */
 const REFUSAL_MS = 1_000
 /**
- * Maximum number of pending logins from one network (an IPv4 address or an IPv6 subnet). A password that was
- * already verified is accepted at once, and does not count.
+ * Maximum number of distinct pending logins from one network (an IPv4 address or an IPv6 subnet). Passwords
+ * of the generated form have as many slots of their own, so guesses at a weak password do not keep them out.
  */
 const PENDING_PER_NETWORK_MAX = 16
 /**
@@ -37,6 +44,8 @@ const WRONG_NETWORKS_MAX = 10_000
 /** A user name is cut to this length in the log. */
 const NAME_SHOWN = 64
 const PASSWORD_LENGTH_MAX = 1024
+const REFUSED = 'login refused: wrong user name or password'
+const UNCHECKED = 'login not checked: too many logins from this address are pending'
 
 export interface LoginAttempt {
   readonly name: string
@@ -88,7 +97,7 @@ export class LoginChecker {
    * check.
    */
   readonly #underWay = new Map<string, Promise<LoginResult>>()
-  /** Unanswered logins by network. */
+  /** Unanswered logins by network and form of the password. */
   readonly #pending = new Map<string, number>()
   /** Failed logins since the last successful one, by network. */
   readonly #wrong = new Map<string, number>()
@@ -97,11 +106,15 @@ export class LoginChecker {
    * connections.
    */
   readonly #waitingLogins: WaitingLogin[] = []
+  readonly #logRepeated: (remote: string, reason: string) => void
+  readonly #logUnchecked: (remote: string, reason: string) => void
   #checks = 0
 
   constructor(options: LoginsOptions) {
     this.#options = options
     this.#member = this.#fingerprint(CLUSTER_MEMBER_PRINCIPAL.name, options.memberPassword)
+    this.#logRepeated = createClosedConnectionLogger(options.logger, REFUSED, 1)
+    this.#logUnchecked = createClosedConnectionLogger(options.logger, UNCHECKED, 1)
   }
 
   /** Checks a login. It never rejects. A refusal takes a second. */
@@ -111,25 +124,35 @@ export class LoginChecker {
     const holder = claim.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
     if (holder) return holder
     const fingerprint = this.#fingerprint(name, password)
-    const known = this.#known(name, fingerprint)
-    if (known !== null) return known
     const network = connectionLimitKeyOfAddress(remote)
+    const isGenerated = hasGeneratedForm(password)
+    const slots = isGenerated ? `${network} generated` : network
+    const pending = this.#pending.get(slots) ?? 0
+    const isOverLimit = pending >= PENDING_PER_NETWORK_MAX
+    const isExempt = isGenerated || name === CLUSTER_MEMBER_PRINCIPAL.name
+    const known = isExempt || !isOverLimit ? this.#known(name, fingerprint) : null
+    if (known !== null) return known
     const key = `${network} ${fingerprint.toString('base64')}`
     const same = this.#underWay.get(key)
-    if (same !== undefined) return same
-    const pending = this.#pending.get(network) ?? 0
-    if (pending >= PENDING_PER_NETWORK_MAX) return 'busy'
+    if (same !== undefined) {
+      if ((await same) === 'refused') this.#logRepeated(remote, describeAttempt(claim))
+      return same
+    }
+    if (isOverLimit) {
+      this.#logUnchecked(remote, describeAttempt(claim))
+      return 'busy'
+    }
     if (users.isComplete?.() === false && users.find(name) === null) return 'busy'
-    this.#pending.set(network, pending + 1)
+    this.#pending.set(slots, pending + 1)
     const verified = this.#verify(claim, fingerprint, (this.#wrong.get(network) ?? 0) + pending)
     this.#underWay.set(key, verified)
     try {
       return await verified
     } finally {
       this.#underWay.delete(key)
-      const left = (this.#pending.get(network) ?? 1) - 1
-      if (left === 0) this.#pending.delete(network)
-      else this.#pending.set(network, left)
+      const left = (this.#pending.get(slots) ?? 1) - 1
+      if (left === 0) this.#pending.delete(slots)
+      else this.#pending.set(slots, left)
     }
   }
 
@@ -158,10 +181,7 @@ export class LoginChecker {
     if (this.#wrong.size > WRONG_NETWORKS_MAX && oldest !== undefined) this.#wrong.delete(oldest)
     const { logger, refusalMs = REFUSAL_MS } = this.#options
     const { name, remote, listener } = claim
-    logger.warn(
-      { user: name.slice(0, NAME_SHOWN), remote, listener },
-      'login refused: wrong user name or password',
-    )
+    logger.warn({ user: name.slice(0, NAME_SHOWN), remote, listener }, REFUSED)
     await sleep(Math.max(0, refusalMs - (performance.now() - begunMs)), undefined, { ref: false })
     return 'refused'
   }
@@ -218,3 +238,6 @@ export class LoginChecker {
       .digest()
   }
 }
+
+const describeAttempt = ({ name, listener }: LoginAttempt): string =>
+  `user ${JSON.stringify(name.slice(0, NAME_SHOWN))} at the ${listener} port`

@@ -1,6 +1,8 @@
 /** Stores passwords as SCRAM records (protocol/scram.ts), which can also check a password in plain text. */
+
 import { pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
+import { hasGeneratedForm } from '../../protocol/generated-password.ts'
 import {
   createScramPasswordRecord,
   DEFAULT_PBKDF2_ITERATIONS,
@@ -15,10 +17,13 @@ const SALT_BYTES = 16
 const KEY_BYTES = 32
 
 /** Returns what is stored for a new password: a SCRAM record with a new random salt. */
-export const newPasswordRecord = (
+export async function newPasswordRecord(
   password: string,
   iterations = DEFAULT_PBKDF2_ITERATIONS,
-): Promise<ScramPasswordRecord> => recordWith(password, { salt: randomBytes(SALT_BYTES), iterations })
+): Promise<ScramPasswordRecord> {
+  const record = await recordWith(password, { salt: randomBytes(SALT_BYTES), iterations })
+  return hasGeneratedForm(password) ? { ...record, isGenerated: true } : record
+}
 
 /** A dummy password record, which is checked when the user name is unknown. No password matches it. */
 export const DUMMY_PASSWORD_RECORD: ScramPasswordRecord = {

@@ -61,6 +61,7 @@ const userSchema = v.object({
   iterations: v.pipe(countSchema, v.minValue(PBKDF2_ITERATIONS_MIN), v.maxValue(PBKDF2_ITERATIONS_MAX)),
   storedKey: v.pipe(bytes, v.length(KEY_BYTES)),
   serverKey: v.pipe(bytes, v.length(KEY_BYTES)),
+  isGenerated: v.optional(v.boolean()),
 })
 
 /** Parses a user's znode. Returns null if it is invalid. */
@@ -79,5 +80,6 @@ export function userToJson({ grants, record }: UserZnode): string {
     iterations: record.iterations,
     storedKey: base64(record.storedKey),
     serverKey: base64(record.serverKey),
+    isGenerated: record.isGenerated,
   })
 }

@@ -17,6 +17,7 @@ import {
 } from '../../runtime/security/link-authentication.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
+import { userFromJson, userToJson } from '../../runtime/security/user-znode.ts'
 import type { PasswordCredentials } from '../../transport/node-scram.ts'
 import {
   type ListeningTransport,
@@ -284,6 +285,24 @@ describe('who does not is refused', () => {
     expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(16)
     dial('n7', MEMBERS, slow)
     await ear.until('a server is heard', () => heard('n7'))
+  })
+
+  test('over the limit, only the right proof of a generated password gets another answer', async () => {
+    const app = { user: 'app', password: '9f86d081884c7d659a2feaa0c55ad015' }
+    const stored = userFromJson(userToJson({ grants: [], record: await newPasswordRecord(app.password) }))
+    const found = stored && { ...stored.record, principal: { name: 'app', member: false, grants: [] } }
+    people.find = (name) => (name === 'app' ? found : (RECORDS.get(name) ?? null))
+    const proof = proofOf()
+    const slow = await listen('n1', ear, { ...proof, gate: { ...proof.gate, refusalMs: 60_000 } })
+    for (let n = 0; n < 16; n++) dial(`eve-${n}`, { user: 'member', password: `${n}` }, slow)
+    await ear.until('the limit is reached', () => reasons().length === 16)
+    for (const [n, login] of [ANNS, { ...app, password: 'wrong' }].entries()) {
+      const client = dial(`client-${n}`, login, slow)
+      await client.ear.until('the link breaks', () => client.ear.downs.length === 1)
+      expect(client.ear.downs[0]?.reason).toMatch(/takes no logins at the moment/)
+    }
+    dial('client-7', app, slow)
+    await ear.until('the application is heard', () => heard('client-7'))
   })
 
   test('payloads before the proof are not even read, and long ones not waited for', async () => {

@@ -56,7 +56,7 @@ describe('logins in plain words', () => {
     const logins = newLogins()
     await logins.check(claim('ann', 'right'))
     const guesses = Array.from({ length: 40 }, (_, i) => logins.check(claim('ann', `guess ${i}`)))
-    expect(await logins.check(claim('ann', 'right'))).toBe(ANN) // answered from the cache
+    expect(await logins.check(claim('ann', 'right', '10.0.0.3'))).toBe(ANN) // answered from the cache
     const results = await Promise.all(guesses)
     expect(results.filter((result) => result === 'refused')).toHaveLength(16)
     expect(results.filter((result) => result === 'busy')).toHaveLength(24)

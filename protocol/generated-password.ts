@@ -1,0 +1,14 @@
+/** The first passwords of a cluster: 16 random bytes in hex. */
+const HEX = /^[0-9a-f]{32}$/
+/** The output of `catenary secret`: 32 random bytes in base64url, whose last character has two zero bits. */
+const BASE64URL = /^(?=.*[a-z])(?=.*[A-Z])[\w-]{42}[AEIMQUYcgkosw048]$/
+
+/**
+ * Whether a password looks like one that Catenary generates. Such a password cannot be guessed, so the limit
+ * on guesses need not protect it. A padded word has too few different characters. Fewer than one in ten
+ * million random passwords have so few.
+ */
+export function hasGeneratedForm(password: string): boolean {
+  if (HEX.test(password)) return new Set(password).size >= 8
+  return BASE64URL.test(password) && new Set(password).size >= 18
+}
