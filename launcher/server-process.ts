@@ -418,6 +418,7 @@ async function openRedis(
     takesPlain,
     version: options.version ?? '',
     onProtocolError: createClosedConnectionLogger(logger, 'redis: connection closed'),
+    onAudit: (line) => logger.warn({ audit: true }, line),
     onBug: crashOnBug,
   })
 }

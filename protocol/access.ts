@@ -78,6 +78,18 @@ export function hasRoleOnPrefix({ grants }: Principal, role: Role, prefix: Key):
 /** The scheme of ZooKeeper's `addauth` with which an admin shows a ticket to our coordinators. */
 export const ADMIN_TICKET_AUTH_SCHEME = 'ticket'
 
+/**
+ * The `addauth` with which a command says that it is not a process of the cluster, so that our coordinators
+ * log its changes. Every ZooKeeper server accepts the scheme `ip` and ignores its text, and a client repeats
+ * its logins on each new connection. Text that is appended names an action that changes no znode, and is
+ * logged.
+ */
+export const OPERATOR_ANNOUNCEMENT = { scheme: 'ip', auth: 'catenary command: ' } as const
+
+/** Names somebody who has logged in, for a line of the audit. @param user - null for the cluster's secret. */
+export const describeActor = (user: string | null, remote: string): string =>
+  `${user === null ? 'the cluster’s own login' : `the user ${user}`} at ${remote}`
+
 /** Whether `principal` may see and change the whole server. */
 export const isAdmin = (principal: Principal): boolean => hasRoleOnPrefix(principal, 'admin', asKey(''))
 

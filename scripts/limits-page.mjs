@@ -137,6 +137,7 @@ const SECTIONS = {
   'Users and the NATS gateway': [
     ['runtime', 'GRANTS_PER_USER_MAX', 'grants of one user'],
     ['runtime', 'PENDING_PER_NETWORK_MAX', 'logins of one network that wait for their answer'],
+    ['coordinator', 'DIGESTS_PER_NETWORK_MAX', 'distinct ZooKeeper logins of one network in a second'],
     ['cli/nats-gateway', 'AT_WORK_MAX', 'requests that a gateway works on'],
   ],
 }

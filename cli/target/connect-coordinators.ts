@@ -3,7 +3,7 @@
 import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { type CoordinatorErrorCode, isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { ADMIN_TICKET_AUTH_SCHEME } from '../../protocol/access.ts'
+import { ADMIN_TICKET_AUTH_SCHEME, OPERATOR_ANNOUNCEMENT } from '../../protocol/access.ts'
 import type { AdminTicket } from '../../protocol/ticket.ts'
 import { openClusterSession } from '../../runtime/cluster-session.ts'
 import {
@@ -70,7 +70,9 @@ export async function withCoordinatorSession<Result>(
       renewExpired: endless,
       ...access,
       // The check needs the ticket, too. `showTicket` reports if it is refused.
-      ...(ticket?.treeId && { auth: [{ scheme: ADMIN_TICKET_AUTH_SCHEME, auth: credentialsOf(ticket) }] }),
+      auth: ticket?.treeId
+        ? [{ scheme: ADMIN_TICKET_AUTH_SCHEME, auth: credentialsOf(ticket) }]
+        : [...(access.auth ?? []), OPERATOR_ANNOUNCEMENT],
       ...(tls && { tls }),
     },
     refusalOf,

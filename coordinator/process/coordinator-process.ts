@@ -30,6 +30,7 @@ import { checkTransportName } from '../../transport/open-client.ts'
 import type { Manager, ManagerOptions } from '../manager-process/manager-loop.ts'
 import { startManager } from '../manager-process/start-manager.ts'
 import { fetchEnsembleMembers } from './ask-members.ts'
+import { describeChanges } from './audit.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
 import {
   checkEnsemblePortsAreNonZero,
@@ -38,7 +39,6 @@ import {
   type ZookeeperListenerSettings,
 } from './options.ts'
 import { type CoordinatorStatus, whyCoordinatorNotReady, whyCoordinatorNotSynced } from './status.ts'
-import { describeUserChanges } from './user-changes.ts'
 
 interface CoordinatorProcessOptions {
   readonly id: string
@@ -121,7 +121,7 @@ export async function startCoordinatorProcess(
     ...options.limits,
     ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
     checkTicket: (login) => guard.tickets?.checkAdmin(login) ?? 'refused',
-    describeUserChanges,
+    describeChanges,
     httpPort: () => httpPort,
     logger,
     onLeading: (term) => {

@@ -46,7 +46,7 @@ export function zookeeperListenerLimits(
     superDigest: settings.superDigest ?? null,
     trusted: [...(settings.trusted ?? []), ...(settings.superDigest === undefined ? [] : [SUPERUSER])],
     checkTicket: settings.checkTicket,
-    describeUserChanges: settings.describeUserChanges,
+    describeChanges: settings.describeChanges,
     isClosed: settings.isClosed ?? false,
     extendedTypesEnabled: settings.extendedTypesEnabled ?? true,
     heldBytesMax: settings.heldBytesMax ?? HELD_BYTES_MAX,

@@ -8,7 +8,7 @@ import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { RaftLimits } from '../raft/limits.ts'
 import type { OutsideConnectionBounds } from '../zookeeper/connection-slots.ts'
-import type { DescribeUserChanges } from '../zookeeper/service.ts'
+import type { DescribeChanges } from '../zookeeper/service.ts'
 
 /** One coordinator of the ensemble. Every coordinator is started with a list of these. */
 export interface EnsembleMember {
@@ -84,8 +84,8 @@ export interface CoordinatorMemberSettings {
    * false.
    */
   readonly isClosed?: boolean
-  /** Default: changes of users are not logged. */
-  readonly describeUserChanges?: DescribeUserChanges
+  /** Default: no audit lines are logged. */
+  readonly describeChanges?: DescribeChanges
   /** ZooKeeper's `extendedTypesEnabled`: clients may create TTL znodes. Default, unlike ZooKeeper's: true. */
   readonly extendedTypesEnabled?: boolean
   /**

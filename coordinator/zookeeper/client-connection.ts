@@ -57,6 +57,8 @@ export interface ClientConnectionCallbacks {
    * that follow it.
    */
   word(connection: ClientConnection, word: string, argument: Uint8Array): void
+  /** Whether this packet may be handled now. If not, it and all later ones wait for a call of `retry`. */
+  mayTake(connection: ClientConnection, packet: Uint8Array): boolean
   /**
    * A packet has arrived, given without its length prefix.
    * @throws {JuteError} if the packet is malformed. The connection is then closed.
@@ -88,6 +90,8 @@ export class ClientConnection {
   greeting: Greeting | null = null
   /** Whether the client has authenticated as a process of the cluster. */
   isTrusted = false
+  /** Whether the client has said that it is an operator's command. */
+  isCommand = false
   /**
    * The ticket with which an admin has logged in. It is checked again and again, because it may be revoked.
    */
@@ -111,6 +115,7 @@ export class ClientConnection {
   /** Whether the connection has more packets, but has yielded to other connections. */
   #resting = false
   #pausedByQueue = false
+  #isPostponed = false
   #output: Uint8Array[] = []
   #outputBytes = 0
   /** Bytes written to the socket that the operating system has not accepted yet. */
@@ -144,7 +149,12 @@ export class ClientConnection {
   }
 
   get #blocked(): boolean {
-    return this.#ended || this.#pausedByQueue || this.#outputBytes + this.#writtenBytes > OUTPUT_PAUSE_BYTES
+    return (
+      this.#ended ||
+      this.#pausedByQueue ||
+      this.#isPostponed ||
+      this.#outputBytes + this.#writtenBytes > OUTPUT_PAUSE_BYTES
+    )
   }
 
   get isEncrypted(): boolean {
@@ -239,6 +249,8 @@ export class ClientConnection {
     try {
       for (const packet of this.#packets) {
         if (this.#blocked) break
+        this.#isPostponed = !this.#events.mayTake(this, packet)
+        if (this.#isPostponed) break
         taken += 1
         this.#events.packet(this, packet)
         if (this.#ports.timers.nowMs() >= endMs) break
@@ -278,6 +290,13 @@ export class ClientConnection {
   resume(): void {
     this.#pausedByQueue = false
     this.#ports.atIterationEnd(() => this.#goOn())
+  }
+
+  /** Offers a packet again that `mayTake` has refused. */
+  retry(): void {
+    if (!this.#isPostponed) return
+    this.#isPostponed = false
+    this.#goOn()
   }
 
   #goOn(): void {

@@ -4,12 +4,18 @@
  * sockets.
  */
 
-import { ADMIN_TICKET_AUTH_SCHEME } from '../../protocol/access.ts'
+import { ADMIN_TICKET_AUTH_SCHEME, describeActor, OPERATOR_ANNOUNCEMENT } from '../../protocol/access.ts'
 import type { ZookeeperApps } from '../../protocol/cluster.ts'
+import { escapeOutput } from '../../protocol/escape-text.ts'
 import type { TicketVerdict } from '../../protocol/ticket.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { ZkRequest, ZkRequestOfOp, ZkResponse } from '../../protocol/zookeeper/ops.ts'
+import {
+  ZK_OPERATIONS,
+  type ZkRequest,
+  type ZkRequestOfOp,
+  type ZkResponse,
+} from '../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
   decodeRequest,
@@ -43,6 +49,8 @@ import {
   type ListenerEnvironment,
 } from './client-connection.ts'
 import { ClientConnectionLimiter, type OutsideConnectionBounds } from './connection-slots.ts'
+import { CountedWarning } from './counted-warning.ts'
+import { DigestLoginLimiter } from './digest-limit.ts'
 import {
   type AdminCommandMutableState,
   answerFourLetterWord,
@@ -82,12 +90,12 @@ export interface ZookeeperListenerDependencies {
 }
 
 /**
- * Returns a phrase such as `remove the user "ann"` for each change of a user that a request asks for.
- * @param stored - returns the present data of a znode.
+ * Returns a phrase such as `remove the user "ann"` for each change in a request that belongs in the audit.
+ * `stored` returns the present data of a znode. `isOperator` is false for a process of the cluster.
  */
-export type DescribeUserChanges = (
+export type DescribeChanges = (
   request: ZkRequest,
-  stored: (path: string) => Uint8Array | null,
+  context: { readonly stored: (path: string) => Uint8Array | null; readonly isOperator: boolean },
 ) => string[]
 
 export interface ListenerLimits {
@@ -116,8 +124,8 @@ export interface ListenerLimits {
   readonly trusted: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: ((login: string) => TicketVerdict) | undefined
-  /** Default: changes of users are not logged. */
-  readonly describeUserChanges?: DescribeUserChanges | undefined
+  /** Default: no audit lines are logged. */
+  readonly describeChanges?: DescribeChanges | undefined
   /** Whether only `trusted` clients get a session, unless the cluster's settings admit applications. */
   readonly isClosed: boolean
   /** Whether clients may create TTL znodes. */
@@ -141,8 +149,9 @@ const TRIAL_MS = 2_000
 /** Time for a client to read its remaining replies after we have closed its connection. */
 const CLOSING_MS = 5_000
 const SWEEP_MS = 500
-/** The least time between two log lines about clients that find the port closed. */
-const REFUSAL_LOG_MS = 1000
+const DELAYED = 'a ZooKeeper login was delayed, because its address has tried too many'
+const NOT_AN_ADMIN =
+  'a ZooKeeper client was refused, because it is not an admin: see `catenary settings --zookeeper-apps`'
 const TICKET_BYTES_MAX = 256
 const NO_PASSWORD = new Uint8Array(16)
 
@@ -160,7 +169,9 @@ export class ZookeeperListener {
   /** Connections with output that is to be sent at the end of this event loop iteration. */
   readonly #dirty = new Set<ClientConnection>()
   readonly #sweeper: TimerHandle
-  #refusalLoggedAtMs = Number.NEGATIVE_INFINITY
+  readonly #digests = new DigestLoginLimiter()
+  readonly #delayedLogins = new CountedWarning(DELAYED)
+  readonly #refusals = new CountedWarning(NOT_AN_ADMIN)
   readonly traffic = new ListenerTrafficCounters()
 
   constructor(options: ListenerOptions) {
@@ -230,12 +241,7 @@ export class ZookeeperListener {
   /** Closes a connection that has not shown a `trusted` identity when it had to. */
   #turnAway(connection: ClientConnection, apps = this.#apps): void {
     connection.destroy()
-    if (mayHaveSession(connection, apps) || this.#nowMs - this.#refusalLoggedAtMs < REFUSAL_LOG_MS) return
-    this.#refusalLoggedAtMs = this.#nowMs
-    this.#options.logger.warn(
-      { remote: connection.remote },
-      'a ZooKeeper client was refused, because it is not an admin: see `catenary settings --zookeeper-apps`',
-    )
+    if (!mayHaveSession(connection, apps)) this.#refusals.add(connection.remote)
   }
 
   #isTrusted(identities: AuthIdentities): boolean {
@@ -260,22 +266,30 @@ export class ZookeeperListener {
 
   readonly #connectionEvents: ClientConnectionCallbacks = {
     word: (connection, word, argument) => this.#answerWord(connection, word, argument),
+    mayTake: (connection, packet) => this.#mayTake(connection, packet),
     packet: (connection, packet) => this.#onPacket(connection, packet),
     malformed: (connection, reason) => this.#giveUp(connection, reason),
     closed: (connection) => this.#onClosed(connection),
+  }
+
+  /** Delays the `digest` logins of an address that has tried too many. */
+  #mayTake(connection: ClientConnection, packet: Uint8Array): boolean {
+    const login = connection.isTrusted ? null : digestLoginIn(packet)
+    if (login === null || this.#digests.admits(connection.address, login, this.#nowMs)) return true
+    this.#delayedLogins.add(connection.remote)
+    return false
   }
 
   #answerWord(connection: ClientConnection, word: string, argument: Uint8Array): void {
     this.#countReceived(connection)
     if (this.#slots.isOnTrial(connection)) return connection.destroy()
     const { fourLetterWords: allowed } = this.#options.limits
-    connection.end(
-      answerFourLetterWord(word, argument, {
-        allowed,
-        view: { ...this.#services.view(), connections: [...this.#sockets], traffic: this.traffic },
-        effects: this.#wordEffects,
-      }),
-    )
+    const answer = answerFourLetterWord(word, argument, {
+      allowed,
+      view: { ...this.#services.view(), connections: [...this.#sockets], traffic: this.traffic },
+      effects: this.#wordEffects,
+    })
+    connection.end(escapeOutput(answer))
     this.#closing.set(connection, this.#nowMs + CLOSING_MS)
   }
 
@@ -324,7 +338,7 @@ export class ZookeeperListener {
     switch (decoded.type) {
       case 'request': {
         const { request } = decoded
-        if (connection.isTrusted) this.#logUserChanges(connection, request)
+        if (connection.isTrusted) this.#audit(connection, request)
         if (request.type === 'auth') this.#onAuth(connection, xid, request)
         else if (createsTtl(request) && !this.#options.limits.extendedTypesEnabled)
           this.#refuse(number, xid, ZK_ERRORS.Unimplemented, false)
@@ -345,12 +359,17 @@ export class ZookeeperListener {
   }
 
   /** Logs a change before it is made. Otherwise a client could avoid the line by closing its connection. */
-  #logUserChanges({ ticket, remote }: ClientConnection, request: ZkRequest): void {
-    const changes = this.#options.limits.describeUserChanges?.(request, this.#services.znodeData) ?? []
-    for (const change of changes) {
-      const who = ticket === null ? 'the cluster’s own login' : `the user ${ticket.split(':')[0]}`
-      this.#options.logger.warn({ audit: true }, `${who} at ${remote} asks to ${change}`)
-    }
+  #audit(connection: ClientConnection, request: ZkRequest): void {
+    const isOperator = connection.isCommand || connection.ticket !== null
+    const context = { stored: this.#services.znodeData, isOperator }
+    for (const change of this.#options.limits.describeChanges?.(request, context) ?? [])
+      this.#options.logger.warn({ audit: true }, `${actorOf(connection)} asks to ${change}`)
+  }
+
+  #onAnnouncement(connection: ClientConnection, action: string): void {
+    connection.isCommand = true
+    if (connection.isTrusted && action !== '')
+      this.#options.logger.warn({ audit: true }, `${actorOf(connection)} runs ${JSON.stringify(action)}`)
   }
 
   /**
@@ -375,9 +394,11 @@ export class ZookeeperListener {
     request: ZkRequestOfOp<'auth'>,
   ): AuthIdentities | 'busy' | null {
     const { superDigest, checkTicket, trusted } = this.#options.limits
+    const login = new TextDecoder().decode(request.auth?.subarray(0, TICKET_BYTES_MAX))
+    if (request.scheme === OPERATOR_ANNOUNCEMENT.scheme && login.startsWith(OPERATOR_ANNOUNCEMENT.auth))
+      this.#onAnnouncement(connection, login.slice(OPERATOR_ANNOUNCEMENT.auth.length))
     if (request.scheme !== ADMIN_TICKET_AUTH_SCHEME)
       return withAuthenticatedIdentity(identities, request, superDigest)
-    const login = new TextDecoder().decode(request.auth?.subarray(0, TICKET_BYTES_MAX))
     const verdict = checkTicket?.(login) ?? 'refused'
     if (verdict !== 'admin') return verdict === 'busy' ? verdict : null
     connection.ticket = login
@@ -554,6 +575,7 @@ export class ZookeeperListener {
     const { checkTicket } = this.#options.limits
     const apps = this.#apps
     for (const connection of this.#sockets) {
+      connection.retry()
       const isLate = this.#slots.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS
       if (isLate || (connection.greeting !== null && !mayHaveSession(connection, apps)))
         this.#turnAway(connection, apps)
@@ -566,6 +588,7 @@ export class ZookeeperListener {
         this.#giveUp(connection, 'its user is no longer an admin, or has a new password')
       else if ((this.#closing.get(connection) ?? nowMs) < nowMs) connection.destroy()
     }
+    for (const warning of [this.#refusals, this.#delayedLogins]) warning.flush(this.#options.logger)
   }
 
   stop(): void {
@@ -577,8 +600,20 @@ export class ZookeeperListener {
 const mayHaveSession = ({ isTrusted, isEncrypted }: ClientConnection, apps: ZookeeperApps): boolean =>
   isTrusted || apps === 'plain' || (apps === 'tls' && isEncrypted)
 
+const actorOf = ({ ticket, remote }: ClientConnection): string =>
+  describeActor(ticket?.split(':')[0] ?? null, remote)
+
 const identitiesOf = ({ shown, address }: ClientConnection): AuthIdentities =>
   shown.reduce(withIdentity, identitiesOfIpAddress(address))
+
+/** Returns the `user:password` of a `digest` login, or null for any other packet. */
+function digestLoginIn(packet: Uint8Array): Uint8Array | null {
+  // The last byte of the header is the low byte of the operation's code. Most packets need no decoding.
+  if (packet[7] !== ZK_OPERATIONS.auth.code) return null
+  const decoded = decodeRequest(packet)
+  if (decoded.type !== 'request' || decoded.request.type !== 'auth') return null
+  return decoded.request.scheme === 'digest' ? decoded.request.auth : null
+}
 
 const createsTtl = (request: ZkRequest): boolean =>
   request.type === 'createTTL' ||

@@ -1,4 +1,5 @@
 /** Makes a token on the machine of a node, from its directory. */
+import { OPERATOR_ANNOUNCEMENT } from '../../protocol/access.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { openProcessTls } from '../../runtime/security/tls.ts'
@@ -25,7 +26,12 @@ export async function makeJoinToken(
   const { coordinators, clusterId, host, tlsFiles } = directory.state
   const secret = readSecretFile(directory.secretFile)
   const tls = await openProcessTls(tlsFiles, { secret, host, logger })
-  const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
+  const login = deriveZnodeAuthAndAcl(secret)
+  const access = {
+    ...login,
+    auth: [...(login.auth ?? []), OPERATOR_ANNOUNCEMENT],
+    ...(tls && { tls: tls.dial }),
+  }
   const token = await withTemporarySession(
     { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_MS },
     (client) => recordToken(client, { ...record, host }).then(() => directory.token(record)),

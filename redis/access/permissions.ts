@@ -57,6 +57,16 @@ const FOR_ADMINS = new Set([
   'module|unload',
   'script|flush',
 ])
+/** The commands for admins that change something. */
+const AUDITED = new Set([
+  'client|kill',
+  'config|resetstat',
+  'config|set',
+  'flushall',
+  'flushdb',
+  'script|flush',
+])
+const AUDITED_NAMES = new Set([...AUDITED].map((name) => name.split('|')[0]))
 /**
  * Commands that need the right to read every key. KEYS and SCAN do not, because they omit unreadable keys.
  */
@@ -81,6 +91,16 @@ export function findPermissionRefusal(
   if (key === undefined) return null
   // If the user has this role on no key at all, the error names the command instead of the key.
   return holds(principal, role) ? refusedKey(key) : refusedCommand(name)
+}
+
+/**
+ * Returns the name of a command that belongs in the audit, such as `CONFIG SET`, or null. Its arguments are
+ * left out, because they may hold a password.
+ */
+export function auditedCommandName(command: RedisCommand, args: RespRequestArguments): string | null {
+  if (!AUDITED_NAMES.has(command.name)) return null
+  const name = fullCommandName(command, args)
+  return AUDITED.has(name) ? name.replace('|', ' ').toUpperCase() : null
 }
 
 const holds = (principal: Principal, role: Role): boolean =>

@@ -55,6 +55,7 @@ export interface RedisConnectionServices extends RedisListenerServices {
   /** Bytes that have arrived in all connections and wait to be handled. */
   inputBytes: number
   admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
+  audit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
   takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean
   onClosed(connection: RedisClientConnection): void
   onProtocolError(remote: string, reason: string): void
@@ -408,6 +409,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       checkCommandAllowedWhileSubscribed(this, command, args)
       admitted = command
       if (command.complete !== undefined && this.#waitsForScript(args)) return false
+      // While the connection is not idle, such a command waits, and comes here again.
+      if (command.serve !== undefined && this.#isIdle) this.listener.audit(this, command, args)
       if (this.multi.isOpen && !MultiExecState.isAtOnce(command))
         return this.#isIdle && this.#queue(command, args, reply)
       const done =

@@ -3,13 +3,13 @@
  * Cluster. Its requests to the store take the same path as those of native clients.
  */
 
-import { type Principal, sessionOwnerName } from '../../protocol/access.ts'
+import { describeActor, type Principal, sessionOwnerName } from '../../protocol/access.ts'
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../transport/user-quotas.ts'
 import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from '../access/logins.ts'
-import { findPermissionRefusal, mayStaySubscribed } from '../access/permissions.ts'
+import { auditedCommandName, findPermissionRefusal, mayStaySubscribed } from '../access/permissions.ts'
 import { isWriteCommand, type RedisCommand } from '../command.ts'
 import { RedisClientConnection, type RedisConnectionServices } from '../connection/connection.ts'
 import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
@@ -62,6 +62,8 @@ export interface RedisListenerCoreOptions {
   /** Version of Catenary. */
   readonly version: string
   readonly onProtocolError: (remote: string, reason: string) => void
+  /** Gets a line for each command of an admin that changes the server or deletes all keys. */
+  readonly onAudit?: (line: string) => void
   /** Called with a violated invariant or an error of the store. The server must not go on. */
   readonly onBug: (error: unknown) => void
 }
@@ -275,6 +277,18 @@ export class RedisListenerCore implements RedisConnectionServices {
     }
     const refusal = findPermissionRefusal(principal, command, args)
     if (refusal !== null) throw new ReplyError(refusal.text)
+  }
+
+  /** Logs a command of an admin that is about to change the server, or to delete all keys. */
+  audit(
+    { principal, remote }: RedisClientConnection,
+    command: RedisCommand,
+    args: RespRequestArguments,
+  ): void {
+    const audited = auditedCommandName(command, args)
+    if (audited === null || principal === null || this.#isOpen) return
+    const who = describeActor(principal.member ? null : principal.name, remote)
+    this.#options.onAudit?.(`${who} asks to run ${audited}`)
   }
 
   /**

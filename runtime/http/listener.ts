@@ -31,6 +31,12 @@ interface HttpListenerOptions extends GuardedHttpOptions {
   readonly metrics: () => Promise<MetricsPage>
   /** Handlers of further paths, for GET only. If the cluster requires logins, only admins may read them. */
   readonly routes?: Readonly<Record<string, RouteHandler>>
+  /** Called before one of `routes` answers an admin who has logged in. */
+  readonly onAdminRequest?: (
+    admin: Principal,
+    request: IncomingMessage,
+    target: { readonly path: string; readonly query: string },
+  ) => void
   /** Handlers of paths for POST. They need no login, and must authenticate their callers themselves. */
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
   /** Checks logins (HTTP Basic) for all paths except the three checks. Default: no login is needed. */
@@ -82,7 +88,7 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
         return void response
           .writeHead(404, PLAIN_TEXT)
           .end('try /healthz, /readyz, /syncedz, /metrics or /status\n')
-      const answer = () => {
+      const answer = (principal: Principal | null) => {
         keep()
         if (path === '/metrics') {
           metrics ??= options.metrics()
@@ -90,16 +96,17 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
         }
         if (path === '/status')
           return sendStatus(response, { version: packageVersion(), ...options.status() })
+        if (principal !== null) options.onAdminRequest?.(principal, request, { path, query })
         route?.(request, response, new URLSearchParams(query))
       }
       const answerTo = (principal: Principal | string) => {
         if (typeof principal === 'string')
           return void response.writeHead(403, PLAIN_TEXT).end(`${principal}\n`)
-        if (route === undefined || isAdmin(principal)) return answer()
+        if (route === undefined || isAdmin(principal)) return answer(principal)
         response.writeHead(403, PLAIN_TEXT).end(`user ${principal.name} is not an admin of all keys\n`)
       }
       if (certificates !== null) return answerTo(certificates.principalOf(request.socket))
-      if (logins === null) return answer()
+      if (logins === null) return answer(null)
       void admit(request, response, logins).then((principal) => {
         if (principal !== null) answerTo(principal)
       })

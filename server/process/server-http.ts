@@ -1,6 +1,8 @@
 /** Opens a data server's http listener, for health, readiness, metrics and backups. */
 
 import type { Logger } from 'pino'
+import { describeActor } from '../../protocol/access.ts'
+import { formatRemoteAddress } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { advertisedPort, type Binding, boundAddress } from '../../runtime/binding.ts'
@@ -44,6 +46,12 @@ export async function openServerHttpListener(options: {
       }))
     },
     posts: options.posts,
+    onAdminRequest: ({ name, member }, { socket }, { path, query }) => {
+      if (path !== '/backup') return
+      const who = describeActor(member ? null : name, formatRemoteAddress(socket))
+      const chain = JSON.stringify(new URLSearchParams(query).get('chain'))
+      logger.warn({ audit: true }, `${who} asks to back up the chain ${chain}`)
+    },
     routes: {
       '/backup': backupRoute({ server, clusterId: cluster.clusterId, logger }),
       ...slotUsageRoutes(server),

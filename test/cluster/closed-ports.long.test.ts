@@ -115,7 +115,7 @@ test('without TLS, the http ports answer only the checks, also beside unfinished
   }
 })
 
-test('tokens are listed and revoked at any node, and their uses and the changes of users are logged', async () => {
+test('tokens are listed and revoked at any node, and their uses and the actions of operators are logged', async () => {
   await init('a').status
   const [early, a] = [await tokenOf('a'), node('a')]
   await a.says('is ready')
@@ -151,6 +151,20 @@ test('tokens are listed and revoked at any node, and their uses and the changes 
       .poll(() => (a.output + b.output).replace(/:\d+ /g, ' '))
       .toContain(`audit: the user admin at 127.0.0.1 asks to ${line}`)
   }
+  const actions = {
+    'settings --plain-redis off': 'change the settings: plainRedis from unset to false',
+    [`backup ${join(root, 'monday.backup')}`]: 'back up the chain "c0"',
+    'node remove n2 --yes': 'remove the node "n2"',
+  }
+  const logged = () => (a.output + b.output).replace(/:\d+ /g, ' ')
+  for (const [words, line] of Object.entries(actions)) {
+    expect((await command(words, ['a'])).status).toBe(0)
+    await expect.poll(logged).toContain(`audit: the cluster’s own login at 127.0.0.1 asks to ${line}`)
+  }
+  expect(logged()).toContain(
+    `audit: the cluster’s own login at 127.0.0.1 asks to make the token "${idOf(token)}"`,
+  )
+  expect(logged()).toContain(`audit: the user admin at 127.0.0.1 asks to revoke the token "${idOf(token)}"`)
 })
 
 test('a node that has used TLS never runs without it', async () => {

@@ -29,6 +29,7 @@ test('a client whose requests take long lets others have their turn, and then go
     },
     events: {
       word: () => {},
+      mayTake: () => true,
       packet: (_, packet) => {
         taken.push(packet[0] ?? 0)
         nowMs += 2

@@ -1,0 +1,126 @@
+/**
+ * Describes for the audit what a request would change. Operators act by writing znodes, so every write of
+ * theirs gets a phrase, also one to a znode that this file does not know. Of the routine writes of the
+ * cluster's processes, only those to users get one. No phrase has the record of a password, or the data of an
+ * application.
+ */
+import * as v from 'valibot'
+import { grantToText } from '../../protocol/access.ts'
+import { parseJsonWithSchema } from '../../protocol/json.ts'
+import { isWriteRequest } from '../../protocol/zookeeper/ops.ts'
+import { isClusterOwnedZnodePath, CLUSTER_ZNODE_PATHS as PATHS } from '../../runtime/cluster-znodes.ts'
+import { type UserZnode, userFromJson, userToJson } from '../../runtime/security/user-znode.ts'
+import type { DescribeChanges } from '../zookeeper/service.ts'
+
+interface Change {
+  readonly verb: 'create' | 'set' | 'delete' | 'change the access list of'
+  readonly path: string
+  readonly data: string
+}
+
+/** A phrase shows at most this many characters of a path or a value. */
+const SHOWN_MAX = 300
+
+/** What it means to write, and to delete, the znodes that match. The pattern's group replaces `%`. */
+const MEANINGS: readonly (readonly [pattern: RegExp, written: string, deleted: string])[] = [
+  [new RegExp(`^${PATHS.tokens}/(.+)`), 'make the token %', 'revoke the token %'],
+  [new RegExp(`^${PATHS.drain}/(.+)`), 'drain the server %', 'end the drain of the server %'],
+  [new RegExp(`^${PATHS.chains}/([^/]+)/reset$`), 'reset the chain %', 'cancel the reset of the chain %'],
+  [new RegExp(`^${PATHS.slotOrders}/(.+)`), 'move slots by the order %', 'cancel the move of slots %'],
+  [new RegExp(`^${PATHS.compactionOrders}/([^:]+:[^:]+)`), 'compact the store %', 'end the compaction of %'],
+  [new RegExp(`^${PATHS.scrubOrder}$`), 'scrub the data', 'end the scrub'],
+]
+
+export const describeChanges: DescribeChanges = (request, { stored, isOperator }) => {
+  if (!isWriteRequest(request)) return []
+  if (request.type === 'reconfig') {
+    const { joining, leaving, newMembers } = request
+    const parts = Object.entries({ add: joining, remove: leaving, 'keep only': newMembers })
+    const words = parts.flatMap(([verb, members]) => (members ? `${verb} ${shown(members)}` : []))
+    return isOperator ? [`change the coordinators: ${words.join(', ')}`] : []
+  }
+  const changes = (request.type === 'multi' ? request.ops : [request]).flatMap((op): Change[] => {
+    if (!('path' in op) || op.type === 'check' || !(isOperator || isAboutUsers(op.path))) return []
+    const { path } = op
+    if (op.type === 'setACL') return [{ verb: 'change the access list of', path, data: '' }]
+    if (!('data' in op)) return [{ verb: 'delete', path, data: '' }]
+    return [{ verb: op.type === 'setData' ? 'set' : 'create', path, data: textOf(op.data) }]
+  })
+  const own = changes.filter((change) => isClusterOwnedZnodePath(change.path) && !createsFolder(change))
+  const phrases = own.map((change) => describeClusterChange(change, textOf(stored(change.path))))
+  // A restore or a copy writes the znodes of applications in large batches. Each batch gets one phrase.
+  const [first, ...more] = changes.filter(({ path }) => !isClusterOwnedZnodePath(path))
+  const rest = more.length === 0 ? '' : `, and to make ${more.length} more changes of znodes`
+  return first === undefined ? phrases : [...phrases, `${first.verb} ${shown(first.path)}${rest}`]
+}
+
+const isAboutUsers = (path: string) => `${path}/`.startsWith(`${PATHS.users}/`)
+
+/** Commands make sure that the parent of their znode exists. */
+const createsFolder = ({ verb, path, data }: Change) =>
+  verb === 'create' && data === '' && FOLDERS.includes(path)
+
+const FOLDERS: readonly string[] = [
+  '/catenary',
+  PATHS.users,
+  PATHS.tokens,
+  PATHS.drain,
+  PATHS.orders,
+  PATHS.slotOrders,
+  PATHS.compactionOrders,
+]
+
+function describeClusterChange(change: Change, before: string): string {
+  const { verb, path, data } = change
+  if (verb === 'change the access list of') return `${verb} ${shown(path)}`
+  if (path.startsWith(`${PATHS.users}/`)) return describeUserChange(change, before)
+  const special = verb === 'set' ? describeNewContent(change, before) : null
+  if (special !== null) return special
+  const content = data === '' ? '' : `: ${cut(data)}`
+  for (const [pattern, written, deleted] of MEANINGS) {
+    const match = pattern.exec(path)
+    if (match !== null)
+      return (verb === 'delete' ? deleted : written).replace('%', () => shown(match[1])) + content
+  }
+  return `${verb} ${shown(path)}${content}`
+}
+
+const settingsSchema = v.record(v.string(), v.unknown())
+const rosterSchema = v.array(v.object({ number: v.number(), isRemoved: v.optional(v.boolean()) }))
+
+/** Describes the difference for the znodes that are too long to be shown. Returns null for any other. */
+function describeNewContent({ path, data }: Change, before: string): string | null {
+  if (path === PATHS.cluster) {
+    const [old, next] = [before, data].map((json) => parseJsonWithSchema(settingsSchema, json))
+    if (!old || !next) return null
+    const names = Object.keys({ ...old, ...next }).filter(
+      (name) => JSON.stringify(old[name]) !== JSON.stringify(next[name]),
+    )
+    const differences = names.map((name) => `${cut(name)} from ${shown(old[name])} to ${shown(next[name])}`)
+    return `change the settings: ${differences.join(', ') || 'all stay as they are'}`
+  }
+  if (path !== PATHS.nodes) return null
+  const removedIn = (json: string) =>
+    (parseJsonWithSchema(rosterSchema, json) ?? []).flatMap((node) =>
+      node.isRemoved ? `n${node.number}` : [],
+    )
+  const old = removedIn(before)
+  const removed = removedIn(data).filter((name) => !old.includes(name))
+  return removed.length === 0 ? null : `remove the node ${removed.map(shown).join(', ')}`
+}
+
+function describeUserChange({ verb, path, data }: Change, stored: string): string {
+  const user = `the user ${shown(path.slice(PATHS.users.length + 1))}`
+  if (verb === 'delete') return `remove ${user}`
+  const [before, after] = [userFromJson(stored), userFromJson(data)]
+  if (after === null) return `store an invalid record for ${user}`
+  const grants = `the grants ${JSON.stringify(after.grants.map(grantToText))}`
+  if (verb === 'create') return `add ${user}, with ${grants}`
+  const keepsPassword = before !== null && recordText(before) === recordText(after)
+  return `give ${user} ${keepsPassword ? '' : 'a new password, and '}${grants}`
+}
+
+const recordText = ({ record }: UserZnode) => userToJson({ grants: [], record })
+const textOf = (data: Uint8Array | null) => new TextDecoder().decode(data ?? undefined)
+const cut = (text: string) => (text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text)
+const shown = (value: unknown): string => (value === undefined ? 'unset' : cut(JSON.stringify(value)))

@@ -1,0 +1,25 @@
+import type { Logger } from '../../runtime/logger.ts'
+
+/** A warning that clients without a login can cause at any rate. It is counted, and logged now and then. */
+export class CountedWarning {
+  readonly #text: string
+  #remote = ''
+  #count = 0
+
+  constructor(text: string) {
+    this.#text = text
+  }
+
+  add(remote: string): void {
+    this.#remote = remote
+    this.#count += 1
+  }
+
+  /** Logs the last occurrence since the previous call. `suppressedLines` counts the others. */
+  flush(logger: Logger): void {
+    const suppressedLines = this.#count - 1
+    this.#count = 0
+    if (suppressedLines >= 0)
+      logger.warn({ remote: this.#remote, ...(suppressedLines > 0 && { suppressedLines }) }, this.#text)
+  }
+}

@@ -1,0 +1,37 @@
+/**
+ * Limits how fast one address can try ZooKeeper's `digest` logins. Such a login always succeeds, and only a
+ * later request shows whether an access list names it. So every distinct digest counts, right or wrong. An
+ * application repeats one digest, and a guesser needs many.
+ */
+import { hasGeneratedForm } from '../../protocol/generated-password.ts'
+import { aclDigestId } from '../../protocol/zookeeper/digest.ts'
+import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
+
+/** The most distinct digests that are taken from one network (an IPv4 address or an IPv6 /64) in a period. */
+const DIGESTS_PER_NETWORK_MAX = 16
+const PERIOD_MS = 1000
+
+export class DigestLoginLimiter {
+  /** The digests of each network's current period, the oldest period first. */
+  readonly #periods = new Map<string, { readonly endMs: number; readonly ids: Set<string> }>()
+
+  /**
+   * Counts a login. Returns false if it has to wait. Passwords of the generated form never wait. The login of
+   * the cluster's processes is one of them.
+   * @param login - `user:password`.
+   */
+  admits(address: string, login: Uint8Array, nowMs: number): boolean {
+    const text = new TextDecoder().decode(login)
+    if (hasGeneratedForm(text.slice(text.indexOf(':') + 1))) return true
+    for (const [network, { endMs }] of this.#periods) {
+      if (endMs > nowMs) break
+      this.#periods.delete(network)
+    }
+    const network = connectionLimitKeyOfAddress(address)
+    const period = this.#periods.get(network) ?? { endMs: nowMs + PERIOD_MS, ids: new Set() }
+    this.#periods.set(network, period)
+    const id = aclDigestId(login)
+    if (period.ids.size < DIGESTS_PER_NETWORK_MAX) period.ids.add(id)
+    return period.ids.has(id)
+  }
+}

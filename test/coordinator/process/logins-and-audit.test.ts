@@ -1,0 +1,147 @@
+import { expect, test } from 'vitest'
+import { describeChanges } from '../../../coordinator/process/audit.ts'
+import { zookeeperListenerLimits } from '../../../coordinator/process/listener-limits.ts'
+import type { CoordinatorMemberSettings } from '../../../coordinator/process/options.ts'
+import {
+  ZookeeperListener,
+  type ZookeeperListenerDependencies,
+} from '../../../coordinator/zookeeper/service.ts'
+import { OPERATOR_ANNOUNCEMENT } from '../../../protocol/access.ts'
+import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
+import type { ZkRequest } from '../../../protocol/zookeeper/ops.ts'
+import { encodeConnectRequest, encodeRequest } from '../../../protocol/zookeeper/packets.ts'
+
+const CLUSTER = 'catenary:n4bQgYhMfWWaL-qgxVrQFaO_TxsrC4Is0V1sFbDwCgg'
+const STORED: Record<string, string> = {
+  '/catenary/cluster': '{"plainRedis":false,"protocolVersion":9}',
+  '/catenary/nodes': '[{"number":1,"isRemoved":true},{"number":2}]',
+}
+const bytes = (text: string) => new TextEncoder().encode(text)
+const auth = (scheme: string, text: string) =>
+  ({ type: 'auth', authType: 0, scheme, auth: bytes(text) }) as const
+const create = (path: string, data = '') =>
+  ({ type: 'create', path, data: bytes(data), acl: [], flags: 0 }) as const
+const set = (path: string, data: string) =>
+  ({ type: 'setData', path, data: bytes(data), version: -1 }) as const
+
+/** A listener on a clock that stands still until `pass` is called. */
+function newListener(isClosed: boolean) {
+  const quiet = () => {}
+  const timer = { cancel: quiet }
+  const seen = { logins: 0, sessions: 0, lines: [] as string[] }
+  let [nowMs, sweep] = [0, quiet]
+  const services: Partial<ZookeeperListenerDependencies> = {
+    step: ({ type }) => {
+      if (type === 'auth') seen.logins++
+    },
+    takesClients: () => true,
+    isFull: () => false,
+    sessionCount: () => 0,
+    nextConnection: () => ++seen.sessions,
+    znodeData: (path) => bytes(STORED[path] ?? ''),
+    touched: quiet,
+  }
+  const settings: Partial<CoordinatorMemberSettings> = {
+    isClosed,
+    trusted: [{ scheme: 'digest', id: aclDigestId(CLUSTER) }],
+    superDigest: aclDigestId('super:summer'),
+    checkTicket: () => 'admin',
+    describeChanges,
+  }
+  const every = (_: number, run: () => void) => {
+    sweep = run
+    return timer
+  }
+  const warn = (...words: unknown[]) => void seen.lines.push(String(words.at(-1)))
+  const listener = new ZookeeperListener({
+    limits: zookeeperListenerLimits(settings as CoordinatorMemberSettings),
+    ports: { timers: { nowMs: () => nowMs, after: () => timer, every }, atIterationEnd: quiet },
+    logger: { debug: quiet, info: quiet, warn, error: quiet },
+    services: services as ZookeeperListenerDependencies,
+  })
+  const send = (requests: readonly ZkRequest[], remoteAddress = '10.0.0.1') => {
+    const actions = { write: quiet, pause: quiet, resume: quiet, end: quiet, destroy: quiet }
+    const session = { lastZxidSeen: 0, timeoutMs: 4000, sessionId: 0n, password: new Uint8Array(16) }
+    listener
+      .accept({ remoteAddress, remotePort: 5, isPaused: () => false, ...actions })
+      ?.onData(
+        Buffer.concat([
+          encodeConnectRequest({ protocolVersion: 0, readOnly: false, ...session }),
+          ...requests.map((request) => encodeRequest(1, request)),
+        ]),
+      )
+  }
+  const pass = (ms: number) => {
+    nowMs += ms
+    sweep()
+  }
+  return { seen, send, pass }
+}
+
+test('an open port takes 16 distinct digests a second from an address, and the others later', () => {
+  const { seen, send, pass } = newListener(false)
+  send(Array.from({ length: 20 }, (_, i) => auth('digest', `ann:summer${i}`)))
+  expect(seen.logins).toBe(16)
+  send([auth('digest', 'ann:summer3')])
+  send([auth('digest', 'ann:winter')], '10.0.0.2')
+  expect(seen.logins).toBe(18)
+  pass(1000)
+  expect(seen.logins).toBe(22)
+  expect(seen.lines).toEqual([expect.stringContaining('login was delayed')])
+})
+
+test('over the limit, a closed port does not show that the password of the administrator is right', () => {
+  const { seen, send, pass } = newListener(true)
+  for (let i = 0; i < 16; i++) send([auth('digest', `super:winter${i}`)])
+  send([auth('digest', 'super:summer')])
+  expect(seen.sessions).toBe(0)
+  send([auth('digest', CLUSTER)])
+  expect(seen.sessions).toBe(1)
+  pass(1000)
+  expect(seen.sessions).toBe(2)
+})
+
+test.each<[ZkRequest, string]>([
+  [
+    set('/catenary/cluster', '{"protocolVersion":10}'),
+    'change the settings: plainRedis from false to unset, protocolVersion from 9 to 10',
+  ],
+  [
+    set('/catenary/nodes', '[{"number":1,"isRemoved":true},{"number":2,"isRemoved":true}]'),
+    'remove the node "n2"',
+  ],
+  [create('/catenary/drain/n1'), 'drain the server "n1"'],
+  [create('/catenary/chains/c0/reset', '{"to":"n1"}'), 'reset the chain "c0": {"to":"n1"}'],
+  [create('/catenary/compact/n1:c0:'), 'compact the store "n1:c0"'],
+  [{ type: 'delete', path: '/catenary/tokens/ab', version: -1 }, 'revoke the token "ab"'],
+  [create('/catenary/unheard-of', 'x'), 'create "/catenary/unheard-of": x'],
+  [
+    { type: 'multi', ops: [create('/app', 'private'), create('/app/b')] },
+    'create "/app", and to make 1 more changes of znodes',
+  ],
+  [
+    { type: 'reconfig', joining: '', leaving: '2', newMembers: '', currentConfigId: -1 },
+    'change the coordinators: remove "2"',
+  ],
+])(
+  'a write of an admin or a command has an audit line, and that of a process has none: %#',
+  (request, phrase) => {
+    const { seen, send } = newListener(true)
+    const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, OPERATOR_ANNOUNCEMENT.auth)
+    send([auth('digest', CLUSTER), request])
+    send([auth('ticket', 'ann:ticket'), create('/catenary/drain'), request])
+    send([auth('digest', CLUSTER), announcement, request])
+    expect(seen.lines).toEqual([
+      `the user ann at 10.0.0.1:5 asks to ${phrase}`,
+      `the cluster’s own login at 10.0.0.1:5 asks to ${phrase}`,
+    ])
+  },
+)
+
+test('an action is announced only by somebody who has logged in', () => {
+  const { seen, send } = newListener(false)
+  const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, `${OPERATOR_ANNOUNCEMENT.auth}restore`)
+  send([announcement, create('/catenary/drain/n1')])
+  send([auth('ticket', 'ann:ticket'), announcement])
+  expect(seen.lines).toEqual(['the user ann at 10.0.0.1:5 runs "restore"'])
+})
