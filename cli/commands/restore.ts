@@ -15,6 +15,7 @@ import { recordsInFlightOption } from '../options/shared-options.ts'
 import { refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
 import { ProgressIndicator } from '../records/progress.ts'
+import { announceAction } from '../target/announce-action.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
@@ -57,6 +58,7 @@ export const restoreCommand = defineCommand({
     if (args.tree) refuseOptionsIfGiven(['outstanding'], 'is for keys, and --tree restores znodes')
     else refuseOptionsIfGiven(['auth'], 'needs --tree')
     const outstandingMax = parseWholeNumber(args.outstanding, '--outstanding', 1)
+    await announceAction(args, `restore ${args.file}`)
     const { chains, head } = await verifyBackupFile(args.file)
     const { znodes = 0 } = head
     printToStderr(`${args.file} is intact: ${countBackupKeys(chains)} keys, ${znodes} znodes`)

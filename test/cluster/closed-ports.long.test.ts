@@ -164,6 +164,8 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
   expect(logged()).toContain(
     `audit: the cluster’s own login at 127.0.0.1 asks to make the token "${idOf(token)}"`,
   )
+  expect(await as('admin', `restore ${join(root, 'monday.backup')} --overwrite`).status).toBe(0)
+  await expect.poll(logged).toContain('audit: the user admin at 127.0.0.1 runs "restore ')
   expect(logged()).toContain(`audit: the user admin at 127.0.0.1 asks to revoke the token "${idOf(token)}"`)
 })
 
