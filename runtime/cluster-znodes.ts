@@ -72,6 +72,7 @@ export const CLUSTER_ZNODE_PATHS = {
   compactionOrders: '/catenary/compact',
   compactionLocks: '/catenary/compacting',
   scrubOrder: '/catenary/scrub',
+  zxidFloor: '/catenary/zxid-floor',
 } as const
 
 export const serverRegistrationPath = (server: string) => `${CLUSTER_ZNODE_PATHS.servers}/${server}`
@@ -242,6 +243,19 @@ export const replicaReportFromJson = (json: string): ReplicaReport | null =>
 /** Parses `/catenary/health/<server>`. Returns null if it is not a valid report. */
 export const healthReportFromJson = (json: string): HealthReport | null =>
   parseJsonWithSchema(healthReportSchema, json)
+
+/**
+ * The range of a floor for zxids: a clock in microseconds between the years 2001 and 2096. So a zxid stays far
+ * below 2^52, and fits into a JavaScript number and into the version of `/zookeeper/config`.
+ */
+export const ZXID_FLOOR_MIN = 1e15
+const ZXID_FLOOR_MAX = 4e15
+
+/** Parses `/catenary/zxid-floor`, a decimal number. Returns null if it is invalid or out of range. */
+export function zxidFloorFromText(text: string): number | null {
+  const floor = /^\d{16}$/.test(text) ? Number(text) : 0
+  return floor >= ZXID_FLOOR_MIN && floor <= ZXID_FLOOR_MAX ? floor : null
+}
 
 const FORCE = 'force'
 export const drainOrderToZnodeData = (order: ServerDrainMode): string | null =>

@@ -146,18 +146,7 @@ export class CommandForwarder {
   }
 
   expire(sessions: readonly bigint[]): void {
-    for (const session of sessions) {
-      const op = { type: 'expire-session' } as const
-      const bytes = encodeZnodeCommand({
-        timeWallMs: 0,
-        session,
-        owner: null,
-        order: 0,
-        identities: null,
-        op,
-      })
-      this.#candidates.push({ bytes, from: null, connection: 0 })
-    }
+    for (const session of sessions) this.#proposeOwn({ type: 'expire-session' }, { session })
   }
 
   /**
@@ -166,31 +155,21 @@ export class CommandForwarder {
    */
   reap(paths: readonly string[]): void {
     const timeWallMs = this.#services.wallMs()
-    for (const path of paths) {
-      const op = { type: 'reap', path } as const
-      const bytes = encodeZnodeCommand({
-        timeWallMs,
-        session: 0n,
-        owner: null,
-        order: 0,
-        identities: null,
-        op,
-      })
-      this.#candidates.push({ bytes, from: null, connection: 0 })
-    }
+    for (const path of paths) this.#proposeOwn({ type: 'reap', path }, { timeWallMs })
   }
 
   /** Proposes to abort the running `reconfig` (a change of the set of coordinators). */
   abandonReconfig(): void {
-    const op = { type: 'abandon-reconfig' } as const
-    const bytes = encodeZnodeCommand({
-      timeWallMs: 0,
-      session: 0n,
-      owner: null,
-      order: 0,
-      identities: null,
-      op,
-    })
+    this.#proposeOwn({ type: 'abandon-reconfig' })
+  }
+
+  raiseZxid(floor: number): void {
+    this.#proposeOwn({ type: 'raise-zxid', floor })
+  }
+
+  /** Proposes a command of the ensemble itself, for which no client waits. */
+  #proposeOwn(op: ZnodeCommand['op'], { timeWallMs = 0, session = 0n } = {}): void {
+    const bytes = encodeZnodeCommand({ timeWallMs, session, owner: null, order: 0, identities: null, op })
     this.#candidates.push({ bytes, from: null, connection: 0 })
   }
 

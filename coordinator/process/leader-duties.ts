@@ -1,6 +1,7 @@
 /**
  * The work that the ensemble's leader starts itself. It initialises a new ensemble, stores the list of
- * members, carries out a `reconfig`, and expires sessions and znodes. All of this goes through the log.
+ * members, carries out a `reconfig`, expires sessions and znodes, and raises the zxid. All of this goes
+ * through the log.
  */
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { TREE_AND_CONNECTION_LIMITS } from '../znodes/limits.ts'
@@ -13,6 +14,7 @@ import type { RaftHost } from './raft-host.ts'
 import { EnsembleReconfigurer } from './reconfigurer.ts'
 import type { LeaderSessionExpirer } from './session-keeper.ts'
 import type { CoordinatorStateMachine } from './state-machine.ts'
+import { dueZxidFloor } from './zxid-floor.ts'
 
 const CONTAINER_CHECK_MS = 60_000
 const RECONFIG_PATIENCE_MS = 30_000
@@ -59,6 +61,7 @@ export class LeaderBackgroundTasks {
   onTick(nowMs: number): void {
     this.#expiryDue = true
     if (++this.#ticks % ADDRESS_TICKS === 0) this.#tellAddress()
+    this.#raiseZxid()
     const { settings, ports, machine, forwarder, raftHost } = this.#parts
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings
     if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedMs < containerCheckMs) return
@@ -66,6 +69,13 @@ export class LeaderBackgroundTasks {
     forwarder.reap(
       expiredZnodePaths(machine.tree, ports.wallMs(), TREE_AND_CONNECTION_LIMITS.reapedPerCheckMax),
     )
+  }
+
+  /** Proposes to raise the zxid, at each tick until that is applied. A second such entry has no effect. */
+  #raiseZxid(): void {
+    const { machine, forwarder, raftHost } = this.#parts
+    const floor = raftHost.raft.role.type === 'leader' ? dueZxidFloor(machine.tree) : null
+    if (floor !== null) forwarder.raiseZxid(floor)
   }
 
   /**

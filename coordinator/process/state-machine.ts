@@ -12,6 +12,7 @@ import {
   readRecord,
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
+import { ZXID_FLOOR_MIN } from '../../runtime/cluster-znodes.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import { asLogIndex } from '../raft/ids.ts'
 import { decodeMembership, encodeMembership, type Membership } from '../raft/membership.ts'
@@ -108,11 +109,15 @@ export class CoordinatorStateMachine {
     const isOurs = bytes === null || founding !== null || members !== null
     const command = isOurs ? NOTHING : decodeZnodeCommand(bytes)
     this.#walk?.keep(command)
-    let result = applyCommandToTree(this.#tree, index, command)
+    // Mutant: zxid-falls-back
+    const skipped = this.#tree.zxid - this.#applied.lastIndex
+    const next = index + skipped
+    const zxid = command.op.type === 'raise-zxid' ? Math.max(next, command.op.floor) : next
+    let result = applyCommandToTree(this.#tree, zxid, command)
     if (members !== null) {
       this.#membership = { index, members }
       const rows = toEnsembleConfigLines(members)
-      result = { ...result, ...applyEnsembleMembership(this.#tree, { rows, zxid: index }) }
+      result = { ...result, ...applyEnsembleMembership(this.#tree, { rows, zxid }) }
     }
     this.#applied = { lastIndex: index, lastTerm: term }
     this.#entriesSince += 1
@@ -188,7 +193,7 @@ export class CoordinatorStateMachine {
     const tree = decodeTreeSnapshot(payload.subarray(4 + headerBytes))
     invariant(
       'StateMachineSafety',
-      tree.zxid === meta.lastIndex,
+      tree.zxid === meta.lastIndex || tree.zxid >= ZXID_FLOOR_MIN,
       () => `snapshot of ${meta.lastIndex} holds the state at ${tree.zxid}`,
     )
     tree.reconfig = stored.reconfig || null

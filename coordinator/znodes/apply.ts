@@ -39,8 +39,8 @@ export interface ZnodeCommandResult {
 type Effects = Partial<Omit<ZnodeCommandResult, 'zxid'>>
 
 /**
- * Applies one committed entry. `zxid` is its Raft log index. The same tree and entry always give the same
- * result and the same new tree.
+ * Applies one committed entry. `zxid` is its Raft log index, unless the zxid was raised. The same tree and
+ * entry always give the same result and the same new tree.
  *
  * @example
  * const result = applyCommandToTree(tree, entry.index, decodeZnodeCommand(entry.bytes))
@@ -58,7 +58,7 @@ export function applyCommandToTree(tree: ZnodeTree, zxid: number, command: Znode
 
 function applyCommand(tree: ZnodeTree, zxid: number, command: ZnodeCommand): Effects {
   const { op, owner } = command
-  if (op.type === 'noop') return {}
+  if (op.type === 'noop' || op.type === 'raise-zxid') return {}
   if (op.type === 'abandon-reconfig') return abandonReconfig(tree)
   if (op.type === 'create-session') return createSession(tree, zxid, command, op.timeoutMs)
   const { timeWallMs, identities } = command
@@ -132,7 +132,7 @@ function createSession(
 
 /**
  * Builds a session id. The top byte is the coordinator's number, from 1, so that the id is never 0. Then come
- * 40 bits of the time and 16 bits of the zxid (the log index). The zxid alone is not enough: coordinators
+ * 40 bits of the time and 16 bits of the zxid. The zxid alone is not enough: coordinators
  * that were restored from an old backup reuse zxids, and two clients would then share a session.
  */
 export const buildSessionId = (from: {

@@ -62,9 +62,12 @@ export type ZnodeCommandOp =
    * are reachable.
    */
   | { readonly type: 'abandon-reconfig' }
+  /** The entry gets at least the zxid `floor`, and later entries count on from it. Needs protocol version 10. */
+  | ({ readonly type: 'raise-zxid' } & RecordOfLayout<typeof FLOOR>)
   | { readonly type: 'noop' }
 
 const TIMEOUT = defineRecordLayout('Timeout', [['timeoutMs', 'int']])
+const FLOOR = defineRecordLayout('Floor', [['floor', 'long']])
 
 const clientOp = <N extends WriteOpName>(name: N) => ({
   code: ZK_OPERATIONS[name].code,
@@ -95,6 +98,7 @@ const COMMAND_OPS: {
   'expire-session': { code: -1003, layout: EMPTY_RECORD },
   reap: { code: -1004, layout: PATH_RECORD },
   'abandon-reconfig': { code: -1005, layout: EMPTY_RECORD },
+  'raise-zxid': { code: -1006, layout: FLOOR },
 }
 
 const names = Object.keys(COMMAND_OPS) as ZnodeCommandOp['type'][]

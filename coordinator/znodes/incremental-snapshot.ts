@@ -66,6 +66,7 @@ export class IncrementalSnapshot {
       case 'create-session':
       case 'resume-session':
       case 'abandon-reconfig':
+      case 'raise-zxid':
       case 'reconfig':
         return
       case 'expire-session':

@@ -21,7 +21,7 @@ export interface Znode {
   acl: readonly Acl[]
   czxid: number
   mzxid: number
-  /** The zxid (log index) of the last entry that created or deleted a child of this znode. */
+  /** The zxid of the last entry that created or deleted a child of this znode. */
   pzxid: number
   ctimeWallMs: number
   mtimeWallMs: number
@@ -77,7 +77,7 @@ export interface Session {
  * order in which children are listed and ephemerals deleted.
  */
 export interface ZnodeTree {
-  /** Raft log index of the last entry applied. */
+  /** The zxid of the last entry applied: its Raft log index, plus all that `raise-zxid` has skipped. */
   zxid: number
   /** Nodes by path, in order of creation. */
   readonly nodes: Map<string, Znode>

@@ -6,6 +6,10 @@ export const BREAKABLE_ZNODE_RULES = {
     rule: 'a session that has seen more than was ever committed is over',
     mutant: { change: () => false, noticed: { seed: 7, faults: 'coordinators-restored' } },
   },
+  'zxid-falls-back': {
+    rule: 'entries count on from a raised zxid',
+    mutant: { change: () => 0, noticed: { seed: 1 } },
+  },
   'writes-overtake-syncs': {
     rule: 'a write waits for the syncs that its session sent before it',
     mutant: { change: 'remove', noticed: { seed: 10 } },

@@ -1,3 +1,4 @@
+import { CLUSTER_ZNODE_PATHS, ZXID_FLOOR_MIN } from '../../runtime/cluster-znodes.ts'
 import type { HistoryRecorder } from '../client/history.ts'
 import type { SimProcessAndNetwork } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
@@ -50,6 +51,9 @@ interface ZnodeWorkloadOptions extends SimProcessAndNetwork {
 
 const BURST_MAX = 6
 const READER_SHARE = 0.4
+/** The share of clients that raise the zxid now and then, and the share of their actions that do it. */
+const RAISER_SHARE = 0.1
+const RAISE_SHARE = 0.02
 /**
  * Range of the time for which a client may be cut off from all coordinators, as a multiple of its session
  * timeout.
@@ -63,6 +67,8 @@ const SILENCE = [0.5, 2] as const
 export class ZnodeWorkload {
   readonly #options: ZnodeWorkloadOptions
   readonly #rng: Rng
+  /** Decides when this client raises the zxid. Null if it never does. */
+  readonly #raises: Rng | null
   readonly #open = new Set<PendingZnodeOperation>()
   #session: AutoRenewingZnodeSession | null = null
   #writer: ReadyZnodeConfigWriter | null = null
@@ -79,6 +85,8 @@ export class ZnodeWorkload {
   constructor(options: ZnodeWorkloadOptions) {
     this.#options = options
     this.#rng = options.process.rng.fork('znodes')
+    const raises = options.process.rng.fork('zxid floor')
+    this.#raises = raises.chance(RAISER_SHARE) ? raises : null
   }
 
   get name(): string {
@@ -180,6 +188,7 @@ export class ZnodeWorkload {
 
   #doSomething(session: AutoRenewingZnodeSession): Promise<unknown> {
     const { run } = this.#options
+    if (this.#raises?.chance(RAISE_SHARE)) return this.#raiseZxid(session)
     if (this.#isReader && this.#rng.chance(0.98))
       return this.#writer === null && this.#rng.chance(0.3)
         ? this.#configuration(session)
@@ -228,6 +237,14 @@ export class ZnodeWorkload {
   #configuration(session: AutoRenewingZnodeSession): Promise<unknown> {
     if (this.#writer !== null) return this.#writer.write(this.#rng)
     return readConfigGuardedByReadyZnode(session, this.#rng, this.#options.run.readings)
+  }
+
+  /** Asks the leader to let the zxid jump, as `catenary restore` does. */
+  async #raiseZxid(session: AutoRenewingZnodeSession): Promise<void> {
+    const path = CLUSTER_ZNODE_PATHS.zxidFloor
+    const floor = String(Math.max(ZXID_FLOOR_MIN, session.observer.zxid) + 1e6)
+    const { error } = await session.attempt((client) => client.create(path, floor))
+    if (error !== null) await session.attempt((client) => client.setData(path, floor))
   }
 
   /** Reconnects to another coordinator, perhaps with requests in flight. */

@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest'
+import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
+import { Ensemble } from '../../sim/ensemble.ts'
+
+const FLOOR = 1_800_000_000_000_000
+const { cluster: CLUSTER, zxidFloor: FLOOR_PATH } = CLUSTER_ZNODE_PATHS
+
+const optionsWith = (protocolVersion: number) =>
+  JSON.stringify({
+    clusterId: 'one',
+    chainCount: 1,
+    replicationFactor: 1,
+    durability: 'sync',
+    sessionTimeoutMs: 1000,
+    protocolVersion,
+  })
+
+async function start(protocolVersion: number) {
+  const world = new Ensemble(1, { settings: { snapshotEntries: 20 } })
+  const leader = await world.elected()
+  const session = world.session('client-1', { at: [leader], timeoutMs: 30_000 })
+  await session.ask(async (client) => {
+    await client.create('/catenary', null)
+    await client.create(CLUSTER, optionsWith(protocolVersion))
+    await client.create(FLOOR_PATH, null)
+  })
+  /** Writes the floor, gives the leader a second, and returns the zxid of a write after that. */
+  const zxidAfter = async (floor: string | number) => {
+    await session.ask((client) => client.setData(FLOOR_PATH, String(floor)))
+    await world.scheduler.runUntil(world.scheduler.nowUs + 1e6, () => false)
+    return (await session.ask((client) => client.setData('/catenary', null))).mzxid
+  }
+  return { world, leader, session, zxidAfter }
+}
+
+test('ZxidMonotone: zxids go on from the floor, also after a snapshot and a restart', async () => {
+  const { world, leader, session, zxidAfter } = await start(10)
+  const absent = world.members.find((name) => name !== leader) ?? ''
+  world.processOf(absent).crash('stop')
+  const raised = await zxidAfter(FLOOR)
+  expect(raised).toBeGreaterThan(FLOOR)
+  for (let i = 0; i < 100; i++) await session.ask((client) => client.setData('/catenary', null))
+  expect(await zxidAfter(FLOOR - 1000), 'a lower floor changes nothing').toBe(raised + 102)
+
+  expect(world.at(leader).member?.status().snapshotIndex).toBeGreaterThan(50)
+  world.processOf(leader).crash('stop')
+  for (const name of [absent, leader]) world.at(name).start()
+  await world.must('all agree', () => {
+    const zxids = world.trees.map(({ zxid }) => zxid)
+    return zxids.length === 3 && new Set(zxids).size === 1 && (zxids[0] ?? 0) > raised + 102
+  })
+  expect(world.bugs).toEqual([])
+})
+
+test('the zxid is raised only when the upgrade is finished, and never to a floor out of range', async () => {
+  const { session, zxidAfter } = await start(9)
+  expect(await zxidAfter(FLOOR)).toBeLessThan(1000)
+  await zxidAfter('')
+  await session.ask((client) => client.setData(CLUSTER, optionsWith(10)))
+  for (const floor of [5000, Number.MAX_SAFE_INTEGER, '1.8e15', -FLOOR, 'soon'])
+    expect(await zxidAfter(floor), `${floor}`).toBeLessThan(1000)
+  expect(await zxidAfter(FLOOR)).toBeGreaterThan(FLOOR)
+})
