@@ -53,7 +53,7 @@ export const SCAN_PAGE_SIZE_MAX = 10_000
  * The longest timeout that a caller may give. A longer one could make retries unsafe: a chain recognises a
  * retried write only while it remembers the client's session, and it forgets idle sessions.
  */
-const TIMEOUT_MS_MAX = 30 * 60_000
+export const TIMEOUT_MS_MAX = 30 * 60_000
 
 const ASCII = /^[\0-\x7f]*$/
 

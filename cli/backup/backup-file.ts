@@ -1,9 +1,7 @@
-/** Writes and reads a backup file. The file gets its final name only when it is complete and durable. */
+/** Reads and checks a backup. */
 
-import { createHash, type Hash } from 'node:crypto'
-import { createReadStream, existsSync, rmSync, statSync } from 'node:fs'
-import { type FileHandle, link, open, rm } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
+import { createHash } from 'node:crypto'
+import { createReadStream, fstatSync } from 'node:fs'
 import * as v from 'valibot'
 import {
   BACKUP_FORMAT_VERSION,
@@ -19,106 +17,52 @@ import {
   backupHeaderSchema,
   backupTrailerSchema,
   countItemsAndKeysInBlock,
-  encodeJsonBlock,
   parseJsonBlock,
   readBlocks,
   savedZnodesSchema,
 } from '../../server/backup/format.ts'
+import { openImportInput } from '../records/input.ts'
+import { spoolToTempFile } from '../records/temp-file.ts'
 
-/**
- * Returns the path of the backup file: `path` itself or, if that is a directory, a file in it that is named
- * after the current time.
- */
-export function resolveBackupPath(path: string, now: Date): string {
-  const isDirectory = existsSync(path) && statSync(path).isDirectory()
-  const stamp = now.toISOString().replace(/[-:]|\.\d+/g, '')
-  return isDirectory ? join(path, `catenary-${stamp}.backup`) : path
+export interface BackupInput {
+  readonly name: string
+  /** Null for a pipe, whose size is not known. */
+  readonly bytes: number | null
+  /** Returns the bytes that follow `BACKUP_MAGIC_BYTES`. */
+  read(): AsyncIterable<Buffer>
 }
 
-export class BackupWriter {
-  readonly path: string
-  readonly #partial: string
-  readonly #file: FileHandle
-  #hash: Hash = createHash('sha256')
-  #at = 0
-  #items = 0
-  /** The point in the file at which the current chain begins (see `rewind`). */
-  #mark: { at: number; items: number; hash: Hash } | null = null
-
-  private constructor(path: string, partial: string, file: FileHandle) {
-    this.path = path
-    this.#partial = partial
-    this.#file = file
-    process.once('exit', this.#onExit)
+/**
+ * Opens a file, a pipe, or `-` for standard input. A file stays open, so each pass reads the same one.
+ * @param options.isReadTwice - keeps the bytes of a pipe in a temporary file.
+ * @throws {BackupDamagedError} the input is no backup.
+ */
+export async function openBackup(path: string, { isReadTwice = false } = {}): Promise<BackupInput> {
+  const start = BACKUP_MAGIC_BYTES.length
+  const { name, file, first, chunks, close } = await openImportInput(path, start)
+  if (!first.subarray(0, start).equals(BACKUP_MAGIC_BYTES)) {
+    close()
+    const why = first.length === 0 ? 'it is empty' : 'its first bytes are wrong'
+    throw new BackupDamagedError(`${name} is not a Catenary backup: ${why}`)
   }
+  if (file === null && !isReadTwice) return { name, bytes: null, read: () => withoutFirst(start, chunks) }
+  const fd = file?.fd ?? (await spoolToTempFile(chunks))
+  const options = { fd, start, autoClose: false, highWaterMark: 512 * 1024 }
+  return { name, bytes: fstatSync(fd).size, read: () => createReadStream('', options) }
+}
 
-  /** Removes the incomplete file if the process is interrupted. */
-  readonly #onExit = () => rmSync(this.#partial, { force: true })
-
-  /** @throws if the file already exists. */
-  static async create(path: string, head: BackupHeader): Promise<BackupWriter> {
-    if (existsSync(path))
-      throw new Error(`${path} already exists: name another file, or move the existing one`)
-    const partial = join(dirname(path), `.${basename(path)}.${process.pid}.partial`)
-    const writer = new BackupWriter(path, partial, await open(partial, 'w'))
-    await writer.write(BACKUP_MAGIC_BYTES)
-    await writer.write(encodeJsonBlock('head', head))
-    return writer
+async function* withoutFirst(count: number, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
+  let left = count
+  for await (const chunk of chunks) {
+    yield chunk.subarray(left)
+    left = Math.max(0, left - chunk.length)
   }
+}
 
-  get bytes(): number {
-    return this.#at
-  }
-
-  async write(bytes: Uint8Array): Promise<void> {
-    this.#hash.update(bytes)
-    await this.#file.writev([bytes], this.#at)
-    this.#at += bytes.length
-  }
-
-  addItems(count: number): void {
-    this.#items += count
-  }
-
-  /** Sets the point that `rewind` returns to. A chain may have to be copied again from another server. */
-  beginChain(): void {
-    this.#mark = { at: this.#at, items: this.#items, hash: this.#hash.copy() }
-  }
-
-  rewind(): void {
-    if (this.#mark === null) return
-    this.#at = this.#mark.at
-    this.#items = this.#mark.items
-    this.#hash = this.#mark.hash.copy()
-  }
-
-  /** Writes the end of the file, syncs it, and gives it its name. */
-  async finish(): Promise<BackupTrailer> {
-    const end: BackupTrailer = { items: this.#items, sha256: this.#hash.copy().digest('hex') }
-    await this.write(encodeJsonBlock('end', end))
-    await this.#file.truncate(this.#at)
-    await this.#file.sync()
-    await this.#file.close()
-    process.off('exit', this.#onExit)
-    try {
-      await link(this.#partial, this.path) // unlike a rename, a link never overwrites a file
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
-      throw new Error(
-        `${this.path} was created by another program in the meantime; the backup is in ${this.#partial}`,
-      )
-    }
-    await rm(this.#partial)
-    const directory = await open(dirname(this.path), 'r')
-    await directory.sync().finally(() => directory.close())
-    return end
-  }
-
-  async abandon(): Promise<void> {
-    process.off('exit', this.#onExit)
-    await this.#file.close().catch(() => {})
-    await rm(this.#partial, { force: true })
-  }
+/** Says what a backup lacks, in words that follow its name. Returns null if it is whole. */
+export function describeMissingParts({ znodes, znodesLeftOut }: BackupHeader): string | null {
+  if (znodes === undefined) return 'has only keys: it lacks the users, settings and znodes'
+  return znodesLeftOut === undefined ? null : `lacks ${znodesLeftOut} znodes that could not be read`
 }
 
 export interface BackupSummary {
@@ -144,24 +88,14 @@ interface BackupVisitor {
  * @throws {BackupDamagedError} with a message that says what is wrong, and where.
  */
 export async function readAndVerifyBackup(
-  path: string,
+  input: BackupInput,
   { onBytes, onKeys, onBlock }: BackupVisitor = {},
 ): Promise<BackupSummary> {
   const order = new Order()
-  const hash = createHash('sha256')
-  const magic = Buffer.alloc(BACKUP_MAGIC_BYTES.length)
-  const file = await open(path, 'r')
-  const { bytesRead } = await file.read(magic, 0, BACKUP_MAGIC_BYTES.length, 0).finally(() => file.close())
-  if (bytesRead < BACKUP_MAGIC_BYTES.length || !magic.equals(BACKUP_MAGIC_BYTES))
-    throw new BackupDamagedError(`${path} is not a Catenary backup: its first bytes are wrong`)
-  hash.update(magic)
+  const hash = createHash('sha256').update(BACKUP_MAGIC_BYTES)
   let bytes = BACKUP_MAGIC_BYTES.length
-  const stream: AsyncIterable<Buffer> = createReadStream(path, {
-    start: BACKUP_MAGIC_BYTES.length,
-    highWaterMark: 512 * 1024,
-  })
   try {
-    for await (const block of readBlocks(stream, BACKUP_MAGIC_BYTES.length)) {
+    for await (const block of readBlocks(input.read(), BACKUP_MAGIC_BYTES.length)) {
       const keys = order.take(block, () => hash.copy().digest('hex'))
       if (keys > 0) onKeys?.(keys)
       hash.update(block.bytes)
@@ -172,7 +106,7 @@ export async function readAndVerifyBackup(
     return { ...order.finish(), bytes }
   } catch (error) {
     if (!(error instanceof BackupDamagedError)) throw error
-    throw new BackupDamagedError(`${path}: ${error.message}`)
+    throw new BackupDamagedError(`${input.name}: ${error.message}`)
   }
 }
 

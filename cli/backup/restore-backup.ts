@@ -1,10 +1,9 @@
 import type { Client } from '../../client/index.ts'
-import { isReservedKey } from '../../protocol/collections.ts'
 import { backupChainHeaderSchema, decodeItemBlock, parseJsonBlock } from '../../server/backup/format.ts'
 import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import type { ProgressIndicator } from '../records/progress.ts'
 import type { ImportExportRecord } from '../records/record.ts'
-import { readAndVerifyBackup } from './backup-file.ts'
+import { type BackupInput, readAndVerifyBackup } from './backup-file.ts'
 import { BackupItemConverter } from './item-converter.ts'
 import { LegacyBackupItemConverter } from './legacy-item-converter.ts'
 
@@ -18,24 +17,37 @@ interface Restored {
 }
 
 /**
- * Stores every key of a backup, with its expiry time.
+ * Stores the keys of a backup, with their expiry times.
+ * @param options.prefix - leaves out the keys that do not begin with it.
  * @throws if a write fails or the file is corrupt. Earlier writes are not undone.
  */
 export async function restoreBackup(
-  path: string,
+  backup: BackupInput,
   client: Client,
-  options: { readonly outstandingMax: number; readonly progress?: ProgressIndicator },
+  options: {
+    readonly prefix?: string
+    readonly outstandingMax: number
+    readonly progress?: ProgressIndicator
+  },
 ): Promise<Restored> {
   const { outstandingMax, progress } = options
+  const prefix = Buffer.from(options.prefix ?? '')
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'record' })
   let [records, keys, expired] = [0, 0, 0]
   const put = async (made: readonly ImportExportRecord[]) => {
-    for (const record of made) await importer.put(++records, record)
+    for (const record of made) {
+      if (!record.key.subarray(0, prefix.length).equals(prefix)) continue
+      if (!('more' in record && record.more)) {
+        keys++
+        if (record.expiresAt !== null && Number(record.expiresAt) <= Date.now()) expired++
+      }
+      await importer.put(++records, record)
+    }
     if (importer.error !== null) throw importer.error
   }
   let collections: BackupItemConverter | LegacyBackupItemConverter = new BackupItemConverter()
   try {
-    await readAndVerifyBackup(path, {
+    await readAndVerifyBackup(backup, {
       onBytes: (count) => progress?.addBytes(count),
       onBlock: async (block) => {
         const { type, payload } = block
@@ -46,12 +58,7 @@ export async function restoreBackup(
               : new BackupItemConverter()
         if (type === 'chain-end') await put(collections.end())
         if (type !== 'items') return
-        for (const item of decodeItemBlock(payload)) {
-          const { key, expiresAtWallMs } = item
-          if (!isReservedKey(key)) keys++
-          if (expiresAtWallMs > 0 && expiresAtWallMs <= Date.now()) expired++
-          await put(collections.take(item))
-        }
+        for (const item of decodeItemBlock(payload)) await put(collections.take(item))
         progress?.records(importer.stored)
       },
     })

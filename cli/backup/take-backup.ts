@@ -22,7 +22,7 @@ import {
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
-import { BackupWriter } from './backup-file.ts'
+import { BackupWriteError, BackupWriter } from './backup-writer.ts'
 import type { ZnodeBackup } from './znode-backup.ts'
 
 /** A server that sends nothing for this long counts as failed. */
@@ -44,7 +44,7 @@ interface TakeOptions {
   /** Default: null, no TLS. */
   readonly tls?: TlsOptions | null
   /** The coordinators' znodes. Default: null, the backup has none. */
-  readonly znodes?: Pick<ZnodeBackup, 'blocks' | 'count'> | null
+  readonly znodes?: ZnodeBackup | null
   readonly told?: BackupProgressCallbacks
 }
 
@@ -64,6 +64,7 @@ export interface BackupClusterInfo {
 
 export interface BackupResult {
   readonly path: string
+  readonly head: BackupHeader
   readonly bytes: number
   readonly chains: readonly BackupChainHeader[]
   /** Number of the coordinators' znodes. */
@@ -72,6 +73,7 @@ export interface BackupResult {
 }
 
 /**
+ * @param path - a new file, a pipe, or `-` for the standard output.
  * @param look - reads the cluster from the coordinators; called again before each try.
  * @throws if a chain could not be copied. No file is left then.
  */
@@ -80,40 +82,46 @@ export async function takeBackup(
   look: () => Promise<BackupClusterInfo>,
   options: TakeOptions = {},
 ): Promise<BackupResult> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return await takeOnce(path, look, options)
-    } catch (error) {
-      if (!(error instanceof SlotsMovedError) || tries === MOVES_MAX) throw error
-      options.told?.onTrouble?.(error.message)
+  const writer = new BackupWriter(path)
+  try {
+    for (let tries = 1; ; tries++) {
+      try {
+        return { path, ...(await takeOnce(writer, look, options)) }
+      } catch (error) {
+        if (!(error instanceof SlotsMovedError) || tries === MOVES_MAX) throw error
+        options.told?.onTrouble?.(error.message)
+      }
     }
+  } finally {
+    writer.close()
   }
 }
 
 async function takeOnce(
-  path: string,
+  writer: BackupWriter,
   look: () => Promise<BackupClusterInfo>,
   { authorization = null, tls = null, znodes = null, told = {} }: TakeOptions,
-): Promise<BackupResult> {
+): Promise<Omit<BackupResult, 'path'>> {
   const tree = await look()
   const chains = tree.chains.map(({ chain }) => chain)
   if (chains.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
   const { clusterId } = tree.options
-  const begunAt = new Date().toISOString()
-  const head: BackupHeader = { format: BACKUP_FORMAT_VERSION, clusterId, begunAt, chains }
-  const writer = await BackupWriter.create(path, znodes === null ? head : { ...head, znodes: znodes.count })
-  try {
-    for (const block of znodes?.blocks ?? []) await writer.write(encodeJsonBlock('znodes', block))
-    const heads: BackupChainHeader[] = []
-    for (const chain of chains)
-      heads.push(await copyChain(writer, { chain, clusterId, look, authorization, tls, told }))
-    checkSlots(heads)
-    const end = await writer.finish()
-    return { path, bytes: writer.bytes, chains: heads, znodes: znodes?.count ?? 0, end }
-  } catch (error) {
-    await writer.abandon()
-    throw error
+  const head: BackupHeader = {
+    format: BACKUP_FORMAT_VERSION,
+    clusterId,
+    begunAt: new Date().toISOString(),
+    chains,
+    ...(znodes !== null && { znodes: znodes.count }),
+    ...(znodes !== null && znodes.refused.length > 0 && { znodesLeftOut: znodes.refused.length }),
   }
+  writer.begin(head)
+  for (const block of znodes?.blocks ?? []) writer.write(encodeJsonBlock('znodes', block))
+  const heads: BackupChainHeader[] = []
+  for (const chain of chains)
+    heads.push(await copyChain(writer, { chain, clusterId, look, authorization, tls, told }))
+  checkSlots(heads)
+  const end = await writer.finish()
+  return { head, bytes: writer.bytes, chains: heads, znodes: znodes?.count ?? 0, end }
 }
 
 /** @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated. */
@@ -145,8 +153,7 @@ async function copyChain(writer: BackupWriter, copy: Copy): Promise<BackupChainH
       try {
         return await copyFrom(writer, server, copy)
       } catch (error) {
-        if (error instanceof UnsupportedError || (error as NodeJS.ErrnoException).code === 'ENOSPC')
-          throw error
+        if (error instanceof UnsupportedError || error instanceof BackupWriteError) throw error
         problem = `${server.name}: ${(error as Error).message.trim()}`
         told.onTrouble?.(`${chain} from ${problem}`)
         writer.rewind()
@@ -198,7 +205,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
       keys += count.keys
       told.onKeys?.(count.keys)
     }
-    await writer.write(block.bytes)
+    writer.write(block.bytes)
     if (block.type !== 'chain-end') continue
     const end = parseJsonBlock(backupChainTrailerSchema, block)
     if (head === null || end.items !== items || head.keys !== keys)

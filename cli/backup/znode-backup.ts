@@ -1,21 +1,22 @@
 /** The coordinators' znodes in a backup: all except the ephemeral ones, each as it was when it was read. */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import {
-  CLUSTER_ROOT_PATH,
-  CLUSTER_ZNODE_PATHS,
-  isClusterOwnedZnodePath,
-} from '../../runtime/cluster-znodes.ts'
+import { parentPath } from '../../coordinator/znodes/paths.ts'
+import { isClusterOwnedZnodePath } from '../../runtime/cluster-znodes.ts'
 import { ITEM_BLOCK_TARGET_BYTES, type SavedZnode } from '../../server/backup/format.ts'
 import {
   aclHasRedactedDigests,
   advanceSequenceCounter,
   childPath,
   countChildrenEverCreated,
-  listDescendants,
 } from '../coordinators/znodes.ts'
+import { printToStderr } from '../output/print.ts'
 
+const RETRY_PAUSE_MS = 200
+/** How often another client may create a znode between our look and our write. */
+const RACES_MAX = 3
 /** Number of znodes that are read at a time. */
 const READ_AT_ONCE = 100
 /** A znode that the coordinators write themselves. */
@@ -25,14 +26,14 @@ export interface ZnodeBackup {
   /** The znodes in blocks of about 64 KiB. */
   readonly blocks: readonly (readonly SavedZnode[])[]
   readonly count: number
-  /** Paths of znodes that our login may not read. */
+  /** Paths of znodes that our login may not read. Their descendants are left out, too. */
   readonly refused: readonly string[]
 }
 
 export async function readZnodesForBackup(client: CoordinatorClient): Promise<ZnodeBackup> {
   await client.sync('/')
-  const paths: string[] = []
-  for await (const path of listDescendants(client, '/')) if (path !== CONFIG) paths.push(path)
+  const paths = await listPaths(client, '/', [])
+  const saved = new Set(['/'])
   const refused: string[] = []
   const blocks: SavedZnode[][] = []
   let bytes = ITEM_BLOCK_TARGET_BYTES
@@ -42,6 +43,9 @@ export async function readZnodesForBackup(client: CoordinatorClient): Promise<Zn
     for (const znode of found) {
       if (typeof znode === 'string') refused.push(znode)
       if (znode === null || typeof znode === 'string') continue
+      // A znode cannot be restored without its parent.
+      if (!saved.has(parentPath(znode.path))) continue
+      saved.add(znode.path)
       if (bytes >= ITEM_BLOCK_TARGET_BYTES) {
         blocks.push([])
         bytes = 0
@@ -52,6 +56,21 @@ export async function readZnodesForBackup(client: CoordinatorClient): Promise<Zn
     }
   }
   return { blocks, count, refused }
+}
+
+/** Adds the paths below `path`, parents first. `readZnode` reports a znode that cannot be listed. */
+async function listPaths(client: CoordinatorClient, path: string, paths: string[]): Promise<string[]> {
+  const names = await client.getChildren(path).catch((error: unknown) => {
+    if (path !== '/' && isCoordinatorError(error, 'NO_NODE', 'NO_AUTH')) return []
+    throw error
+  })
+  for (const name of [...names].sort()) {
+    const child = childPath(path, name)
+    if (child === CONFIG) continue
+    paths.push(child)
+    await listPaths(client, child, paths)
+  }
+  return paths
 }
 
 /** Reads one znode. Returns null if it is ephemeral or deleted, and its path if we may not read it. */
@@ -77,21 +96,28 @@ async function readZnode(client: CoordinatorClient, path: string): Promise<Saved
 interface RestoredTree {
   created: number
   replaced: number
-  /** Number of znodes that existed and were not changed. */
-  kept: number
+  /** Paths of znodes that existed and were not changed. */
+  readonly kept: string[]
   readonly refused: string[]
 }
 
 /**
- * Whether a znode is restored from a backup. Below the path that Catenary itself uses, only the users are
- * restored. The other znodes there describe the old cluster, or hold requests to its chain manager, such as
- * to move slots.
+ * Repeats `work` until the coordinators have answered it, for example after an election. `work` must be safe
+ * to repeat, and must look whether a znode exists before it creates it.
  */
-const isRestored = (path: string) =>
-  !isClusterOwnedZnodePath(path) ||
-  path === CLUSTER_ROOT_PATH ||
-  path === CLUSTER_ZNODE_PATHS.users ||
-  path.startsWith(`${CLUSTER_ZNODE_PATHS.users}/`)
+export async function repeatUntilAnswered<Result>(work: () => Promise<Result>): Promise<Result> {
+  for (let hasSaid = false, races = 0; ; await sleep(RETRY_PAUSE_MS)) {
+    try {
+      return await work()
+    } catch (error) {
+      if (isCoordinatorError(error, 'NODE_EXISTS') && ++races <= RACES_MAX) continue
+      if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED', 'THROTTLED'))
+        throw error
+      if (!hasSaid) printToStderr(`catenary: ${error.message}; trying again`)
+      hasSaid = true
+    }
+  }
+}
 
 /**
  * Restores znodes, parents first. Existing znodes are kept, unless `overwrite` is set.
@@ -104,13 +130,18 @@ export async function restoreZnodes(
   znodes: readonly SavedZnode[],
   overwrite: boolean,
 ): Promise<RestoredTree> {
-  const result: RestoredTree = { created: 0, replaced: 0, kept: 0, refused: [] }
-  const wanted = znodes.filter(({ path }) => isRestored(path))
-  for (const znode of wanted) {
+  const result: RestoredTree = { created: 0, replaced: 0, kept: [], refused: [] }
+  for (const znode of znodes) {
     try {
-      result[await restoreZnode(client, znode, overwrite)] += 1
+      const existed = (await repeatUntilAnswered(() => client.exists(znode.path))) !== null
+      if (existed && !overwrite) result.kept.push(znode.path)
+      else {
+        await repeatUntilAnswered(() => restoreZnode(client, znode))
+        result[existed ? 'replaced' : 'created'] += 1
+      }
     } catch (error) {
-      if (!isCoordinatorError(error, 'NO_AUTH', 'INVALID_ACL')) throw error
+      // NO_NODE: the parent was refused.
+      if (!isCoordinatorError(error, 'NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'NO_NODE')) throw error
       result.refused.push(znode.path)
     }
   }
@@ -123,11 +154,9 @@ const STEPS_MAX = 2000
 async function restoreZnode(
   client: CoordinatorClient,
   { path, data: text, acl, version, creates }: SavedZnode,
-  overwrite: boolean,
-): Promise<'created' | 'replaced' | 'kept'> {
+): Promise<void> {
   const data = Buffer.from(text, 'base64')
   const stat = await client.exists(path)
-  if (stat !== null && !overwrite) return 'kept'
   // Catenary's own znodes do not get their saved access list (ACL). They get our session's ACL, which is
   // based on the cluster's current secret.
   const isOwn = isClusterOwnedZnodePath(path)
@@ -144,7 +173,6 @@ async function restoreZnode(
     childPath(path, '.restored'),
     creates - (stat === null ? 0 : countChildrenEverCreated(stat)),
   )
-  return stat === null ? 'created' : 'replaced'
 }
 
 /**

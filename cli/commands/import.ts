@@ -1,9 +1,9 @@
 import type { Client } from '../../client/index.ts'
 import { DATABASE_COUNT } from '../../redis/keys/databases.ts'
 import { hasRdbSignature, RDB_HEADER_BYTES } from '../../redis/rdb/items.ts'
+import { BACKUP_MAGIC_BYTES } from '../../server/backup/format.ts'
 import { defineCommand } from '../command.ts'
 import { checkRdbAndReportImportPlan, importRdb } from '../migration/from-rdb.ts'
-import { spoolToTempFile } from '../migration/rdb-file.ts'
 import {
   flagOption,
   requiredStringOption,
@@ -18,6 +18,7 @@ import { type ImportInputStream, openImportInput } from '../records/input.ts'
 import { type NumberedLine, readNumberedLines } from '../records/ndjson.ts'
 import { ProgressIndicator } from '../records/progress.ts'
 import { type ImportExportRecord, parseImportRecord, RECORD_BYTES_MAX } from '../records/record.ts'
+import { spoolToTempFile } from '../records/temp-file.ts'
 import { storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const importCommand = defineCommand({
@@ -46,6 +47,7 @@ export const importCommand = defineCommand({
     'One JSON object per line. Bytes that are not UTF-8: keyBase64, valueBase64. Optional: expiresAt, as 2030-01-31T12:00:00Z.',
     'A hash: {"key": ..., "type": "hash", "fields": {"name": "value"}}; lines with "more": true add fields to it. `export` shows the other types.',
     'Each line is acknowledged by its whole chain; if several lines have the same key, the last one wins.',
+    'If the cluster is slow, overloaded or down, the import slows down and waits.',
     'If the import ends early, it prints the line to continue from. Importing lines again stores the same values again',
     '(at least once), and overwrites anything that was written to those keys in the meantime.',
     'An RDB file is checked as a whole before anything is stored. Keys that cannot be stored here are named, and the exit status is 1.',
@@ -58,6 +60,10 @@ export const importCommand = defineCommand({
     const source = await openImportInput(args.file, RDB_HEADER_BYTES)
     const run = { source, outstandingMax, fromLine, skipBad: args['skip-bad'] }
     try {
+      if (source.first.subarray(0, BACKUP_MAGIC_BYTES.length).equals(BACKUP_MAGIC_BYTES))
+        throw new UsageError(
+          `${source.name} is a backup: use \`catenary restore\`, with --prefix for some keys`,
+        )
       // Also check the file name. An RDB file that was cut off within its first bytes has no recognizable
       // header, and would otherwise be read as an empty text file.
       if (hasRdbSignature(source.first) || args.file.endsWith('.rdb')) {
@@ -106,6 +112,7 @@ async function importAll(client: Client, run: Run): Promise<void> {
   let signal: NodeJS.Signals | null = null
   waitForInterrupt().then((received) => {
     signal = received
+    importer.stop()
     source.close()
   })
   let problem: string | null = null

@@ -1,19 +1,24 @@
-import { statSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
 import type { Client } from '../../client/index.ts'
-import { userZnodePath } from '../../runtime/cluster-znodes.ts'
 import { parseJsonBlock, type SavedZnode, savedZnodesSchema } from '../../server/backup/format.ts'
-import { countBackupKeys, readAndVerifyBackup } from '../backup/backup-file.ts'
+import { type BackupInput, countBackupKeys, describeMissingParts, openBackup } from '../backup/backup-file.ts'
 import { restoreBackup } from '../backup/restore-backup.ts'
-import { restoreZnodes } from '../backup/znode-backup.ts'
+import {
+  raiseFencingTokens,
+  restoreApplicationZnodes,
+  restoreSettings,
+  restoreUsers,
+  type SavedTree,
+} from '../backup/restore-tree.ts'
 import { completeTargetWithDataServers } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
 import { znodeCommandOptions } from '../coordinators/znodes.ts'
-import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
+import { flagOption, requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber } from '../options/parse-values.ts'
 import { recordsInFlightOption } from '../options/shared-options.ts'
 import { refuseOptionsIfGiven } from '../options/unused-options.ts'
-import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
+import { quoteForMessage } from '../output/bytes-as-text.ts'
+import { printToStderr } from '../output/print.ts'
 import { ProgressIndicator } from '../records/progress.ts'
 import { announceAction } from '../target/announce-action.ts'
 import {
@@ -22,12 +27,13 @@ import {
 } from '../target/connect-coordinators.ts'
 import { withStoreClientForTarget } from '../target/connect-store.ts'
 import { resolveClusterTarget } from '../target/target.ts'
-import { verifyBackupFile } from './backup/verify.ts'
+import { verifyWithProgress } from './backup/verify.ts'
 
 const options = {
-  overwrite: flagOption('Restore into a cluster that is not empty; keys that are not in the backup stay'),
+  overwrite: flagOption('Replace keys and znodes that exist; those that are not in the backup stay'),
+  prefix: stringOption('Restore only the keys with this prefix, and no user, setting or znode'),
   tree: flagOption(
-    'Restore missing znodes of the coordinators instead of keys: users, and data of applications. With --overwrite, also replace existing ones',
+    'Restore no keys, but only missing users and znodes. With --overwrite, restore everything but the keys',
   ),
   auth: znodeCommandOptions.auth,
   ...recordsInFlightOption,
@@ -35,94 +41,103 @@ const options = {
 } as const
 
 const positionals = {
-  file: requiredStringOption('A file that `catenary backup` has written'),
+  file: requiredStringOption('A file that `catenary backup` has written, or - for standard input'),
 } as const
 
 type Arguments = InferredOptionTypes<typeof options & typeof positionals>
 
 export const restoreCommand = defineCommand({
   command: 'restore <file>',
-  describe: 'Restore a backup into an empty cluster',
+  describe: 'Restore the keys, users, settings and znodes of a backup into an empty cluster',
   positionals,
   options,
   examples: {
     '$0 restore monday.backup': 'checks the whole file first',
+    'gunzip < monday.gz | $0 restore -': 'keeps a copy in TMPDIR meanwhile',
     '$0 restore monday.backup --overwrite': 'continues an interrupted restore',
-    '$0 restore monday.backup --tree': 'users and znodes',
+    '$0 restore monday.backup --prefix shop: --overwrite': 'sets these keys back, and touches nothing else',
   },
   epilogue: [
     'Keys, values and expiry times are restored unchanged; keys that have expired since are left out. Versions are new: they count the writes of a',
-    'chain. The cluster may have another number of chains, or of members, than the one that was copied.',
+    'chain. Users, grants and settings become those of the backup, but the user who runs this command keeps the present login. Settings that',
+    'the cluster cannot meet are named. Fencing tokens are raised to the clock of this machine. If the cluster is slow or down, the command waits.',
   ].join(' '),
   handler: async (args) => {
-    if (args.tree) refuseOptionsIfGiven(['outstanding'], 'is for keys, and --tree restores znodes')
-    else refuseOptionsIfGiven(['auth'], 'needs --tree')
+    if (args.tree) refuseOptionsIfGiven(['outstanding', 'prefix'], 'is for keys, and --tree restores znodes')
+    if (args.prefix !== undefined) refuseOptionsIfGiven(['auth'], 'is for znodes, and --prefix restores keys')
     const outstandingMax = parseWholeNumber(args.outstanding, '--outstanding', 1)
+    const target = resolveClusterTarget(args)
     await announceAction(args, `restore ${args.file}`)
-    const { chains, head } = await verifyBackupFile(args.file)
-    const { znodes = 0 } = head
-    printToStderr(`${args.file} is intact: ${countBackupKeys(chains)} keys, ${znodes} znodes`)
-    if (args.tree) return restoreTree(args)
-    await withStoreClientForTarget(
-      await completeTargetWithDataServers(resolveClusterTarget(args)),
-      (client) => restore(client, args, outstandingMax),
-    )
+    const backup = await openBackup(args.file, { isReadTwice: !args.tree })
+    const saved = await verify(backup)
+    const restoreKeys = async (before = async () => {}) =>
+      withStoreClientForTarget(await completeTargetWithDataServers(target), async (client) => {
+        if (!args.overwrite) await checkEmpty(client, args.prefix ?? '')
+        await before()
+        await storeKeys(client, backup, { ...args, outstandingMax })
+      })
+    if (args.prefix !== undefined && !args.tree) return restoreKeys()
+
+    const missing = describeMissingParts(saved.head)
+    if (args.tree && saved.head.znodes === undefined) throw new Error(`${backup.name} ${missing}`)
+    if (missing !== null) printToStderr(`warning: ${backup.name} ${missing}`)
+    await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session, found) => {
+      // The tokens come first, and the users last. So an application that is already trying to log in gets in
+      // only when all is there.
+      const raise = () => raiseFencingTokens(session, saved)
+      await (args.tree ? raise() : restoreKeys(raise))
+      if (saved.head.znodes === undefined) return
+      const replaces = args.overwrite || !args.tree
+      try {
+        await restoreApplicationZnodes(session, saved, args.overwrite)
+        if (replaces) await restoreSettings(session, saved, found)
+        await restoreUsers(session, saved, found, replaces)
+      } catch (error) {
+        throw unfinished(error, args.tree ? 'the same options' : '--tree --overwrite')
+      }
+    })
   },
 })
 
-/** Restores the znodes. The backup lists parents first. */
-async function restoreTree(args: Arguments): Promise<void> {
+async function verify(backup: BackupInput): Promise<SavedTree> {
   const znodes: SavedZnode[] = []
-  await readAndVerifyBackup(args.file, {
-    onBlock: async (block) => {
-      if (block.type === 'znodes') znodes.push(...parseJsonBlock(savedZnodesSchema, block))
-    },
+  const { chains, head } = await verifyWithProgress(backup, async (block) => {
+    if (block.type === 'znodes') znodes.push(...parseJsonBlock(savedZnodesSchema, block))
   })
-  const restored = await withDiscoveredCoordinatorSession(
-    { ...args, endless: true },
-    (client, { ticket }) => {
-      // Replacing the user who is logged in would end this session, and may lock the operator out.
-      const others = znodes.filter(({ path }) => ticket === null || path !== userZnodePath(ticket.user))
-      if (args.overwrite && others.length < znodes.length)
-        printToStderr(
-          `the user ${ticket?.user} runs this command, and so keeps the present password and grants`,
-        )
-      return restoreZnodes(client, others, args.overwrite)
-    },
-  )
-  const { created, replaced, kept, refused } = restored
-  printToStderr(
-    `restored ${created} znodes${replaced > 0 ? `, replaced ${replaced}` : ''}; ${kept} already existed`,
-  )
-  if (refused.length > 0)
-    printErrorAndSetExitCode(
-      `${refused.join(', ')}: their access lists do not let us write. Use --auth to log in as a user who may, and repeat`,
+  printToStderr(`${backup.name} is intact: ${countBackupKeys(chains)} keys, ${znodes.length} znodes`)
+  return { head, znodes }
+}
+
+async function checkEmpty(client: Client, prefix: string): Promise<void> {
+  const where = prefix === '' ? 'the cluster' : `the prefix ${JSON.stringify(prefix)}`
+  const effect =
+    prefix === ''
+      ? '--overwrite replaces existing keys, znodes, users and settings. --prefix restores only keys'
+      : '--overwrite replaces existing keys'
+  for await (const { keyBytes } of client.scan({ prefix }))
+    throw new Error(
+      `${where} is not empty: it holds ${quoteForMessage(Buffer.from(keyBytes))}, for example. Nothing was changed. ${effect}`,
     )
 }
 
-async function restore(
+async function storeKeys(
   client: Client,
-  { file, overwrite }: Arguments,
-  outstandingMax: number,
+  backup: BackupInput,
+  { prefix = '', outstandingMax }: Arguments & { readonly outstandingMax: number },
 ): Promise<void> {
-  if (!overwrite) {
-    for await (const { keyBytes } of client.scan({ prefix: '' }))
-      throw new Error(
-        `the cluster is not empty: it holds ${JSON.stringify(Buffer.from(keyBytes).toString())}, for example. ` +
-          '--overwrite replaces existing keys',
-      )
-  }
-  const progress = new ProgressIndicator('restoring', statSync(file).size)
-  try {
-    const { stored, expired } = await restoreBackup(file, client, { outstandingMax, progress })
-    progress.stop()
-    printToStderr(`restored ${stored} keys${expired > 0 ? `; ${expired} had expired` : ''}`)
-  } catch (error) {
-    throw new Error(
-      `${(error as Error).message}\nPart of the backup is restored; to continue, restore again with --overwrite`,
-      { cause: error },
-    )
-  } finally {
-    progress.stop()
-  }
+  const progress = new ProgressIndicator('restoring', backup.bytes)
+  const { stored, expired } = await restoreBackup(backup, client, { prefix, outstandingMax, progress })
+    .catch((error: unknown) => {
+      throw unfinished(error, '--overwrite')
+    })
+    .finally(progress.stop)
+  if (prefix !== '' && stored + expired === 0)
+    throw new Error(`${backup.name} has no key with the prefix ${JSON.stringify(prefix)}`)
+  printToStderr(`restored ${stored} keys${expired > 0 ? `; ${expired} had expired` : ''}`)
 }
+
+const unfinished = (cause: unknown, flags: string): Error =>
+  new Error(
+    `${(cause as Error).message}\nPart of the backup is restored; to continue, restore again with ${flags}`,
+    { cause },
+  )

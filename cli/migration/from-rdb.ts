@@ -61,6 +61,7 @@ export async function importRdb(client: Client, records: RdbRecordReader, option
   let signal: NodeJS.Signals | null = null
   void waitForInterrupt().then((received) => {
     signal = received
+    importer.stop()
   })
   const progress = new ProgressIndicator('importing', file.left)
   let left = file.left

@@ -1,7 +1,5 @@
 /** RDB files on disk. */
-import { fstatSync, mkdtempSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { fstatSync, readSync } from 'node:fs'
 import { Crc64 } from '../../redis/rdb/crc64.ts'
 import type { RdbSource } from '../../redis/rdb/items.ts'
 import { RdbError } from '../../redis/rdb/rdb-error.ts'
@@ -62,25 +60,4 @@ export class RdbFileReader implements RdbSource {
     }
     this.#chunk = next
   }
-}
-
-/**
- * Copies a stream into a temporary file, so that it can be read twice. The file is unlinked immediately, so
- * no copy of the data stays on disk, even if this process is killed.
- *
- * @returns the open file.
- */
-export async function spoolToTempFile(chunks: AsyncIterable<Buffer>): Promise<number> {
-  const directory = mkdtempSync(join(tmpdir(), 'catenary-import-'))
-  const fd = openSync(join(directory, 'input.rdb'), 'wx+', 0o600)
-  rmSync(directory, { recursive: true })
-  for await (const chunk of chunks) {
-    try {
-      writeFileSync(fd, chunk)
-    } catch (error) {
-      const advice = 'TMPDIR names another directory; nothing was stored'
-      throw new Error(`the input cannot be kept in ${tmpdir()}: ${(error as Error).message}; ${advice}`)
-    }
-  }
-  return fd
 }

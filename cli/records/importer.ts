@@ -1,9 +1,16 @@
-/** Stores many records concurrently, and tracks the line up to which all records are stored. */
+/**
+ * Stores many records concurrently, and tracks the line up to which all records are stored. If the cluster is
+ * slow, overloaded or down, it sends less at a time, and waits.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { TIMEOUT_MS_MAX } from '../../client/arguments.ts'
 import { Client } from '../../client/client.ts'
-import { StoreError } from '../../protocol/errors.ts'
+import { SendWindow } from '../../client/core/send-window.ts'
+import { ERRORS, StoreError } from '../../protocol/errors.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
+import { printToStderr } from '../output/print.ts'
 import { recordToRedisCommands } from './commands.ts'
 import type { CollectionRecord, ImportExportRecord } from './record.ts'
 
@@ -28,15 +35,27 @@ export interface ImportDestination extends Pick<Client, 'put' | 'transaction' | 
 /**
  * Adapts a client for the importer. Collection members are written with plain Redis commands instead of a Lua
  * script, because not every replication protocol can run scripts.
+ *
+ * Each write gets the longest timeout. Until then the client repeats it by itself, and it is applied only
+ * once. A repetition by the importer could add the items of a list twice.
  */
 export const createImportDestination = (client: Client): ImportDestination => ({
-  put: (key, value, options) => client.put(key, value, options),
-  transaction: (transaction) => client.transaction(transaction),
+  put: (key, value, options) => client.put(key, value, { timeoutMs: TIMEOUT_MS_MAX, ...options }),
+  transaction: (transaction) => client.transaction(transaction, { timeoutMs: TIMEOUT_MS_MAX }),
   chainOf: (key) => client.chainOf(key),
-  putMembers: (record) => Client.commandsOn(client, record.key).write(recordToRedisCommands(record), {}),
+  putMembers: (record) =>
+    Client.commandsOn(client, record.key).write(recordToRedisCommands(record), { timeoutMs: TIMEOUT_MS_MAX }),
 })
 
 const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
+/** The window keeps answers well below this time. After so long without any, the user is told. */
+const SLOW_MS = 10_000
+/** A record counts for this many more bytes in the window, so that it also limits small records. */
+const RECORD_COST_BYTES = 256
+const PAUSE_FIRST_MS = 50
+const PAUSE_MAX_MS = 2000
+/** After an interrupt, outstanding writes get this long. */
+const STOP_MS = 3000
 
 /**
  * Maximum number of small values of one chain that share a transaction. That is cheaper than one put per
@@ -65,7 +84,7 @@ interface Taken {
 export class RecordImporter {
   readonly #client: ImportDestination
   readonly #limits: ImportLimits
-  /** For each key with a write in flight, the input line of that record. The oldest comes first. */
+  /** For each key with a write in flight, the `firstLine` of that record. The oldest comes first. */
   readonly #keys = new ShortLivedEntryMap<string, number>()
   /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
   readonly #growing = new Map<string | null, Taken[]>()
@@ -75,6 +94,9 @@ export class RecordImporter {
    */
   #begun = { name: '', line: 0 }
   #bytes = 0
+  readonly #window = new SendWindow()
+  /** Whether outstanding writes are no longer awaited. */
+  #isStopped = false
   #next = 1
   /** Callers of `put` that wait until there is room for their record. */
   #waiting: (() => void)[] = []
@@ -113,33 +135,53 @@ export class RecordImporter {
     const name = record.key.toString('latin1')
     // Wait until earlier writes of this key have finished. Otherwise a retry of an earlier write could
     // overwrite the value from a later input line.
-    while (this.#keys.has(name) || this.#isFull(bytes)) await this.#nextAnswer()
-    if (this.#error !== null) return
+    while (!this.#isStopped && (this.#keys.has(name) || this.#isFull(bytes))) await this.#nextAnswer()
+    if (this.#error !== null || this.#isStopped) return
     const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && name.length > 0
     const chain = isSmall ? this.#client.chainOf(record.key) : null
     const group = this.#growing.get(chain) ?? this.#newGroup(chain)
     const goesOn = 'more' in record && record.more && this.#begun.name === name
     if (!goesOn) this.#begun = { name, line }
     group.push({ line, firstLine: this.#begun.line, record, name, bytes })
-    this.#keys.set(name, line)
+    this.#keys.set(name, this.#begun.line)
+    this.#window.usedBytes += bytes + RECORD_COST_BYTES
     this.#bytes += bytes
     this.#next = line + 1
     if (chain === null || group.length >= GROUP_MAX) void this.#send(chain)
   }
 
-  /** Resolves when no record is outstanding. */
+  /** Resolves when no record is outstanding, or soon after `stop`. */
   async drain(): Promise<void> {
-    while (this.#keys.size > 0) await this.#nextAnswer()
+    while (!this.#isStopped && this.#keys.size > 0) await this.#nextAnswer()
   }
 
-  #nextAnswer(): Promise<void> {
-    return new Promise((resolve) => this.#waiting.push(resolve))
+  /** Lets `put` and `drain` return within a few seconds, even if the cluster does not answer. */
+  stop(): void {
+    setTimeout(() => {
+      this.#isStopped = true
+      this.#wake()
+    }, STOP_MS).unref()
+  }
+
+  async #nextAnswer(): Promise<void> {
+    const notice = setTimeout(
+      () => printToStderr('catenary: the cluster does not answer; waiting for it. See `catenary health`'),
+      SLOW_MS,
+    )
+    await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    clearTimeout(notice)
+  }
+
+  #wake(): void {
+    for (const goOn of this.#waiting.splice(0)) goOn()
   }
 
   #isFull(bytes: number): boolean {
     const { outstandingMax, outstandingBytesMax = OUTSTANDING_BYTES_MAX } = this.#limits
     if (this.#keys.size === 0) return false
-    return this.#keys.size >= outstandingMax || this.#bytes + bytes > outstandingBytesMax
+    return (
+      this.#window.isFull || this.#keys.size >= outstandingMax || this.#bytes + bytes > outstandingBytesMax
+    )
   }
 
   #newGroup(chain: string | null): Taken[] {
@@ -153,13 +195,35 @@ export class RecordImporter {
     const group = this.#growing.get(chain)
     if (group === undefined) return
     this.#growing.delete(chain)
+    const sentMs = performance.now()
     if (group.length === 1 || (await this.#storeTogether(group)) === 'refused')
       await Promise.all(group.map((taken) => this.#store(taken)))
+    const latencyMs = performance.now() - sentMs
     for (const { name, bytes } of group) {
       this.#keys.delete(name)
       this.#bytes -= bytes
+      this.#window.adapt({ bytes: bytes + RECORD_COST_BYTES, timeoutMs: SLOW_MS }, latencyMs)
     }
-    for (const goOn of this.#waiting.splice(0)) goOn()
+    for (const { bytes } of group) this.#window.usedBytes -= bytes + RECORD_COST_BYTES
+    this.#wake()
+  }
+
+  /**
+   * Repeats a write, with growing pauses, for as long as it fails for a reason that will pass.
+   * @param isIdempotent - whether the write may be repeated although it may have happened.
+   */
+  async #persist(write: () => Promise<unknown>, isIdempotent = true): Promise<void> {
+    for (let pauseMs = PAUSE_FIRST_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
+      try {
+        await write()
+        return
+      } catch (error) {
+        if (!(error instanceof StoreError) || this.#isStopped) throw error
+        const willPass = ERRORS[error.code].retry !== 'never' || error.code === 'SESSION_EXPIRED'
+        if (!willPass || (error.outcome === 'indefinite' && !isIdempotent)) throw error
+      }
+      await sleep(pauseMs)
+    }
   }
 
   /**
@@ -173,11 +237,10 @@ export class RecordImporter {
       return expiresAt === null ? { key, value } : { key, value, expiresAt }
     })
     try {
-      await this.#client.transaction({ write })
+      await this.#persist(() => this.#client.transaction({ write }))
       this.stored += group.length
     } catch (error) {
-      if (error instanceof StoreError && error.outcome === 'definite' && error.code !== 'TIMEOUT')
-        return 'refused'
+      if (error instanceof StoreError && error.outcome === 'definite') return 'refused'
       for (const taken of group) this.#fail(taken, error)
     }
     return 'over'
@@ -188,7 +251,10 @@ export class RecordImporter {
     const { key, expiresAt } = record
     try {
       if ('members' in record) await this.#storeMembers(record)
-      else await this.#client.put(key, record.value, expiresAt === null ? {} : { expiresAt })
+      else
+        await this.#persist(() =>
+          this.#client.put(key, record.value, expiresAt === null ? {} : { expiresAt }),
+        )
       this.stored++
     } catch (error) {
       this.#fail(taken, error)
@@ -202,7 +268,7 @@ export class RecordImporter {
   async #storeMembers(record: CollectionRecord): Promise<void> {
     const { members } = record
     try {
-      await this.#client.putMembers(record)
+      await this.#persist(() => this.#client.putMembers(record), record.type !== 'list' || !record.more)
     } catch (error) {
       const isTooMuch =
         error instanceof StoreError && error.code === 'TOO_LARGE' && error.outcome === 'definite'

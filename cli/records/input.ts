@@ -1,4 +1,4 @@
-/** The input of `import`: a file, a pipe or standard input. */
+/** The input of `import` and `restore`: a file, a pipe or standard input. */
 import { createReadStream, fstatSync, openSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 
@@ -19,10 +19,12 @@ export interface ImportInputStream {
 
 /** @param path - the name of a file, or `-` for standard input. */
 export async function openImportInput(path: string, firstBytes: number): Promise<ImportInputStream> {
-  if (path === '-') return { name: 'standard input', file: null, ...(await peek(process.stdin, firstBytes)) }
+  // /dev/stdin cannot be opened if it is a socket, as it is in a child of Node.js or of sshd.
+  if (path === '-' || path === '/dev/stdin')
+    return { name: 'standard input', file: null, ...(await peek(process.stdin, firstBytes)) }
   const fd = openSync(path, 'r')
   const stat = fstatSync(fd)
-  if (stat.isDirectory()) throw new Error(`${path} is a directory; name a file of JSON lines, or an RDB file`)
+  if (stat.isDirectory()) throw new Error(`${path} is a directory; name a file`)
   const file = stat.isFile() ? { fd, bytes: stat.size } : null
   return { name: path, file, ...(await peek(createReadStream(path, { fd, autoClose: false }), firstBytes)) }
 }

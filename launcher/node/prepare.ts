@@ -91,7 +91,7 @@ export async function foundCluster(
   const secret = directory.readSecretWord() ?? prefix + randomBytes(32).toString('base64url')
   const needsCa = tls === null && !options.isPlain
   const own = needsCa
-    ? await certificatesOfClusterCa(new ClusterSecret(Buffer.from(secret)), host, options.logger)
+    ? await certificatesOfClusterCa(provided ?? new ClusterSecret(Buffer.from(secret)), host, options.logger)
     : tls
   await checkNodeReachesItself({ ...listening, tls: own })
   const token = newTokenRecord()

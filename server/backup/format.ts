@@ -50,6 +50,8 @@ export const backupHeaderSchema = v.object({
   chains: v.array(v.string()),
   /** Number of the coordinators' znodes. Absent: the backup has none. */
   znodes: v.exactOptional(countSchema),
+  /** Number of znodes that could not be read. Absent if there are none. */
+  znodesLeftOut: v.exactOptional(countSchema),
 })
 
 /** One znode of the coordinators. */

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type ImportDestination, RecordImporter } from '../../cli/records/importer.ts'
 import { readNumberedLines } from '../../cli/records/ndjson.ts'
 import { type ImportExportRecord, parseImportRecord } from '../../cli/records/record.ts'
@@ -163,7 +163,7 @@ describe('the importer', () => {
   test.each([
     { error: null, singles: [], storedBelow: 5 },
     { error: new StoreError('CROSS_CHAIN', 'moved'), singles: ['b1', 'b2'], storedBelow: 5 },
-    { error: new StoreError('CONNECTION_LOST', 'who knows'), singles: [], storedBelow: 2 },
+    { error: new StoreError('CLOSED', 'who knows', { outcome: 'indefinite' }), singles: [], storedBelow: 2 },
   ])(
     'records of a chain share a transaction, and go alone only if it was refused: $error.code',
     async (story) => {
@@ -217,6 +217,53 @@ describe('the importer', () => {
     await importer.put(1, { key: Buffer.from('list'), type: 'list', members, expiresAt: null, more: false })
     await importer.drain()
     expect([importer.error, written]).toEqual([null, ['replace ab', 'add c', 'add de']])
+  })
+
+  test('at OVERLOADED and at timeouts it repeats the write, and does not give up', async () => {
+    const failures = (['OVERLOADED', 'TIMEOUT', 'CONNECTION_LOST'] as const).map(
+      (code) => new StoreError(code, 'not now'),
+    )
+    const tries = { put: 0, transaction: 0, putMembers: 0 }
+    const attempt = async (kind: keyof typeof tries) => {
+      const failure = failures[tries[kind]++]
+      if (failure !== undefined) throw failure
+      return { applied: true as const, version: 1, reads: [] }
+    }
+    const client: ImportDestination = {
+      chainOf: (key) => String(key).charAt(0),
+      put: () => attempt('put'),
+      transaction: () => attempt('transaction'),
+      putMembers: () => attempt('putMembers'),
+    }
+    const importer = new RecordImporter(client, { outstandingMax: 10 })
+    for (const [i, key] of ['a1', 'a2', 'b1'].entries()) await importer.put(i + 1, record(key))
+    await importer.put(4, { key: Buffer.from('h'), type: 'hash', members: [], expiresAt: null, more: true })
+    await importer.drain()
+    expect([importer.error, importer.stored]).toEqual([null, 4])
+    expect(tries).toEqual({ put: 4, transaction: 4, putMembers: 4 })
+  })
+
+  test('it sends less at a time after slow answers, and stops waiting when it is told to', async () => {
+    vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const store = new HeldStore()
+    const importer = new RecordImporter(store.client, { outstandingMax: 1000 })
+    const value = Buffer.alloc(50_000)
+    const feeding = (async () => {
+      for (let line = 1; line <= 100; line++) await importer.put(line, { ...record(`${line}`), value })
+      await importer.drain()
+    })()
+    await nextIteration()
+    const first = store.waiting.splice(0)
+    vi.advanceTimersByTime(5000)
+    for (const { end } of first) end()
+    await nextIteration()
+    expect(store.waiting.length).toBeGreaterThan(0)
+    expect(store.waiting.length).toBeLessThan(0.6 * first.length)
+    importer.stop()
+    vi.advanceTimersByTime(5000)
+    await feeding
+    expect(importer.storedBelow).toBe(first.length + 1)
   })
 
   test('after a failure within a list, it goes on with the first line of the list', async () => {

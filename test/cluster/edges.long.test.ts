@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { readAndVerifyBackup } from '../../cli/backup/backup-file.ts'
+import { openBackup, readAndVerifyBackup } from '../../cli/backup/backup-file.ts'
 import { restoreBackup } from '../../cli/backup/restore-backup.ts'
 import { takeBackup } from '../../cli/backup/take-backup.ts'
 import { readClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
@@ -90,7 +90,7 @@ async function sendAll(listeners: Listeners): Promise<string[]> {
 async function backUp({ cluster, coordinator }: TestCluster, file: string): Promise<string[]> {
   await takeBackup(file, () => readClusterMetadata(coordinator()))
   const items: string[] = []
-  await readAndVerifyBackup(file, {
+  await readAndVerifyBackup(await openBackup(file), {
     onBlock: async ({ type, payload }) => {
       if (type !== 'items') return
       for (const { key, value, expiresAtWallMs } of decodeItemBlock(payload))
@@ -149,7 +149,7 @@ test(
         for await (const { keyBytes } of client.scan({ pageSize: 16 })) deletes.push(client.delete(keyBytes))
         await Promise.all(deletes)
         expect(await contents(client)).toEqual([])
-        expect(await restoreBackup(later, client, { outstandingMax: 64 })).toMatchObject({
+        expect(await restoreBackup(await openBackup(later), client, { outstandingMax: 64 })).toMatchObject({
           stored: before.length,
         })
         expect(await contents(client)).toEqual(before)

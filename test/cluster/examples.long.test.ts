@@ -84,6 +84,14 @@ async function forgetCluster(reader: Reader): Promise<void> {
   for (const host of HOSTS) await reader.type('rm -rf data n? coordinator-? cluster.secret .variables', host)
 }
 
+/** Runs a native application with a fenced lock, and a Redis application with TLS. Both count their runs. */
+async function runApplications(reader: Reader, address: string, run: number): Promise<void> {
+  expect(await reader.type(`node job.mjs ${address}`, '10.0.0.4')).toBe(`${run}\n`)
+  const redis = `REDISCLI_AUTH="$(cat app.password)" redis-cli -h ${address} --user app`
+  expect(await reader.type(`${redis} --tls --cacert ca.pem incr runs`, '10.0.0.4')).toBe(`${run}\n`)
+  expect(await reader.type(`${redis} ping || true`, '10.0.0.4')).not.toContain('PONG')
+}
+
 /** Scenes, by a text that stands above their example. */
 const SCENES: Readonly<Record<string, Scene>> = {
   '## Three machines': { isUnfinished: true },
@@ -95,13 +103,15 @@ const SCENES: Readonly<Record<string, Scene>> = {
   },
   '**The secret.**': { isUnfinished: true },
   '**The coordinators.**': { isUnfinished: true },
-  '**To restore it,**': {
+  '## Backup and restore': {
     async before(reader) {
-      await forgetCluster(reader)
-      await follow('## Three machines')(reader)
-      await reader.type('catenary login catenarys://admin@10.0.0.1 --password-file data/admin.password')
+      await reader.type('catenary settings --plain-redis off --zookeeper-apps tls')
+      for (const file of ['ca.pem', 'app.password']) await reader.type(`scp data/${file} 10.0.0.4:`)
+      writeFileSync(join(reader.hosts.home('10.0.0.4'), 'job.mjs'), FENCED_CLIENT)
+      await runApplications(reader, '10.0.0.1', 1)
     },
   },
+  '**To restore it,**': { before: forgetCluster, after: (reader) => runApplications(reader, '10.0.0.2', 2) },
   '## Replacing a coordinator': {
     after: (reader) => reader.stop('catenary-coordinator@coordinator-3', '10.0.0.3'),
   },
@@ -215,6 +225,29 @@ describe.skipIf(!isRoot)('on separate hosts', PATIENCE, () => {
       await untilItCounts()
     }))
 })
+
+/** Takes a lock many times, and ends with an error if a fencing token is not above the stored one. */
+const FENCED_CLIENT = `
+import assert from 'node:assert'
+import { readFileSync } from 'node:fs'
+import { connect } from 'catenary'
+import { coordinator } from 'catenary/coordinator'
+import { acquireLock } from 'catenary/recipes'
+
+const tls = { ca: readFileSync('ca.pem', 'utf8') }
+const password = readFileSync('app.password', 'utf8').trim()
+const store = await connect({ servers: [process.argv[2] + ':7001'], user: 'app', password, tls })
+const zk = coordinator({ servers: process.argv[2] + ':2181', tls })
+for (let i = 0; i < 200; i++) {
+  const lock = await acquireLock(zk, '/locks/job')
+  assert.ok(lock.token > Number((await store.get('token'))?.text() ?? 0))
+  await store.put('token', String(lock.token))
+  await lock.release()
+}
+await store.increment('jobs')
+console.log((await store.get('jobs')).text())
+await Promise.all([store.close(), zk.close()])
+`
 
 /** Ends with an error if an operation fails, or if an increment is lost or happens twice. */
 const COUNTING_CLIENT = `

@@ -155,12 +155,8 @@ test('the backup of every release is restored', () =>
     }
     for (const release of RELEASES) {
       const { directory, contents } = unpack(release)
-      const restore = ['restore', join(directory, 'all.backup')]
-      for (const ended of await Promise.all([
-        catenary(restore, { env }),
-        catenary([...restore, '--tree'], { env }),
-      ]))
-        expect(ended.status, ended.stderr).toBe(0)
+      const ended = await catenary(['restore', join(directory, 'all.backup')], { env })
+      expect(ended.status, ended.stderr).toBe(0)
       expect(await contentsOf(cluster), release).toEqual(contents)
       for await (const { keyBytes } of client.scan()) await client.delete(keyBytes)
       for (const path of Object.keys(contents.znodes)) await tree.delete(path)

@@ -40,7 +40,7 @@ test(
       await run('backup', 'take', file)
 
       await cluster.wipe('coordinator-1')
-      const lost = await run('backup', 'take', join(folder, 'lost.backup'))
+      const lost = await run('backup', 'take', join(folder, 'lost.backup'), '--allow-incomplete')
       expect(lost.stderr).toContain('users and znodes are left out')
       cluster.process('coordinator-1').start()
       await run('coordinator', 'recover', '--from-servers', cluster.clientServers.join(','))

@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type Logger, pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { readAndVerifyBackup, resolveBackupPath } from '../../../cli/backup/backup-file.ts'
+import { openBackup, readAndVerifyBackup } from '../../../cli/backup/backup-file.ts'
+import { resolveBackupPath } from '../../../cli/backup/backup-writer.ts'
 import { LegacyBackupItemConverter } from '../../../cli/backup/legacy-item-converter.ts'
 import { restoreBackup } from '../../../cli/backup/restore-backup.ts'
 import { takeBackup } from '../../../cli/backup/take-backup.ts'
@@ -176,7 +177,7 @@ function transfers({ client }: Running, tag: string): () => Promise<number> {
 
 async function itemsOf(file: string) {
   const items = new Map<string, { text: string; expiresAtWallMs: number; version: number }>()
-  const summary = await readAndVerifyBackup(file, {
+  const summary = await readAndVerifyBackup(await openBackup(file), {
     onBlock: async ({ type, payload }) => {
       if (type !== 'items') return
       for (const { key, value, expiresAtWallMs, version } of decodeItemBlock(payload))
@@ -212,7 +213,7 @@ describe('a backup', () => {
 
     const to = await start('to', 'cluster-2')
     try {
-      expect(await restoreBackup(file, to.client, { outstandingMax: 64 })).toEqual({
+      expect(await restoreBackup(await openBackup(file), to.client, { outstandingMax: 64 })).toEqual({
         stored: items.size,
         expired: 0,
       })
@@ -273,7 +274,7 @@ describe('a backup', () => {
     })
     breaks.close()
     expect(troubles).toEqual([expect.stringMatching(/^c0 from n2: /), expect.stringMatching(/^c1 from n2: /)])
-    expect((await readAndVerifyBackup(file)).end).toEqual(end)
+    expect((await readAndVerifyBackup(await openBackup(file))).end).toEqual(end)
     expect(end.items).toBe(2 * ACCOUNTS + 2)
   })
 
@@ -284,8 +285,8 @@ describe('a backup', () => {
     const bad = join(path, 'bad.backup')
     const check = async (bytes: Buffer, what: string) => {
       writeFileSync(bad, bytes)
-      await expect(readAndVerifyBackup(bad), what).rejects.toThrow(
-        /bad\.backup.*(damaged|incomplete|after its end|first bytes are wrong|SHA-256)/,
+      await expect(openBackup(bad).then(readAndVerifyBackup), what).rejects.toThrow(
+        /bad\.backup.*(damaged|incomplete|after its end|first bytes are wrong|it is empty|SHA-256)/,
       )
     }
     for (let n = 0; n < 24; n++) {
@@ -394,7 +395,7 @@ test('collections come back as they were, in a cluster with other data, other se
     const taken = await takeBackup(file, async () => source.tree)
     const expected = await contentsOf(client)
     expect(taken.chains.reduce((sum, { keys }) => sum + keys, 0)).toBe(expected.size)
-    const restored = await restoreBackup(file, target.client, { outstandingMax: 64 })
+    const restored = await restoreBackup(await openBackup(file), target.client, { outstandingMax: 64 })
     expect(restored).toEqual({ stored: expected.size, expired: 0 })
     const contents = await contentsOf(target.client)
     expect(contents.get('other')).toMatchObject({ value: 'stays' })

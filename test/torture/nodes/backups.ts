@@ -39,6 +39,5 @@ export class Backups {
     const mark = await client.get(MARK).finally(() => client.close())
     if (mark?.text() !== String(this.#last))
       throw new Error(`backup ${this.#last} lacks the last write before it`)
-    await cluster.command('restore', this.#file(this.#last), '--tree')
   }
 }

@@ -1,0 +1,115 @@
+/** Decides which settings of a backup a cluster takes. */
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { hasFixedMembers } from '../../protocol/replication.ts'
+import { placementMemberCount, placementToText } from '../../protocol/site-placement.ts'
+import { describeDurabilityReduction } from '../options/weaker-durability.ts'
+
+/** What decides whether a cluster can meet a setting. */
+export interface RestoreTarget {
+  readonly options: ClusterOptions
+  /** The data servers that may get replicas. */
+  readonly servers: readonly { readonly site?: string }[]
+  readonly hasNodes: boolean
+  readonly usesTls: boolean
+}
+
+export interface SavedSettings {
+  readonly options: ClusterOptions
+  readonly hasNodes: boolean
+}
+
+interface SettingsPlan {
+  /** An option that is `undefined` goes back to its default. */
+  readonly change: Partial<ClusterOptions>
+  /** One sentence for each setting that is not restored, or that makes writes less safe. */
+  readonly warnings: readonly string[]
+}
+
+/**
+ * Only the options that are listed here are ever copied. The others, such as the cluster's id, its generation
+ * and its protocol version, belong to the machines, and not to the service.
+ */
+export function planSettings(saved: SavedSettings, target: RestoreTarget): SettingsPlan {
+  const [old, now] = [saved.options, target.options]
+  const change: Partial<ClusterOptions> = {}
+  const warnings: string[] = []
+  const take = (...names: (keyof ClusterOptions)[]) => {
+    for (const name of names) Object.assign(change, { [name]: old[name] })
+  }
+  const leave = (setting: string, why: string) =>
+    warnings.push(`the setting ${setting} is not restored: ${why}`)
+
+  take('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'autoCompact')
+  if (old.replication !== now.replication)
+    leave(`replication ${old.replication}`, `this cluster was created with ${now.replication}`)
+  if (countChains(old) !== countChains(now))
+    leave(
+      `chains ${countChains(old)}`,
+      `this cluster has ${countChains(now)}; see \`catenary scale --chains\``,
+    )
+
+  const replicas = `replicas ${[old.replicationFactor, ...Object.entries(old.chainReplicas ?? {}).map(([chain, count]) => `${chain} has ${count}`)].join(', ')}`
+  const obstacle = obstacleToReplicas(old, target)
+  if (obstacle === null) take('replicationFactor', 'chainReplicas')
+  else leave(replicas, obstacle)
+  if (!hasFixedMembers(now.replication)) take('autoBalance', 'demoteSlow')
+  const misfit = obstacleToPlacement(old, { ...target, options: { ...now, ...change } })
+  if (misfit === null) take('placement')
+  else {
+    leave(`placement ${placementToText(old.placement ?? [])}`, misfit)
+    if (!placementFits({ ...now, ...change })) Object.assign(change, { placement: [] })
+  }
+
+  // A cluster without nodes has no settings for their ports, so its backup says nothing about them.
+  for (const [name, setting, needsTls] of saved.hasNodes ? portSettings(old) : []) {
+    if (old[name] !== undefined && !target.hasNodes) leave(setting, 'it is for `catenary node`')
+    else if (needsTls && !target.usesTls) leave(setting, 'this cluster has no TLS')
+    else take(name)
+  }
+  const loss = describeDurabilityReduction(now, { ...now, ...change })
+  return { change, warnings: loss === null ? warnings : [...warnings, `as in the old cluster: ${loss}`] }
+}
+
+const portSettings = ({ plainRedis, zookeeperApps }: ClusterOptions) =>
+  [
+    ['plainRedis', 'plain-redis off', plainRedis === false],
+    ['zookeeperApps', `zookeeper-apps ${zookeeperApps}`, zookeeperApps === 'tls'],
+  ] as const
+
+const countChains = ({ chainCount, unwantedChains = [] }: ClusterOptions) =>
+  chainCount - unwantedChains.length
+
+const replicaCounts = ({ replicationFactor, chainReplicas = {} }: ClusterOptions) => [
+  replicationFactor,
+  ...Object.values(chainReplicas),
+]
+
+function placementFits(options: ClusterOptions): boolean {
+  const placed = placementMemberCount(options.placement ?? [])
+  return placed === 0 || replicaCounts(options).every((count) => count === placed)
+}
+
+function obstacleToReplicas(old: ClusterOptions, { options: now, servers }: RestoreTarget): string | null {
+  const [wanted, present] = [replicaCounts(old), replicaCounts(now)]
+  if (hasFixedMembers(now.replication) && wanted.join() !== present.join())
+    return 'the members of a quorum are fixed'
+  if (Math.max(...wanted) > Math.max(servers.length, ...present))
+    return `this cluster has ${servers.length} data servers`
+  if (Math.min(...wanted) < 2 && Math.min(...present) > 1)
+    return 'it would leave one copy of the data; see `catenary scale --replicas`'
+  if (old.chainReplicas !== undefined && old.chainCount !== now.chainCount)
+    return 'this cluster has other chains'
+  return null
+}
+
+function obstacleToPlacement({ placement = [] }: ClusterOptions, target: RestoreTarget): string | null {
+  if (placement.length === 0) return null
+  if (hasFixedMembers(target.options.replication)) return 'the members of a quorum are fixed'
+  for (const { site, members } of placement) {
+    const count = target.servers.filter((server) => server.site === site).length
+    if (count < members) return `site ${site} has ${count} of ${members} servers`
+  }
+  return placementFits({ ...target.options, placement })
+    ? null
+    : 'this cluster has another number of replicas'
+}

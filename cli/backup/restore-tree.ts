@@ -1,0 +1,161 @@
+/** Restores what the coordinators hold: the level of fencing tokens, znodes, settings and users. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { CoordinatorClient } from '../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { CLUSTER_QUOTA_PATH } from '../../coordinator/manager-process/quota-guard.ts'
+import { describeWaitForUpgrade, mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  clusterOptionsFromJson,
+  isClusterOwnedZnodePath,
+  userZnodePath,
+  zxidFloorFromText,
+} from '../../runtime/cluster-znodes.ts'
+import type { BackupHeader, SavedZnode } from '../../server/backup/format.ts'
+import { readClusterMetadata } from '../cluster/cluster-tree.ts'
+import { nullIfNoNode } from '../coordinators/znodes.ts'
+import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
+import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
+import { planSettings } from './restore-settings.ts'
+import { repeatUntilAnswered, restoreZnodes } from './znode-backup.ts'
+
+export interface SavedTree {
+  readonly head: BackupHeader
+  /** Parents come before their children. */
+  readonly znodes: readonly SavedZnode[]
+}
+
+/** Our leader raises the zxid at its next tick. Coordinators that answer so many polls first never will. */
+const RAISE_POLLS = 50
+const POLL_MS = 100
+/** The distance that is kept from the old cluster's floor, if this machine's clock is behind that. */
+const ZXID_MARGIN = 2 ** 32
+const USERS = `${CLUSTER_ZNODE_PATHS.users}/`
+
+const warn = (text: string) => printToStderr(`warning: ${text}`)
+
+const savedAt = ({ znodes }: SavedTree, path: string) => znodes.find((znode) => znode.path === path)
+const savedText = (saved: SavedTree, path: string) =>
+  Buffer.from(savedAt(saved, path)?.data ?? '', 'base64').toString()
+
+/** Makes later fencing tokens greater than all of the old cluster (coordinator/process/zxid-floor.ts). */
+export async function raiseFencingTokens(client: CoordinatorClient, saved: SavedTree): Promise<void> {
+  const path = CLUSTER_ZNODE_PATHS.zxidFloor
+  const { options } = await repeatUntilAnswered(() => readClusterMetadata(client))
+  const oldFloor = zxidFloorFromText(savedText(saved, path)) ?? 0
+  let floor = 1000 * Math.max(Date.now(), Date.parse(saved.head.begunAt) || 0)
+  if (floor <= oldFloor) {
+    warn('the fencing tokens of the old cluster were ahead of the clock of this machine: check that clock')
+    floor = oldFloor + ZXID_MARGIN
+  }
+  if (zxidFloorFromText(String(floor)) === null)
+    throw new Error('the clock of this machine, or the date of the backup, is wrong. Nothing was changed')
+  await repeatUntilAnswered(async () => {
+    if ((await client.exists(path)) === null) await client.create(path, String(floor))
+    else await client.setData(path, String(floor))
+  })
+  const danger = 'fencing tokens may be below those of the old cluster, and fenced writes may be refused'
+  if (mayGoBackToRelease03(options))
+    return warn(`${describeWaitForUpgrade('raising the zxid')}. Until then, ${danger}`)
+  for (let polls = 0; polls < RAISE_POLLS; polls++) {
+    await repeatUntilAnswered(() => client.sync(path))
+    if (client.session.lastZxid >= floor) return
+    await sleep(POLL_MS)
+  }
+  warn(
+    `the coordinators have not raised their zxid, which Apache ZooKeeper cannot do. So ${danger}. Reset the tokens that your applications have stored`,
+  )
+}
+
+/** Restores the znodes of applications. Existing ones are kept, unless `overwrite` is set. */
+export async function restoreApplicationZnodes(
+  client: CoordinatorClient,
+  { znodes }: SavedTree,
+  overwrite: boolean,
+): Promise<void> {
+  // The cluster's own znodes describe the old machines, hold orders to the old manager, or have access lists
+  // for the old secret.
+  const wanted = znodes.filter(
+    ({ path }) => !isClusterOwnedZnodePath(path) && !`${path}/`.startsWith(`${CLUSTER_QUOTA_PATH}/`),
+  )
+  const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, overwrite)
+  const others = kept.filter((path) => path !== '/zookeeper' && path !== '/zookeeper/quota')
+  printToStderr(`restored ${created + replaced} znodes`)
+  if (others.length > 0)
+    warn(
+      `${others.length} znodes exist already and are kept, such as ${others[0]}; --overwrite replaces them`,
+    )
+  if (refused.length > 0)
+    printErrorAndSetExitCode(
+      `${refused.join(', ')}: their access lists or quotas do not let us write. Use --auth to log in as a user who may, and repeat with --tree`,
+    )
+}
+
+/** Restores the settings, and names those that this cluster cannot meet. */
+export async function restoreSettings(
+  client: CoordinatorClient,
+  saved: SavedTree,
+  { tls }: DiscoveredClusterTarget,
+): Promise<void> {
+  const options = clusterOptionsFromJson(savedText(saved, CLUSTER_ZNODE_PATHS.cluster))
+  if (options === null) return warn('the backup has no settings')
+  const old = { options, hasNodes: savedAt(saved, CLUSTER_ZNODE_PATHS.nodes) !== undefined }
+  const warnings = await repeatUntilAnswered(async () => {
+    const tree = await readClusterMetadata(client)
+    const servers = [...tree.servers.values()].filter(({ server }) => !tree.drains.includes(server))
+    const hasNodes = (await client.exists(CLUSTER_ZNODE_PATHS.nodes)) !== null
+    const plan = planSettings(old, { options: tree.options, servers, hasNodes, usesTls: tls !== null })
+    await changeClusterOptions(client, () => plan.change)
+    // The access list of the cluster's znodes is derived from its secret.
+    const { acl } = await client.getAcl(CLUSTER_ZNODE_PATHS.cluster)
+    const isSameSecret = savedAt(saved, CLUSTER_ZNODE_PATHS.cluster)?.acl[0]?.id.id === acl[0]?.id.id
+    if (isSameSecret || !hasNodes || tls === null) return plan.warnings
+    return [
+      ...plan.warnings,
+      'this cluster has another secret than the old one, and so another CA. Unless you use certificates of your own, give its ca.pem to the applications',
+    ]
+  })
+  printToStderr('restored the settings')
+  for (const text of warnings) warn(text)
+}
+
+/**
+ * Restores the users with their passwords and grants.
+ * @param replaces - whether existing users are replaced, and those that the backup lacks are removed.
+ */
+export async function restoreUsers(
+  client: CoordinatorClient,
+  { head, znodes }: SavedTree,
+  { ticket }: DiscoveredClusterTarget,
+  replaces: boolean,
+): Promise<void> {
+  const users = znodes.filter(({ path }) => path.startsWith(USERS))
+  // A backup without users may be one of a cluster without logins, or of somebody who could not read them.
+  if (users.length === 0 && head.znodesLeftOut !== undefined) return
+  const present = await repeatUntilAnswered(() => nullIfNoNode(client.getChildren(CLUSTER_ZNODE_PATHS.users)))
+  if (users.length === 0) {
+    if (present?.length) warn(`the backup has no users, so these stay: ${present.join(', ')}`)
+    return
+  }
+  // Replacing the user who is logged in would end this session, and may lock the operator out.
+  const isOther = (path: string) => ticket === null || path !== userZnodePath(ticket.user)
+  await repeatUntilAnswered(() => client.ensurePath(CLUSTER_ZNODE_PATHS.users))
+  const wanted = users.filter(({ path }) => isOther(path)).map((user) => ({ ...user, version: 0 }))
+  const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, replaces)
+  if (refused.length > 0) throw new Error(`${refused.join(', ')}: only an admin may restore users`)
+  printToStderr(`restored ${created + replaced} users${kept.length > 0 ? `; ${kept.length} existed` : ''}`)
+  if (!replaces) return
+  const saved = new Set(users.map(({ path }) => path))
+  for (const name of present ?? []) {
+    const path = userZnodePath(name)
+    if (saved.has(path) || !isOther(path)) continue
+    await repeatUntilAnswered(() => client.delete(path)).catch((error: unknown) => {
+      if (!isCoordinatorError(error, 'NO_NODE')) throw error
+    })
+    printToStderr(`removed the user ${name}, whom the backup does not have`)
+  }
+  if (ticket !== null)
+    printToStderr(`the user ${ticket.user} runs this command, and so keeps the present password and grants`)
+}

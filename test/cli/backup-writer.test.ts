@@ -1,0 +1,73 @@
+/** Writes backups onto file systems that fill up, or have no hard links. */
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { openBackup, readAndVerifyBackup } from '../../cli/backup/backup-file.ts'
+import { BackupWriter } from '../../cli/backup/backup-writer.ts'
+
+const disk = vi.hoisted(() => ({ bytes: 0, hasLinks: true, mayRename: true }))
+
+vi.mock('node:fs', async (original) => {
+  const fs = await original<typeof import('node:fs')>()
+  const fail = (code: string): never => {
+    throw Object.assign(new Error(code), { code })
+  }
+  return {
+    ...fs,
+    writeSync: (fd: number, bytes: Uint8Array, from: number, count: number, at: number) =>
+      at < disk.bytes ? fs.writeSync(fd, bytes, from, Math.min(count, disk.bytes - at), at) : fail('ENOSPC'),
+    linkSync: (from: string, to: string) => (disk.hasLinks ? fs.linkSync(from, to) : fail('EIO')),
+    renameSync: (from: string, to: string) => (disk.mayRename ? fs.renameSync(from, to) : fail('ENOSYS')),
+  }
+})
+
+let directory = ''
+let file = ''
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'catenary-writer-'))
+  file = join(directory, 'b')
+  Object.assign(disk, { bytes: Number.POSITIVE_INFINITY, hasLinks: true, mayRename: true })
+})
+afterEach(() => rmSync(directory, { recursive: true }))
+
+async function backUp(meanwhile = () => {}): Promise<number> {
+  const writer = new BackupWriter(file)
+  try {
+    writer.begin({ format: 3, clusterId: 'one', begunAt: '2030-01-31T12:00:00Z', chains: [] })
+    meanwhile()
+    await writer.finish()
+    return writer.bytes
+  } finally {
+    writer.close()
+  }
+}
+
+const verify = async (path: string) => readAndVerifyBackup(await openBackup(path))
+
+test('wherever the disk fills, the backup fails and leaves no file', async () => {
+  const bytes = await backUp()
+  rmSync(file)
+  for (disk.bytes = 0; disk.bytes < bytes; disk.bytes++) {
+    await expect(backUp(), `room for ${disk.bytes} bytes`).rejects.toThrow(/cannot be written.*ENOSPC/)
+    expect(readdirSync(directory)).toEqual([])
+  }
+  await backUp()
+  await verify(file)
+})
+
+test('a mount without hard links gets the backup, and no file is replaced', async () => {
+  disk.hasLinks = false
+  await backUp()
+  expect(readdirSync(directory)).toEqual(['b'])
+  await verify(file)
+  rmSync(file)
+  await expect(backUp(() => writeFileSync(file, 'mine'))).rejects.toThrow(/by another program/)
+  expect(readFileSync(file, 'utf8')).toBe('mine')
+})
+
+test('a complete backup that cannot get its name is kept', async () => {
+  Object.assign(disk, { hasLinks: false, mayRename: false })
+  const message = await backUp().then(String, (error: Error) => error.message)
+  await verify(/the backup is in (.*)$/.exec(message)?.[1] ?? message)
+})

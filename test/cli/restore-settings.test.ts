@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest'
+import { planSettings, type RestoreTarget } from '../../cli/backup/restore-settings.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+
+const NEW: ClusterOptions = {
+  clusterId: 'new',
+  chainCount: 1,
+  replicationFactor: 3,
+  durability: 'sync',
+  replication: 'craq',
+  sessionTimeoutMs: 3000,
+}
+
+/** Returns the options that the new cluster has afterwards, and the warnings. */
+function restore(old: Partial<ClusterOptions>, differences: Partial<RestoreTarget> = {}) {
+  const target = { options: NEW, servers: [{}, {}, {}], hasNodes: true, usesTls: true, ...differences }
+  const { change, warnings } = planSettings({ options: { ...NEW, ...old }, hasNodes: true }, target)
+  return { options: JSON.parse(JSON.stringify({ ...target.options, ...change })), warnings }
+}
+
+test('the settings are those of the backup, and the identity is that of the new cluster', () => {
+  const settings = {
+    replicationFactor: 2,
+    sessionTimeoutMs: 5000,
+    silenceMs: 700,
+    aloneAfterMs: 'never',
+    autoBalance: true,
+    autoCompact: false,
+    demoteSlow: false,
+    plainRedis: false,
+    zookeeperApps: 'tls',
+  } as const
+  const identity = { clusterId: 'old', generation: 4, revision: 9, replaced: 'older', protocolVersion: 10 }
+  expect(restore({ ...settings, ...identity })).toEqual({ options: { ...NEW, ...settings }, warnings: [] })
+  expect(restore({}, { options: { ...NEW, ...settings } }), 'defaults come back, too').toEqual({
+    options: NEW,
+    warnings: [],
+  })
+})
+
+test.each<[Partial<ClusterOptions>, Partial<RestoreTarget>, RegExp]>([
+  [{ replicationFactor: 5 }, {}, /replicas 5 .* 3 data servers/],
+  [{ replicationFactor: 1 }, {}, /replicas 1 .* one copy/],
+  [{ chainCount: 4 }, {}, /chains 4 .* has 1/],
+  [{ replication: 'primary-backup' }, {}, /replication primary-backup/],
+  [{ placement: [{ site: 'a', members: 3 }] }, {}, /placement a:3 .* 0 of 3 servers/],
+  [{ plainRedis: false }, { usesTls: false }, /plain-redis off .* no TLS/],
+  [{ zookeeperApps: 'plain' }, { hasNodes: false }, /zookeeper-apps plain .* `catenary node`/],
+])('a setting that the new cluster cannot meet is named: %j', (old, target, warning) => {
+  expect(restore(old, target)).toEqual({ options: NEW, warnings: [expect.stringMatching(warning)] })
+})
+
+test('a weaker durability comes back with a warning', () => {
+  expect(restore({ durability: 'interval' })).toEqual({
+    options: { ...NEW, durability: 'interval' },
+    warnings: [expect.stringContaining('lose power')],
+  })
+})

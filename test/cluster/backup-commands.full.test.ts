@@ -1,0 +1,108 @@
+/** Runs `backup` and `restore` in a shell, against nodes with TLS and logins. */
+import { execFile } from 'node:child_process'
+import { copyFileSync, mkdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { coordinator } from '../../client/coordinator/client.ts'
+import { connect } from '../../client/index.ts'
+import { acquireLock } from '../../client/recipes/index.ts'
+import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { MAIN } from '../cli/run-catenary.ts'
+import { addressOf, caOf, clientOf, directory, found, passwordOf, root, useNodes } from '../support/nodes.ts'
+
+useNodes()
+
+/** Runs a line of bash, in which `catenary` is logged in as the admin of this node. */
+function shell(node: string, line: string): Promise<{ status: unknown; output: string }> {
+  const password = readTrimmedFile(directory(node).passwordFile('admin'))
+  const env = {
+    PATH: process.env['PATH'],
+    XDG_CONFIG_HOME: root,
+    CATENARY_URL: `catenarys://admin:${password}@${addressOf(node)}`,
+  }
+  const script = `cd "$0"; catenary() { "${process.execPath}" "${MAIN}" "$@"; }; ${line}`
+  mkdirSync(join(root, 'work'), { recursive: true })
+  return new Promise((resolve) => {
+    execFile(
+      'bash',
+      ['--norc', '-eo', 'pipefail', '-c', script, join(root, 'work')],
+      { env },
+      (error, out, err) => resolve({ status: error?.code ?? 0, output: out + err }),
+    )
+  })
+}
+
+async function ends(status: number, node: string, line: string, says = ''): Promise<string> {
+  const ended = await shell(node, line)
+  expect(ended, line).toEqual({ status, output: expect.stringContaining(says) })
+  return ended.output
+}
+
+async function nextToken(node: string): Promise<number> {
+  const { host, ports } = directory(node).state
+  const zk = coordinator({ servers: `${host}:${ports['coordinator-port']}`, tls: caOf('a') })
+  return acquireLock(zk, '/locks/job')
+    .then(({ token }) => token)
+    .finally(() => zk.close())
+}
+
+test('a backup through a pipe brings the service back, twice', { timeout: 300_000 }, async () => {
+  const old = await found('a')
+  const client = await clientOf(['a'])
+  await client.put('shop:1', 'x'.repeat(300_000))
+  await client.hash('shop:2').set('day', 'monday')
+  await client.put('bank:1', 'monday')
+  await ends(0, 'a', 'catenary settings --plain-redis off --zookeeper-apps tls')
+  await ends(0, 'a', 'catenary user grant app write:shop:; catenary user revoke app write:')
+  const tokens = [await nextToken('a')]
+  await ends(0, 'a', 'catenary backup - | gzip > b.gz; gunzip < b.gz | tee b | catenary backup verify -')
+  await Promise.all([
+    ends(0, 'a', 'catenary backup /dev/stdout | cat | catenary backup verify <(cat)', 'is intact'),
+    // A limit on the size of files, in KiB, acts like a disk that fills.
+    ends(1, 'a', 'ulimit -f $(( $(wc -c < b) / 1024 - 1 )); catenary backup small', 'EFBIG'),
+  ])
+  await ends(1, 'a', 'head -c 300000 /dev/zero > out; ulimit -f 400; catenary backup - >> out', 'EFBIG')
+  expect(await ends(0, 'a', 'ls -A')).toBe('b\nb.gz\nout\n')
+
+  // A mistake in one application.
+  await client.delete('shop:1')
+  await client.hash('shop:2').set('day', 'tuesday')
+  await client.put('bank:1', 'tuesday')
+  await ends(0, 'a', 'catenary user remove app')
+  await Promise.all([
+    ends(1, 'a', 'head -c -1 b | catenary restore - --overwrite', 'incomplete'),
+    ends(1, 'a', 'catenary restore b --prefix shop:', 'Nothing was changed'),
+    ends(1, 'a', 'catenary restore b --prefix shpo:', 'no key with the prefix'),
+  ])
+  expect(await client.get('shop:1')).toBeNull()
+  await ends(0, 'a', 'catenary restore b --prefix shop: --overwrite', 'restored 2 keys')
+  expect((await client.get('shop:1'))?.value.length).toBe(300_000)
+  expect(String(await client.hash('shop:2').get('day'))).toBe('monday')
+  expect((await client.get('bank:1'))?.text()).toBe('tuesday')
+  expect(await ends(0, 'a', 'catenary user list')).not.toContain('app')
+  tokens.push(await nextToken('a'))
+  await old.end('SIGKILL')
+
+  for (const node of ['b', 'c']) {
+    mkdirSync(join(root, node))
+    copyFileSync(directory('a').secretFile, directory(node).secretFile)
+    const run = await found(node)
+    expect(readFileSync(directory(node).caFile, 'utf8')).toBe(caOf('a').ca)
+    await ends(0, node, `catenary secret ${node}.pw; catenary user add eve write: --password-file ${node}.pw`)
+    const said = await ends(0, node, 'gunzip < b.gz | catenary restore -', 'removed the user eve')
+    expect(said).not.toContain('warning')
+    expect(await ends(0, node, 'catenary settings')).toMatch(/plain-redis\W+off/)
+    const login = { user: 'app', password: passwordOf('app'), tls: caOf('a') }
+    const app = await connect({ servers: [addressOf(node)], ...login })
+    try {
+      expect((await app.get('shop:1'))?.value.length).toBe(300_000)
+      await expect(app.put('bank:1', 'mine')).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    } finally {
+      await app.close()
+    }
+    const token = await nextToken(node)
+    expect(token).toBeGreaterThan(Math.max(...tokens))
+    tokens.push(token)
+    await run.end('SIGKILL')
+  }
+})
