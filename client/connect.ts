@@ -21,8 +21,9 @@ import { createClientState } from './core/state.ts'
 import { ClientEngine } from './engine.ts'
 import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
+import { Refusals } from './refusals.ts'
 import { mapsOfOneCluster, surveyAddresses } from './survey.ts'
-import { DEFAULT_NATIVE_PORT } from './url.ts'
+import { DEFAULT_NATIVE_PORT, whyInvalidCaFingerprint } from './url.ts'
 import { mergeUrlOptions } from './url-options.ts'
 
 /** The options of `connect`. Times are in milliseconds. */
@@ -52,8 +53,8 @@ export interface ConnectOptions {
   /**
    * Certificates in PEM for TLS: the CA that signs the servers' certificates, and a client certificate if the
    * servers ask for one. A server's certificate must contain the name or address that we connect to, or
-   * `servername`. With a password and without `ca`, a server may instead prove that it knows the user, so
-   * `{}` is enough for a cluster of nodes. Default: no TLS.
+   * `servername`. For a cluster of nodes, `fingerprint` can replace `ca`. With a password and neither of them,
+   * a server only has to prove that it knows the user, as the holder of a backup can. Default: no TLS.
    */
   readonly tls?: TlsSource
   /** Which replica answers a read. Default: `spread`, round-robin. */
@@ -129,16 +130,17 @@ const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_NATIVE_PORT}`, `localhost:${DEFAULT_
  * Connects to a store.
  *
  * @param url - `catenary://[user:password@]host[:port][,host[:port]...][/cluster-name]`, or `catenarys://`
- * for TLS, which nodes use. `?ca=FILE` names their CA. One server is enough. Default, unless
- * `options.servers` is given: the environment variable `CATENARY_URL`, or else `catenary://127.0.0.1:7001`,
+ * for TLS, which nodes use. `?fingerprint=HEX` or `?ca=FILE` names their CA. One server is enough. Default,
+ * unless `options.servers` is given: the environment variable `CATENARY_URL`, or else `catenary://127.0.0.1:7001`,
  * where `catenary dev` listens.
  * @param options - further options. They win over the parts of the URL.
  * @returns when a server has sent the list of servers and chains.
  * @throws {StoreError} `BAD_ARGUMENT`. `OTHER_CLUSTER`: only servers of another cluster than `clusterId` have
  * answered, or several clusters have. `TIMEOUT`: no server has answered in `connectTimeoutMs`.
- * `UNAUTHENTICATED`, at once: the login is wrong or missing. `INCOMPATIBLE_VERSION`, at once: a server's
- * release is too old or too new for this client. `CONNECTION_LOST`, at once: nothing listens at the address
- * of `catenary dev`.
+ * `UNAUTHENTICATED`: the login is wrong or missing, or the CA is another one. `INCOMPATIBLE_VERSION`: the
+ * servers' release is too old or too new for this client. These two come at once if all addresses refuse, or if
+ * a server with the cluster's own CA refuses the login. They come after `connectTimeoutMs` if most addresses
+ * refuse. `CONNECTION_LOST`, at once: nothing listens at the address of `catenary dev`.
  *
  * @example
  * const client = await connect()
@@ -172,17 +174,20 @@ export async function connect(
   const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS)
   const beganMs = nodeEventLoop.timers.nowMs()
   const needsSurvey = transport === 'tcp' && options.servers.length > 1
-  const maps = needsSurvey ? mapsOfOneCluster(await surveyServers(options, timeoutMs), options.clusterId) : []
-  return connectOverTransport(options, dialler(options), { maps, beganMs })
+  if (!needsSurvey) return connectOverTransport(options, dialler(options), { maps: [], beganMs })
+  const refusals = new Refusals(addressesOf(options.servers).keys())
+  const maps = mapsOfOneCluster(await surveyServers(options, timeoutMs, refusals), options.clusterId)
+  return connectOverTransport(options, dialler(options), { maps, refusals, beganMs })
 }
 
 /** Returns the map of each address in `servers` that answers, by that address. For tcp only. @internal */
-export function surveyServers(options: ConnectOptions, timeoutMs: number) {
+export function surveyServers(options: ConnectOptions, timeoutMs: number, refusals?: Refusals) {
   throwIfAborted('connect', options.signal)
   return surveyAddresses(addressesOf(options.servers), dialler(options), {
     timeoutMs,
     signal: options.signal,
     clusterId: options.clusterId,
+    refusals,
   })
 }
 
@@ -190,6 +195,7 @@ export function surveyServers(options: ConnectOptions, timeoutMs: number) {
 interface Survey {
   /** Maps of one cluster, which servers have sent. */
   readonly maps: readonly ClusterMap[]
+  readonly refusals?: Refusals
   readonly beganMs: number
 }
 
@@ -201,6 +207,9 @@ function checkOptions(options: Partial<ConnectOptions>): void {
   if (servers.some(isUrlOrLogin))
     throw badArgumentError('servers: write each as host:port. A URL is the first argument of connect')
   if (typeof tls === 'object') checkOptionFields('connect: tls', tls, TLS_OPTION_FIELDS)
+  const fingerprint = typeof tls === 'object' ? tls.fingerprint : undefined
+  const problem = fingerprint === undefined ? null : whyInvalidCaFingerprint(fingerprint)
+  if (problem !== null) throw badArgumentError(`connect: tls: ${problem}`)
   if (typeof cache === 'object')
     checkOptionFields('connect: cache', cache, buildNumericOptionsSchema(DEFAULT_CACHE_LIMITS))
   checkOptionFields('connect: limits', limits, buildNumericOptionsSchema(DEFAULT_CLIENT_LIMITS))
@@ -240,7 +249,7 @@ export async function connectOverTransport(
 export async function startClientEngine(
   options: ConnectOptions,
   open = dialler(options),
-  { maps, beganMs }: Survey = { maps: [], beganMs: nodeEventLoop.timers.nowMs() },
+  { maps, beganMs, ...survey }: Survey = { maps: [], beganMs: nodeEventLoop.timers.nowMs() },
 ): Promise<ClientEngine> {
   const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits, signal } = options
   throwIfAborted('connect', signal)
@@ -248,6 +257,7 @@ export async function startClientEngine(
   const addresses = kind === 'tcp' ? addressesOf(options.servers) : new Map<string, Address>()
   const bootstrap = kind === 'tcp' ? [...addresses.keys()] : options.servers.map(toServerName)
   if (bootstrap.length === 0) throw badArgumentError('servers: name at least one')
+  const refusals = survey.refusals ?? new Refusals(bootstrap)
   const rng = { next: Math.random }
   const state = createClientState({
     bootstrap,
@@ -273,14 +283,19 @@ export async function startClientEngine(
     const endsIfRefused = isDev && options.connectTimeoutMs === undefined
     const leftMs = connectTimeoutMs - (nodeEventLoop.timers.nowMs() - beganMs)
     const isKnown = await awaitUnlessAborted(
-      engine.start(transport, leftMs, { endsIfRefused, maps }),
+      engine.start(transport, leftMs, { endsIfRefused, maps, refusals }),
       signal,
       aborted,
     )
     if (isKnown && state.cache !== null && !state.routing.delegates)
       throw badArgumentError(`cache: ${unsupportedFeatureMessage('delegations')}`)
     if (isKnown) return engine
-    const { lastFailure } = engine
+    const { text } = refusals
+    const lastFailure =
+      refusals.atTimeout ??
+      (text === '' || engine.lastFailure instanceof StoreError
+        ? engine.lastFailure
+        : new Error(`${text}; the others have not answered`))
     if (lastFailure instanceof StoreError)
       throw new StoreError(lastFailure.code, `connect: ${lastFailure.message}`)
     const servers = options.servers.join(', ')

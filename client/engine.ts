@@ -19,13 +19,14 @@ import { ShortLivedEntryMap } from '../protocol/short-lived-map.ts'
 import { slotOfKey } from '../protocol/slots.ts'
 import { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
-import type { Address, HandshakeRefusal, Transport, TransportEvents } from '../protocol/transport.ts'
+import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import { lookUpCachedRead, wantsDelegation } from './core/delegated-reads.ts'
 import type { OperationResult, SubmittedOperation } from './core/events.ts'
 import { type FastReadOptions, type FastReadOutbox, FastReads } from './core/fast-reads.ts'
 import { CLIENT_TICK_MS } from './core/limits.ts'
 import type { ClientState } from './core/state.ts'
 import { readClockAndDetectSuspend } from './core/step.ts'
+import { type Refusal, Refusals } from './refusals.ts'
 
 /** The callbacks of one operation. Exactly one of them is called, once. */
 export interface OperationResultCallbacks {
@@ -100,7 +101,7 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
     readonly atMostMs: number
     readonly endsIfRefused: boolean
     readonly ready: (known: boolean) => void
-    readonly refused: (error: StoreError) => void
+    readonly refusals: Refusals
   } | null = null
 
   /**
@@ -124,16 +125,14 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
     return {
       onPayload: (from, payload) => this.#onPayload(from, payload),
       onDown: (peer, reason, isRefused) => this.#onDown(peer, reason, isRefused),
-      onRefused: (_, reason, code) => this.#onRefused(reason, code),
+      onRefused: (peer, reason, code, isProved = false) => this.#onRefused(peer, { reason, code, isProved }),
     }
   }
 
   /**
-   * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`. With
-   * `endsIfRefused`, it does so as soon as a connection is refused. It begins with `maps`, if they are given.
-   *
-   * @throws {StoreError} `UNAUTHENTICATED`: a server rejected our login, or failed to authenticate itself.
-   * `INCOMPATIBLE_VERSION`: its release is too old or too new. A retry would fail in the same way.
+   * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`, or as soon as
+   * the `refusals`, which it adds to, are final. With `endsIfRefused`, it also does so as soon as nothing
+   * listens at an address. It begins with `maps`, if they are given.
    */
   start(
     transport: Transport,
@@ -141,18 +140,23 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
     {
       endsIfRefused = false,
       maps = [],
-    }: { readonly endsIfRefused?: boolean; readonly maps?: readonly ClusterMap[] } = {},
+      refusals = new Refusals(this.#state.bootstrap),
+    }: {
+      readonly endsIfRefused?: boolean
+      readonly maps?: readonly ClusterMap[]
+      readonly refusals?: Refusals
+    } = {},
   ): Promise<boolean> {
     this.#transport = transport
     for (const [peer, address] of this.#bootstrap) transport.setAddress(peer, address)
     this.#slowTicker = this.loop.timers.every(SLOW_TICK_MS, () => this.#onSlowTick())
     this.#slowTicker.unref?.()
-    return new Promise((ready, refused) => {
-      this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, endsIfRefused, ready, refused }
+    return new Promise((ready) => {
+      this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, endsIfRefused, ready, refusals }
       for (const map of maps) this.learnMap(map)
       this.#fastReads.step({ type: 'start', nowMs: this.#now() })
       this.#startTicking()
-      if (maps.length > 0) this.#checkReady()
+      if (maps.length > 0 || refusals.final !== null) this.#checkReady()
     })
   }
 
@@ -344,6 +348,7 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
 
   #onPayload(from: string, payload: Uint8Array): void {
     const nowMs = this.#now()
+    this.#whenReady?.refusals.delete(from)
     try {
       for (const message of decodeServerToClientBatch(payload)) {
         if (message.type === 'failed' && message.failure.code === 'OTHER_CLUSTER')
@@ -361,13 +366,12 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
   }
 
   /**
-   * Handles a server that has refused our login or our protocol version. If `start` is still waiting, it
-   * fails. Later, a refusal is treated like a broken connection, because other servers may still accept us.
+   * Handles a server that has refused our login or our protocol version. That may end the wait of `start`.
+   * Otherwise a refusal is treated like a broken connection, because other servers may still accept us.
    */
-  #onRefused(reason: string, code: HandshakeRefusal): void {
-    const waiting = this.#whenReady
-    this.#whenReady = null
-    waiting?.refused(new StoreError(code, `connect: ${reason}`))
+  #onRefused(peer: string, refusal: Refusal): void {
+    this.#whenReady?.refusals.add(peer, refusal)
+    this.#checkReady()
   }
 
   #onDown(peer: string, reason: string, isRefused = false): void {
@@ -415,7 +419,7 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
     if (waiting === null) return
     const { known } = this.#state.routing
     const isOver = this.loop.timers.nowMs() >= waiting.atMostMs || (waiting.endsIfRefused && this.wasRefused)
-    if (!known && !isOver) return
+    if (!known && !isOver && waiting.refusals.final === null) return
     this.#whenReady = null
     waiting.ready(known)
   }

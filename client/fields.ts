@@ -28,10 +28,12 @@ export const BYTES_ALLOWED_TYPES = ['string', 'bytes'] as const
 
 export const TLS_OPTION_FIELDS: OptionsSchema<TlsOptions> = {
   ca: BYTES_ALLOWED_TYPES,
+  fingerprint: ['string'],
   cert: BYTES_ALLOWED_TYPES,
   key: BYTES_ALLOWED_TYPES,
   servername: ['string'],
   unit: ['string'],
+  isPinned: ['boolean'],
 }
 
 /**

@@ -12,6 +12,7 @@ import type { Address, Transport, TransportEvents } from '../protocol/transport.
 import { nodeTimers } from '../transport/node-timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
+import type { Refusals } from './refusals.ts'
 
 /** Once one server has answered, the others get this long. It is what a silent address costs. */
 const OTHERS_MS = 1000
@@ -22,6 +23,7 @@ const OTHERS_MS = 1000
  * @param addresses - by their peer names, `@host:port`.
  * @param options.clusterId - ends the wait as soon as a server of this cluster has sent its chains, and lists
  * all silent addresses as its own. Behind any other address may be a newer generation of the cluster.
+ * @param options.refusals - collects the refusals.
  * @returns the maps by `host:port`, without the servers that are down or silent, or that refuse our login.
  */
 export async function surveyAddresses(
@@ -31,10 +33,12 @@ export async function surveyAddresses(
     timeoutMs,
     signal,
     clusterId,
+    refusals,
   }: {
     readonly timeoutMs: number
     readonly signal?: AbortSignal | undefined
     readonly clusterId?: string | undefined
+    readonly refusals?: Refusals | undefined
   },
 ): Promise<ReadonlyMap<string, ClusterMap>> {
   const maps = new Map<string, ClusterMap>()
@@ -61,7 +65,12 @@ export async function surveyAddresses(
       const listed = Object.values(map.addresses).map((address) => `@${formatAddress(address)}`)
       if ([...waiting].every((silent) => listed.includes(silent))) end()
     },
-    onRefused: onAnswer,
+    onRefused(peer, reason, code, isProved = false) {
+      refusals?.add(peer, { reason, code, isProved })
+      // A stranger's refusal must not shorten the time of the others.
+      if (isProved) onAnswer(peer)
+      else settle(peer)
+    },
     onDown: settle,
   })
   try {

@@ -29,7 +29,7 @@ export function mergeUrlOptions<Options extends Partial<Target>>(
 }
 
 /** Reads the files that a URL names. @throws {StoreError} `BAD_ARGUMENT`: a file cannot be read. */
-export function readTlsFiles({ servername, ...paths }: UrlTlsOptions): TlsOptions {
+export function readTlsFiles({ servername, fingerprint, ...paths }: UrlTlsOptions): TlsOptions {
   const files = Object.entries(paths).map(([name, path]) => {
     try {
       return [name, readFileSync(path)]
@@ -39,7 +39,7 @@ export function readTlsFiles({ servername, ...paths }: UrlTlsOptions): TlsOption
       )
     }
   })
-  return { ...Object.fromEntries(files), ...(servername !== undefined && { servername }) }
+  return { ...Object.fromEntries(files), ...withoutUndefined({ servername, fingerprint }) }
 }
 
 const withoutUndefined = <Given extends object>(given: Given) =>

@@ -29,7 +29,7 @@ export const DEFAULT_NATIVE_PORT = 7001
 /** The address at which `catenary dev` listens by default. */
 export const DEFAULT_STORE_URL = `catenary://127.0.0.1:${DEFAULT_NATIVE_PORT}`
 
-const TLS_OPTIONS = ['ca', 'cert', 'key', 'servername'] as const
+const TLS_OPTIONS = ['ca', 'cert', 'key', 'servername', 'fingerprint'] as const
 const OPTIONS: readonly string[] = [...TLS_OPTIONS, 'clusterId']
 const HOST = /^(?:[\p{L}\p{N}._-]+|[\dA-Fa-f.]*:[\dA-Fa-f:.]+(?:%[\w.-]+)?)$/u
 
@@ -131,8 +131,14 @@ function parseQuery(query: string): UrlTlsOptions & Pick<StoreUrl, 'clusterId'> 
     options[name] = decodeURIComponent(value)
   }
   if ('cert' in options !== 'key' in options) throw bad('cert and key must be given together')
+  const problem = 'fingerprint' in options ? whyInvalidCaFingerprint(options['fingerprint'] ?? '') : null
+  if (problem !== null) throw bad(problem)
   return options
 }
+
+/** Returns why a text is no fingerprint of a CA, or null if it is one. */
+export const whyInvalidCaFingerprint = (text: string): string | null =>
+  /^[\da-f]{32}$/i.test(text) ? null : 'fingerprint: give the 32 hex digits that `catenary login` prints'
 
 /** Splits a text at the first separator, if it has one. */
 function splitAt(text: string, separator: string): [before: string, after?: string] {

@@ -203,6 +203,7 @@ async function startParts(
     coordinators: options.coordinatorSource?.addresses ?? (() => options.coordinators),
     ticketOf: (principal) => guard.tickets?.issue(principal) ?? null,
     ca: () => tls?.ca ?? null,
+    hasGuessableSecret: secret?.isGuessable ?? false,
     ...(options.isNode && { nodeStatus: () => ({ plainRedisLogins: redis?.plainLogins ?? 0 }) }),
     logger,
     syncTimes,

@@ -230,6 +230,8 @@ export const dataServerStatusSchema = v.object({
   configurations: v.array(chainConfigSchema),
   managerNotes: v.nullable(v.object({ zxid: number, notes: v.array(chainStatusNoteSchema) })),
 
+  /** True if the cluster's secret was not generated. Otherwise absent. */
+  hasGuessableSecret: optional(flag),
   /** Absent unless the server is part of a node. It counts the logins without TLS since its start. */
   node: optional(v.object({ plainRedisLogins: number })),
 

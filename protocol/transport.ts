@@ -117,8 +117,11 @@ export interface TransportEvents {
   /**
    * A link to this peer was refused, and `onDown` follows. A retry succeeds only after a change of
    * configuration or version.
+   *
+   * `isProved` is true if the peer has first shown a certificate of the cluster's own CA. Otherwise it may be
+   * anybody, and its refusal says nothing about the other peers.
    */
-  onRefused?(peer: string, reason: string, code: HandshakeRefusal): void
+  onRefused?(peer: string, reason: string, code: HandshakeRefusal, isProved?: boolean): void
   /**
    * A peer has sent malformed bytes, or bytes meant for another node. The connection was closed, so the
    * handler only needs to log it.

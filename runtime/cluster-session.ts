@@ -18,7 +18,7 @@ import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from './cluster-znodes.ts'
  */
 export function openClusterSession(
   options: CoordinatorOptions,
-  refusalOf: (clusterId: string | null, address: string) => string | null,
+  refusalOf: (clusterId: string | null, address: string, isClosed: boolean) => string | null,
   dial?: CoordinatorSessionEnvironment['dial'],
 ): CoordinatorClient {
   return openCoordinatorClient(options, {
@@ -26,7 +26,8 @@ export function openClusterSession(
     ...(dial && { dial }),
     ensembleCheck: {
       path: CLUSTER_ZNODE_PATHS.cluster,
-      refusalOf: (data, address) => refusalOf(clusterIdInZnodeData(data), formatAddress(address)),
+      refusalOf: (data, address, isClosed) =>
+        refusalOf(clusterIdInZnodeData(data), formatAddress(address), isClosed),
     },
   })
 }

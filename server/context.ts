@@ -126,6 +126,8 @@ export interface DataServerOptions {
    * Returns the CA of the cluster's certificates, for a command that has logged in. Default: there is none.
    */
   readonly ca?: () => string | null
+  /** Whether the cluster's secret was not generated, for the status. Default: false. */
+  readonly hasGuessableSecret?: boolean
   /** Returns the field `node` of the status. Absent unless the server is part of a node. */
   readonly nodeStatus?: () => { readonly plainRedisLogins: number }
   /** Called with each report of a replica for the manager. */

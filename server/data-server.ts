@@ -272,6 +272,7 @@ export class DataServer implements DataServerComponents {
       address: this.#address,
       httpPort: this.httpPort,
       ...(this.options.coordinators && { coordinators: this.options.coordinators() }),
+      ...(this.options.hasGuessableSecret && { hasGuessableSecret: true }),
       ...(this.options.nodeStatus && { node: this.options.nodeStatus() }),
       ...this.replicas.leaseStatus,
       pendingRequests: this.native.pendingCount + this.local.count,

@@ -8,7 +8,9 @@ import {
   connect as tlsConnect,
 } from 'node:tls'
 import type { Address } from '../protocol/transport.ts'
+import { signingClusterCaOf } from './ca-fingerprint.ts'
 import { lookupForSocket as lookup } from './name-lookup.ts'
+import { WRONG_CA_FINGERPRINT } from './tls-mistakes.ts'
 import type { TlsOptions, TlsSource } from './tls-options.ts'
 
 /**
@@ -37,8 +39,8 @@ export function cachedTlsContext(options: TlsOptions): SecureContext {
 
 /**
  * Opens a connection. With TLS, the server's certificate must be signed by the `ca` and contain the host's
- * name or address (RFC 9525). Otherwise the socket fails before any data is sent. Data written before the
- * connection is established is buffered.
+ * name or address (RFC 9525), or be signed by the CA of the `fingerprint`. Otherwise the socket fails before
+ * any data is sent. Data written before the connection is established is buffered.
  *
  * @param tls - null for a connection without TLS.
  * @param options.acceptsUnverified - whether a certificate that cannot be verified is let through. The caller
@@ -53,21 +55,28 @@ export function dialSocket(
   const options = typeof tls === 'function' ? tls() : tls
   const servername = options.servername ?? (isIP(host) === 0 ? host : undefined)
   const secureContext = cachedTlsContext(options)
+  const { fingerprint, ca } = options
   const socket = tlsConnect({
     host,
     port,
     lookup,
     secureContext,
     // This also overrides NODE_TLS_REJECT_UNAUTHORIZED, which would give a login to anybody.
-    rejectUnauthorized: !acceptsUnverified,
+    rejectUnauthorized: fingerprint === undefined ? !acceptsUnverified : ca !== undefined,
     checkServerIdentity: createServerIdentityChecker(options),
     ...(servername !== undefined && { servername }),
   })
+  // This listener is the first. It runs in the same call as Node's own check, before buffered data is sent.
+  if (fingerprint !== undefined)
+    socket.once('secureConnect', () => {
+      if (signingClusterCaOf(socket) !== fingerprint.toLowerCase())
+        socket.destroy(new Error(WRONG_CA_FINGERPRINT))
+    })
   return socket.setNoDelay(true)
 }
 
 /** Checks that a server's certificate has the right name and, if `unit` is given, the right OU. */
-export const createServerIdentityChecker =
+const createServerIdentityChecker =
   ({ unit }: TlsOptions) =>
   (name: string, certificate: PeerCertificate): Error | undefined => {
     const mismatch = checkServerIdentity(name, certificate)
@@ -91,6 +100,12 @@ export const socketConnectEventName = (tls: TlsSource | null) => (tls === null ?
 
 /** Whether this is a TLS connection whose server has shown a certificate that could not be verified. */
 export const isUnverified = (socket: Socket): boolean => socket instanceof TLSSocket && !socket.authorized
+
+/** Whether the server has shown a certificate of a cluster's own CA, and we have asked for that CA. */
+export const isProvedByClusterCa = (socket: Socket, tls: TlsOptions | null): boolean =>
+  socket instanceof TLSSocket &&
+  (socket.authorized || tls?.fingerprint !== undefined) &&
+  signingClusterCaOf(socket) !== null
 
 /** The TLS state of a connection, which a login checks. */
 export interface ConnectionTls {

@@ -1,10 +1,8 @@
 /** Makes one GET request at an http listener, over TLS if the cluster uses it. */
 
 import { type ClientRequest, get, type IncomingMessage } from 'node:http'
-import { get as getOverTls } from 'node:https'
 import type { Address } from '../protocol/transport.ts'
-import { cachedTlsContext, createServerIdentityChecker } from './dial-socket.ts'
-import { lookupForSocket } from './name-lookup.ts'
+import { dialSocket } from './dial-socket.ts'
 import { outboundTlsFailureText } from './tls-mistakes.ts'
 import type { TlsOptions } from './tls-options.ts'
 
@@ -25,17 +23,7 @@ export function httpGet(
   onResponse: (response: IncomingMessage) => void,
 ): ClientRequest {
   const headers = authorization === null ? {} : { authorization }
-  const options = { ...where, headers, lookup: lookupForSocket, agent: false as const }
-  if (tls === null) return get(options, onResponse)
-  const { servername } = tls
-  const secured = {
-    ...options,
-    secureContext: cachedTlsContext(tls),
-    rejectUnauthorized: true,
-    checkServerIdentity: createServerIdentityChecker(tls),
-    ...(servername !== undefined && { servername }),
-  }
-  return getOverTls(secured, onResponse)
+  return get({ ...where, headers, createConnection: () => dialSocket(where, tls) }, onResponse)
 }
 
 /** Describes why a request got no answer. */

@@ -25,7 +25,7 @@ import {
   SUPPORTED_PROTOCOL_VERSIONS,
 } from '../protocol/versions.ts'
 import { reconnectBackoffMs } from './backoff.ts'
-import { connectionTlsOf, dialSocket, isUnverified } from './dial-socket.ts'
+import { connectionTlsOf, dialSocket, isProvedByClusterCa, isUnverified } from './dial-socket.ts'
 import { OutboundConnectionLogin } from './dialler-login.ts'
 import { PerIterationOutputFlusher } from './iteration-flusher.ts'
 import { silenceLimitMs } from './link-silence.ts'
@@ -33,7 +33,7 @@ import { runInMicrotask } from './microtask.ts'
 import { type PasswordCredentials, ScramCredentials } from './node-scram.ts'
 import { TcpConnection } from './tcp-connection.ts'
 import { adviceIfPeerUsesTls, isPermanentTlsError, outboundTlsFailureText } from './tls-mistakes.ts'
-import type { TlsSource } from './tls-options.ts'
+import type { TlsOptions, TlsSource } from './tls-options.ts'
 
 /** Options of both tcp transports. Times are in milliseconds. */
 export interface TcpTransportOptions {
@@ -66,6 +66,13 @@ interface Dialler extends TcpTransportOptions {
   readonly flusher: PerIterationOutputFlusher
   /** Holds the name and password with which this node logs in at its peers. Null if it does not log in. */
   readonly prover: ScramCredentials | null
+}
+
+/** A connection that a link has opened. */
+interface Dialled {
+  readonly connection: TcpConnection
+  readonly socket: Socket
+  readonly tlsOptions: TlsOptions | null
 }
 
 const CONNECT_TIMEOUT_MS = 2000
@@ -274,7 +281,11 @@ class TcpLink {
     const tlsOptions = typeof tls === 'function' ? tls() : tls
     // A client that has a password and names no CA knows the server by its proof instead.
     const acceptsUnverified =
-      prover !== null && !listens && tlsOptions?.ca === undefined && tlsOptions?.unit === undefined
+      prover !== null &&
+      !listens &&
+      tlsOptions?.ca === undefined &&
+      tlsOptions?.unit === undefined &&
+      !tlsOptions?.isPinned
     const socket = dialSocket(this.address, tlsOptions, { acceptsUnverified })
     if (this.#dialler.unref) socket.unref()
     let isRefused = false
@@ -293,7 +304,7 @@ class TcpLink {
       helloTimeoutMs: this.#dialler.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
       receiver: events,
       events: {
-        onHello: (hello) => this.#onHello(connection, socket, own, hello),
+        onHello: (hello) => this.#onHello({ connection, socket, tlsOptions }, own, hello),
         onProof: (payload) => this.#proof?.onFrame(payload),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
         onClosed: (reason) => this.#fail(`${remote}: ${reason}`, isRefused),
@@ -303,7 +314,7 @@ class TcpLink {
     connection.sendHello(own)
   }
 
-  #onHello(connection: TcpConnection, socket: Socket, own: Hello, hello: Hello): void {
+  #onHello({ connection, socket, tlsOptions }: Dialled, own: Hello, hello: Hello): void {
     const { prover } = this.#dialler
     if (hello.cluster !== own.cluster)
       return connection.refuse(`belongs to cluster "${hello.cluster}", not "${own.cluster}"`)
@@ -313,11 +324,15 @@ class TcpLink {
       const reason = describeVersionMismatch(own.versions, hello.from, hello.versions)
       return this.#refuse(connection, reason, 'INCOMPATIBLE_VERSION')
     }
-    if (hello.auth !== own.auth) return this.#refuse(connection, authMismatch(hello), 'UNAUTHENTICATED')
+    const refuseLogin = (reason: string) =>
+      this.#refuse(connection, reason, 'UNAUTHENTICATED', isProvedByClusterCa(socket, tlsOptions))
+    if (hello.auth !== own.auth) return refuseLogin(authMismatch(hello))
     if (prover === null) return this.#accept(connection)
     // A verified server needs no binding, so a proxy with a trusted certificate may end TLS for it.
-    const tls = { ...connectionTlsOf(socket), ...(!isUnverified(socket) && { tlsBinding: null }) }
-    if (isUnverified(socket) && tls.tlsBinding === null)
+    const needsBinding =
+      isUnverified(socket) || (tlsOptions?.isPinned === true && tlsOptions.ca !== undefined)
+    const tls = { ...connectionTlsOf(socket), ...(!needsBinding && { tlsBinding: null }) }
+    if (needsBinding && tls.tlsBinding === null)
       return this.#refuse(
         connection,
         'the server has no TLS 1.3, so its CA must be given: ?ca=FILE',
@@ -330,14 +345,13 @@ class TcpLink {
       hellos: { dialler: own, listener: hello },
       events: {
         onProved: () => this.#accept(connection),
-        onRefused: (reason) =>
-          this.#refuse(connection, `as user "${prover.user}": ${reason}`, 'UNAUTHENTICATED'),
+        onRefused: (reason) => refuseLogin(`as user "${prover.user}": ${reason}`),
       },
     })
   }
 
-  #refuse(connection: TcpConnection, reason: string, code: HandshakeRefusal): void {
-    this.#dialler.events.onRefused?.(this.#peer, reason, code)
+  #refuse(connection: TcpConnection, reason: string, code: HandshakeRefusal, isProved = false): void {
+    this.#dialler.events.onRefused?.(this.#peer, reason, code, isProved)
     connection.refuse(reason)
   }
 

@@ -22,6 +22,8 @@ export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
   return null
 }
 
+export const WRONG_CA_FINGERPRINT = 'the server’s certificate is not signed by the pinned CA'
+
 interface SocketError {
   readonly code?: string
   readonly message: string
@@ -32,6 +34,7 @@ export const outboundTlsFailureText = (error: SocketError): string => withAdvice
 
 /** Whether a retry would fail too, because the cause is the TLS configuration and not the network. */
 export const isPermanentTlsError = (error: SocketError): boolean =>
+  error.message === WRONG_CA_FINGERPRINT ||
   DIALLED.some(([pattern, , lasts]) => lasts && pattern.test(wordsOf(error)))
 
 /**

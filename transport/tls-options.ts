@@ -6,6 +6,11 @@ export interface TlsOptions {
    * The certificate authorities that may sign the server's certificate. Default: those that Node.js trusts.
    */
   readonly ca?: string | Uint8Array
+  /**
+   * The fingerprint of the cluster's own CA, which `catenary login` prints. It replaces `ca`: a server gets
+   * nothing unless that CA has signed its certificate, for whichever name. Default: none.
+   */
+  readonly fingerprint?: string
   /** Our own certificate, for servers that ask for one. It needs `key`. */
   readonly cert?: string | Uint8Array
   /** The private key of `cert`. */
@@ -17,6 +22,12 @@ export interface TlsOptions {
    * signs users' certificates. Default: any.
    */
   readonly unit?: string
+  /**
+   * True if a profile has chosen whom to trust. The certificate must then be verified, also without `ca`. Only
+   * a password has vouched for such a `ca`, so a proof is still bound to its connection.
+   * @internal
+   */
+  readonly isPinned?: boolean
 }
 
 /**

@@ -1,13 +1,14 @@
 import { existsSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { formatStoreUrl, type UrlTlsOptions } from '../../client/url.ts'
+import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
 import { defineCommand } from '../command.ts'
 import { requiredStringOption } from '../options/option-kinds.ts'
 import { askPassword, passwordFileOption } from '../options/read-password.ts'
 import { secretFileOption } from '../options/secret-option.ts'
 import { clientTlsOptions } from '../options/tls-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
-import { discoverClusterViaServer, learnsCa } from '../target/discover-cluster.ts'
+import { discoverClusterViaServer } from '../target/discover-cluster.ts'
 import { clusterTargetOptions } from '../target/options.ts'
 import { loginProfilePath, writeProfile } from '../target/profile.ts'
 import { type ConnectionSettings, connectionSettingsFromUrl } from '../target/settings.ts'
@@ -29,31 +30,41 @@ export const loginCommand = defineCommand({
   examples: {
     '$0 login catenarys://admin@10.0.0.1': 'at a node; asks for the password',
     '$0 login catenary://10.0.0.1 --secret-file cluster.secret': 'remembers the path of the secret',
-    "$0 login 'catenarys://ann@db1?ca=ca.pem'": 'trusts only this CA',
+    '$0 login catenarys://ann@db1 --tls-ca ca.pem': 'trusts only this CA, and so replaces the pin',
   },
   epilogue: [
     'The profile is the file catenary/profile.json in $XDG_CONFIG_HOME or ~/.config. It holds the password, and only you can read it.',
-    'It also remembers the other processes, so commands work while this server is down. --url and CATENARY_URL override the profile.',
+    'The first login pins the CA of the cluster. A later one at these addresses keeps the pin, unless it names a CA.',
+    'It also remembers the other processes, so commands work while this server is down. --url and CATENARY_URL override all but the pin.',
   ].join(' '),
   handler: async (args) => {
     const settings = await withPassword(connectionSettingsFromUrl(args, args.address))
     const target = await discoverClusterViaServer(resolveClusterTarget(args, settings))
     const { silence, clusterId, servers, coordinators, ticket } = target
-    const ca = learnsCa(target) ? target.tls?.ca : undefined
     if (silence !== null || clusterId === undefined) throw new Error(`${silence}. Nothing was saved`)
     const { tls, secretFile, user } = settings
-    writeProfile({
-      url: formatStoreUrl({ ...settings, clusterId, ...(tls && { tls: withAbsolutePaths(tls) }) }),
+    const ca = target.tls?.ca
+    const profile = {
+      url: formatStoreUrl({ ...settings, clusterId, ...(tls && { tls: savedTlsOptions(tls) }) }),
       secretFile: secretFile && resolve(secretFile),
       servers,
       coordinators,
       ticket,
       ...(typeof ca === 'string' && { ca }),
-    })
+    }
+    const fingerprint = clusterCaFingerprint(target.tls?.ca ?? '')
+    // Another CA also demands the right host name, which the login has not checked yet.
+    if (target.learnsCa && fingerprint === null)
+      await discoverClusterViaServer(resolveClusterTarget(args, { ...settings, servers, pinnedBy: profile }))
+    writeProfile(profile)
     const who = user === undefined ? '' : ` as ${user}`
     printToStdout(
       `Commands now use the store at ${settings.servers.join(',')}${who}. Saved in ${loginProfilePath()}.`,
     )
+    if (fingerprint !== null)
+      printToStdout(
+        `Its CA is pinned. Clients that are newer than 0.3.0 pin it with ?fingerprint=${fingerprint} in their URL.`,
+      )
     for (const name of ['CATENARY_URL', 'CATENARY_SERVERS', 'CATENARY_COORDINATOR'])
       if (process.env[name])
         printToStderr(`catenary: ${name} is set, and overrides the profile: unset it to use the profile`)
@@ -65,14 +76,15 @@ const withPassword = async (settings: ConnectionSettings): Promise<ConnectionSet
     ? settings
     : { ...settings, password: await askPassword(settings.user) }
 
-const withAbsolutePaths = ({ servername, ...paths }: UrlTlsOptions): UrlTlsOptions => ({
+/** Makes the paths absolute. The profile pins the CA itself, so 0.3.0 finds no fingerprint in its URL. */
+const savedTlsOptions = ({ servername, fingerprint: _, ...paths }: UrlTlsOptions): UrlTlsOptions => ({
   ...Object.fromEntries(Object.entries(paths).map(([name, path]) => [name, resolve(path)])),
   ...(servername !== undefined && { servername }),
 })
 
 export const logoutCommand = defineCommand({
   command: 'logout',
-  describe: 'Delete the profile that `catenary login` has saved',
+  describe: 'Delete the profile that `catenary login` has saved, with its pin',
   examples: { '$0 logout': 'commands use the store of `catenary dev` again' },
   handler: () => {
     const path = loginProfilePath()

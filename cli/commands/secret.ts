@@ -1,9 +1,8 @@
-import { randomBytes } from 'node:crypto'
 import { closeSync, fchmodSync, fstatSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
+import { generateSecret } from '../../runtime/security/secret.ts'
 import { defineCommand } from '../command.ts'
 import { printToStdout } from '../output/print.ts'
 
-const SECRET_BYTES = 32
 /** The file mode that lets only the owner read and write. */
 const PRIVATE = 0o600
 
@@ -24,7 +23,7 @@ export const secretCommand = defineCommand({
   epilogue:
     'Coordinators, data servers and managers of one cluster share it. Anyone who has it can do everything.',
   handler: ({ file }) => {
-    const secret = randomBytes(SECRET_BYTES).toString('base64url')
+    const secret = generateSecret()
     if (file === undefined || file === '-') print(secret)
     else writeNewFile(file, secret)
   },

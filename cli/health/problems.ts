@@ -111,6 +111,11 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...chains.flatMap(laggingMembers),
     ...cutOffServers(findings),
     ...certificateProblems(findings),
+    ...(statusesOfAnsweringServers(servers).some((status) => status.hasGuessableSecret)
+      ? [
+          'the secret was not made by `catenary secret`, so whoever reaches a port can try to guess it offline: replace it, as "Introducing or changing the secret" in docs/SECURITY.md says',
+        ]
+      : []),
   ]
 }
 

@@ -56,7 +56,7 @@ export function parseServerTlsOptions(
  * @throws {UsageError} if an option is missing, or a file cannot be read.
  */
 export function loadClientTls(
-  { ca, cert, key, servername }: UrlTlsOptions,
+  { ca, cert, key, servername, fingerprint }: UrlTlsOptions,
   { hasSecret }: { readonly hasSecret: boolean },
 ): TlsOptions {
   checkCertAndKeyGivenTogether({ 'tls-cert': cert, 'tls-key': key })
@@ -71,6 +71,7 @@ export function loadClientTls(
     ...(ca !== undefined && { ca: readFileNamedByOption('--tls-ca', ca) }),
     ...own,
     ...(servername !== undefined && { servername }),
+    ...(fingerprint !== undefined && { fingerprint }),
     ...(isOperators && { unit: MEMBER_CERTIFICATE_OU }),
   }
 }

@@ -61,7 +61,7 @@ export async function withCoordinatorSession<Result>(
     throw new Error(
       `the coordinators serve only admins, and the user ${target.user?.user} lacks the grant admin:. \`catenary settings --zookeeper-apps\` opens them to others`,
     )
-  const { refusalOf, allAreForeign } = checkOfCluster(target)
+  const { refusalOf, allAreForeign } = checkOfCluster(target, access)
   const client = openClusterSession(
     {
       servers: addresses,
@@ -153,14 +153,18 @@ async function showTicket(client: CoordinatorClient, ticket: AdminTicket | null)
  * Skips the coordinators of another cluster than the target's. A data server may have named an address, such
  * as 127.0.0.1, that means another process on this machine. `allAreForeign` rejects when none is left.
  */
-function checkOfCluster({ clusterId, coordinators }: DiscoveredClusterTarget) {
+function checkOfCluster({ clusterId, coordinators }: DiscoveredClusterTarget, { acl }: ZnodeAuthAndAcl) {
   const count = parseCoordinatorAddresses(coordinators).addresses.length
   const foreign = new Set<string>()
+  const closed = new Set<string>()
   let giveUp = (_: Error) => {}
   const allAreForeign = new Promise<never>((_, reject) => {
     giveUp = reject
   })
-  const refusalOf = (theirs: string | null, address: string) => {
+  const refusalOf = (theirs: string | null, address: string, isClosed: boolean) => {
+    // Our login should open the tree. If most coordinators deny that, the command goes on to report it.
+    if (isClosed && acl !== undefined && closed.add(address).size <= count / 2)
+      return 'it has another secret, or does not accept our login'
     if (clusterId === undefined || theirs === null || theirs === clusterId) return null
     const refusal = `cluster "${theirs}", not "${clusterId}"`
     const advice = 'nothing was done. To use them anyway, give only --coordinator'

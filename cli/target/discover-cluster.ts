@@ -8,7 +8,12 @@ import type { AdminTicket } from '../../protocol/ticket.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { probeCoordinators } from '../coordinators/member-states.ts'
-import { probeServers, type ServerProbeResult, serverAddressesInClusterMap } from './probe-servers.ts'
+import {
+  probeServers,
+  refusalsAmong,
+  type ServerProbeResult,
+  serverAddressesInClusterMap,
+} from './probe-servers.ts'
 import { updateSavedLoginProfile } from './profile.ts'
 import {
   type ClusterTarget,
@@ -38,7 +43,7 @@ const PATIENCE_MS = 3000
  * @throws {RefusedError} a data server does not accept the login.
  */
 export async function discoverCluster(target: ClusterTarget): Promise<DiscoveredClusterTarget> {
-  const needsServer = target.coordinators.length === 0 || needsTicket(target) || learnsCa(target)
+  const needsServer = target.coordinators.length === 0 || needsTicket(target) || target.learnsCa
   if (!needsServer || target.servers.length === 0) return { ...target, ticket: null, silence: null }
   return discoverClusterViaServer(target)
 }
@@ -53,17 +58,19 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   const asked = await probeServers(
     { ...target, ...cluster, timeoutMs },
     {
-      wantsTicket: needsTicket(target) || learnsCa(target),
+      wantsTicket: needsTicket(target) || target.learnsCa,
       isEnough: (all) =>
         all.some(({ state }) => state === 'answered') ||
-        (known.length > 0 && all.every(({ state }) => state !== 'waiting')),
+        ((known.length > 0 || refusalsAmong(all).final !== null) &&
+          all.every(({ state }) => state !== 'waiting')),
     },
   )
   const answer = asked.find(({ state }) => state === 'answered')
   const { address = '', status, map, ticket = null } = answer ?? {}
   if (!status || !map) {
-    const refusal = asked.find(({ state }) => state === 'refused')
-    if (refusal !== undefined) throw new RefusedError(target, refusal.error)
+    const foreign = asked.find(({ state, refusal }) => state === 'refused' && refusal === undefined)
+    const refusal = refusalsAmong(asked).atTimeout?.message ?? foreign?.error
+    if (refusal !== undefined) throw new RefusedError(target, refusal)
     // The default address of the coordinators is only a guess. If nobody is there, wait for the server
     // instead.
     const isGuess = profile === null && target.coordinators.length === 0 && known.length > 0
@@ -80,16 +87,18 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   }
   const servers = serverAddressesInClusterMap(map, target.transport === 'tcp').sort()
   const told = await usableHere(status.coordinators ?? known, address)
-  const ca = learnsCa(target) ? answer?.ca : undefined
+  const ca = target.learnsCa ? answer?.ca : undefined
   // A server without coordinators may have just started, and know few other servers.
   if (profile !== null && status.hearsCoordinators) {
+    const pin = ca ?? target.secret?.tls?.ca
     const own = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
     updateSavedLoginProfile({
       ...profile,
       servers,
       coordinators: told,
       ticket: own,
-      ...(target.isSavedLogin && ca && { ca }),
+      // The server has passed the old pin. So a pin follows an operator's CA through its replacement.
+      ...(target.isSavedLogin && pin && { ca: pin }),
     })
   }
   return {
@@ -154,7 +163,12 @@ async function checkCaIsKnown(
   coordinators: readonly string[],
   asked: readonly ServerProbeResult[],
 ): Promise<void> {
-  if (target.tls === null || target.tls.ca !== undefined || coordinators.length === 0) return
+  if (
+    target.tls === null ||
+    (target.tls.ca ?? target.tls.fingerprint) !== undefined ||
+    coordinators.length === 0
+  )
+    return
   const seen = await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, target.tls)
   if (seen.some(({ answers }) => answers) || !seen.some(({ state }) => state.includes('certificate'))) return
   throw new Error(
@@ -164,23 +178,17 @@ async function checkCaIsKnown(
 
 const needsTicket = ({ user, secret }: ClusterTarget): boolean => user !== null && secret === null
 
-/**
- * Whether the CA is taken from a data server that has proved itself by our login. Whoever knows that login
- * could name a CA of their own. So a CA that a user's password has vouched for never gets the secret.
- */
-export const learnsCa = ({ nativeTls, user, secret, transport }: ClusterTarget): boolean =>
-  transport === 'tcp' &&
-  nativeTls !== null &&
-  nativeTls.ca === undefined &&
-  (secret === null ? user !== null : user === null && !secret.tls?.ca)
-
 /** Says that no data server has answered, and what to do. */
-export const noServerAnsweredMessage = (
+export function noServerAnsweredMessage(
   target: ClusterTarget,
-  asked: readonly Pick<ServerProbeResult, 'error'>[],
-): string =>
-  `none of the servers ${describeTargetServers(target)} has answered as a member of the cluster "${target.cluster}". ` +
-  `${asked[0] === undefined ? '' : `Last attempt: ${asked[0].error}. `}Are they running? ${NO_SERVER_ANSWERED_HINT}`
+  asked: readonly Pick<ServerProbeResult, 'error' | 'refusal'>[],
+): string {
+  const last = asked.find(({ refusal }) => refusal !== undefined) ?? asked[0]
+  return (
+    `none of the servers ${describeTargetServers(target)} has answered as a member of the cluster "${target.cluster}". ` +
+    `${last === undefined ? '' : `Last attempt: ${last.error}. `}Are they running? ${NO_SERVER_ANSWERED_HINT}`
+  )
+}
 
 /** The login and the TLS options for the http listeners. A user's password is never among them. */
 export interface HttpCredentials {

@@ -1,6 +1,7 @@
 /** Asks data servers for their state one by one. This also works if none of them serves. */
 
 import { randomBytes } from 'node:crypto'
+import { type Refusal, Refusals } from '../../client/refusals.ts'
 import { toServerStatus } from '../../client/results.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
@@ -30,6 +31,8 @@ export interface ServerProbeResult {
   readonly error: string
   /** `down`: a connection has failed. `refused`: it does not accept our login, or is of another cluster. */
   readonly state: 'waiting' | 'down' | 'refused' | 'answered'
+  /** Absent unless it has refused the connection. */
+  readonly refusal?: Refusal
 }
 
 type Pending = { -readonly [Field in keyof ServerProbeResult]: ServerProbeResult[Field] }
@@ -91,6 +94,13 @@ export async function probeServers(
   }
 }
 
+/** Collects the refusals of the servers that were asked. */
+export function refusalsAmong(asked: readonly ServerProbeResult[]): Refusals {
+  const refusals = new Refusals(asked.map(({ address }) => address))
+  for (const { address, refusal } of asked) if (refusal !== undefined) refusals.add(address, refusal)
+  return refusals
+}
+
 /** Returns the addresses of all servers in a map, or their ids over nats. */
 export const serverAddressesInClusterMap = ({ addresses }: ClusterMap, isTcp: boolean): string[] =>
   isTcp ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
@@ -135,7 +145,10 @@ function open(
         for (const message of decodeServerToClientBatch(payload))
           update(from, (one) => onMessage(target, one, message))
       },
-      onRefused: (peer, error) => update(peer, (one) => Object.assign(one, { state: 'refused', error })),
+      onRefused: (peer, reason, code, isProved = false) =>
+        update(peer, (one) =>
+          Object.assign(one, { state: 'refused', error: reason, refusal: { reason, code, isProved } }),
+        ),
       onDown: (peer, error) => update(peer, (one) => Object.assign(one, { state: 'down', error })),
     },
   })

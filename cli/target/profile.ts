@@ -5,6 +5,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import * as v from 'valibot'
+import { parseStoreUrl } from '../../client/url.ts'
 import { parseJsonWithSchema, type SchemaOutput } from '../../protocol/json.ts'
 import { adminTicketSchema } from '../../protocol/ticket.ts'
 
@@ -18,7 +19,10 @@ const profileSchema = v.object({
   servers: v.array(v.string()),
   coordinators: v.array(v.string()),
   ticket: v.nullable(adminTicketSchema),
-  /** The CA that this login has learned, in PEM. No other login may trust it. */
+  /**
+   * The pinned CA, in PEM. A server with another one gets no proof. Only this login has vouched for the CA, so
+   * it is never enough for another login.
+   */
   ca: v.exactOptional(v.string()),
 })
 
@@ -44,6 +48,24 @@ export function readProfile(): LoginProfile | null {
   throw new Error(
     `${path} is not a profile: \`catenary login\` replaces it, and \`catenary logout\` deletes it`,
   )
+}
+
+/**
+ * Returns the saved profile if it pins a CA for one of these addresses. As with ssh, the pin then holds however
+ * the address was named. Otherwise an impostor would only have to make the user log in again.
+ */
+export function profileThatPins(servers: readonly string[]): LoginProfile | null {
+  try {
+    const profile = readProfile()
+    if (profile === null) return null
+    const { tls, servers: named } = parseStoreUrl(profile.url)
+    const hasPin = profile.ca !== undefined || (tls !== undefined && tls.ca === undefined)
+    return hasPin && [...named, ...profile.servers].some((server) => servers.includes(server))
+      ? profile
+      : null
+  } catch {
+    return null // a command that names its store also works with a damaged profile
+  }
 }
 
 /**

@@ -28,6 +28,8 @@ export interface ConnectionSettings extends StoreUrl {
   readonly secretFile: string | null
   /** The profile, if the address comes from it. */
   readonly profile: LoginProfile | null
+  /** The profile whose pin applies. Default: the saved one, if it knows one of the `servers`. */
+  readonly pinnedBy?: LoginProfile | null
   /** Whether the login is that of the profile, and no option has changed it. */
   readonly isSavedLogin?: boolean
 }

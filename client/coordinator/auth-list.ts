@@ -3,6 +3,8 @@ import { type CoordinatorError, coordinatorErrorFromWireCode } from './errors.ts
 
 interface Entry {
   readonly request: ZkRequestOfOp<'auth'>
+  /** The addresses that have refused this login before they had a session of ours. */
+  readonly refusedBy: Set<string>
   readonly onDone: () => void
   readonly onFail: (error: CoordinatorError) => void
 }
@@ -29,7 +31,7 @@ export class SessionCredentialList {
   ): { readonly request: ZkRequestOfOp<'auth'>; readonly done: Promise<void> } {
     const request = { type: 'auth', authType: 0, ...shown } as const
     const done = new Promise<void>((onDone, onFail) => {
-      const entry: Entry = { request, onDone, onFail }
+      const entry: Entry = { request, refusedBy: new Set(), onDone, onFail }
       this.#entries.push(entry)
       if (isOpen) this.#sent.push(entry)
     })
@@ -52,16 +54,26 @@ export class SessionCredentialList {
     return rest.map(({ request }) => request)
   }
 
+  /** Whether this connection has sent an auth request that is not answered yet. */
+  get isWaiting(): boolean {
+    return this.#sent.length > 0
+  }
+
   /**
-   * Handles the reply to the oldest pending auth request. A login that the server refuses is not sent again.
+   * Handles the reply to the oldest pending auth request. A login that the ensemble refuses is not sent again.
+   *
+   * @param doubted - the address of a server that may be a stranger, and the number of all addresses. Its
+   * refusal counts only if most addresses agree. Null if the server has our session.
    */
-  onReply(err: number): void {
+  onReply(err: number, doubted: { readonly address: string; readonly count: number } | null): void {
     const entry = this.#sent.shift()
     if (entry === undefined) return
     if (err === 0) {
+      entry.refusedBy.clear()
       entry.onDone()
       return
     }
+    if (doubted !== null && entry.refusedBy.add(doubted.address).size <= doubted.count / 2) return
     this.#entries = this.#entries.filter((other) => other !== entry)
     entry.onFail(coordinatorErrorFromWireCode(err, `addAuth ${entry.request.scheme}`))
   }

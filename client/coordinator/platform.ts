@@ -30,8 +30,9 @@ export interface EnsembleCheck {
    * Returns why the ensemble must not be used, or null if it may.
    *
    * @param data - null if the znode is missing, or closed to us.
+   * @param isClosed - whether it is closed to us.
    */
-  refusalOf(data: Uint8Array | null, address: Address): string | null
+  refusalOf(data: Uint8Array | null, address: Address, isClosed: boolean): string | null
 }
 
 /** The environment of a session: sockets and clock, from Node.js or from the simulator. */

@@ -96,6 +96,8 @@ export class CoordinatorSession {
    * coordinator has said that our session has expired, as a foreign one would, too.
    */
   #checking: 'new session' | 'expiry' | null = null
+  /** The session that this connection offers, while the replies to our logins are awaited. */
+  #offered: ConnectResponse | null = null
   readonly #chroot: string
 
   constructor(options: {
@@ -262,6 +264,7 @@ export class CoordinatorSession {
     const address = addresses[this.#nextAddress % addresses.length]
     this.#nextAddress += 1
     if (!address || this.#state === 'closed') return
+    this.#offered = null
     const resumes = this.#checking === null
     const dialledAtMs = this.#platform.timers.nowMs()
     const isHurried = this.#firstTries-- > 0 && this.#openTimeoutMs > FIRST_TRY_MS
@@ -285,7 +288,7 @@ export class CoordinatorSession {
           this.#openedInMs = Math.ceil(this.#platform.timers.nowMs() - dialledAtMs)
           this.#onOpen(response, address)
         },
-        onPacket: (packet) => this.#onPacket(packet),
+        onPacket: (packet) => this.#onPacket(packet, address),
         onClose: (reason, isLate) => {
           // The coordinator may only be slow, so this does not count as a failure.
           if (isHurried && isLate) this.#dial()
@@ -327,8 +330,21 @@ export class CoordinatorSession {
       this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     // Only our own ensemble can resume our session, so that needs no check.
     const isResumed = this.#sessionId !== 0n && this.#checking === null
-    if (ensembleCheck === undefined || isResumed) this.#useSession(response)
-    else this.#checkEnsemble(ensembleCheck, response, address)
+    if (isResumed) this.#useSession(response)
+    else if (ensembleCheck !== undefined) this.#checkEnsemble(ensembleCheck, response, address)
+    else if (this.#auths.isWaiting && this.#addresses().length > 1) {
+      // A stranger may refuse our logins. If we had taken its session, our own ensemble would call that expired.
+      this.#checking = 'new session'
+      this.#offered = response
+    } else this.#useSession(response)
+  }
+
+  #onAuthReply(err: number, address: Address): void {
+    const doubted = this.#isOpen ? null : { address: formatAddress(address), count: this.#addresses().length }
+    this.#auths.onReply(err, doubted)
+    if (doubted === null) return
+    if (err !== 0) this.#connection?.close('it has refused our login')
+    else if (this.#offered !== null && !this.#auths.isWaiting) this.#useSession(this.#offered)
   }
 
   /** Dials the same coordinator again, to find out whether it is one of ours. */
@@ -344,7 +360,8 @@ export class CoordinatorSession {
     this.#checking ??= 'new session'
     const onReply = (err: number, body: JuteReader) => {
       const data = err === 0 ? decodeResponseBody('getData', body).data : null
-      const refusal = check.refusalOf(data, address)
+      const isClosed = err !== 0 && coordinatorErrorFromWireCode(err, 'getData').code === 'NO_AUTH'
+      const refusal = check.refusalOf(data, address, isClosed)
       if (refusal !== null) this.#connection?.close(refusal)
       else if (this.#checking === 'expiry') this.#onExpired()
       else this.#useSession(response)
@@ -472,16 +489,16 @@ export class CoordinatorSession {
 
   // ---- packets ----
 
-  #onPacket(packet: Uint8Array): void {
+  #onPacket(packet: Uint8Array, address: Address): void {
     try {
-      this.#onReply(packet)
+      this.#onReply(packet, address)
     } catch (error) {
       if (!(error instanceof JuteError)) throw error
       this.#connection?.close(`bad packet: ${error.message}`)
     }
   }
 
-  #onReply(packet: Uint8Array): void {
+  #onReply(packet: Uint8Array, address: Address): void {
     const { header, body } = splitReplyHeaderAndBody(packet)
     if (header.xid === RESERVED_XIDS.notification) {
       this.watches.fire(decodeWatchNotification(body))
@@ -493,7 +510,7 @@ export class CoordinatorSession {
     }
     if (header.xid === RESERVED_XIDS.ping) return
     if (header.xid === RESERVED_XIDS.auth) {
-      this.#auths.onReply(header.err)
+      this.#onAuthReply(header.err, address)
       return
     }
     if (header.xid === RESERVED_XIDS.setWatches) {

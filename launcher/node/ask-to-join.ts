@@ -1,14 +1,11 @@
 /** Sends a new node's request to the node that its token names, and explains a refusal. */
-import { X509Certificate } from 'node:crypto'
 import { request as httpRequest } from 'node:http'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { TLSSocket } from 'node:tls'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
-import { outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
-import type { TlsSource } from '../../transport/tls-options.ts'
+import { outboundTlsFailureText, WRONG_CA_FINGERPRINT } from '../../transport/tls-mistakes.ts'
 import {
   buildJoinRequest,
   JOIN_HTTP_PATH,
@@ -18,7 +15,7 @@ import {
   type JoinRequestPayload,
   readHttpBody,
 } from './join-messages.ts'
-import { caPinOf, hasExpired, type JoinToken } from './token.ts'
+import { hasExpired, type JoinToken } from './token.ts'
 
 const ANSWER_MS = 20_000
 const BUSY_ATTEMPTS = 10
@@ -53,6 +50,7 @@ export async function askToJoinCluster(
   for (let attempt = 1; ; attempt++) {
     const request = buildJoinRequest(token, application)
     const text = await post(token, request.text, tls).catch((cause: Error) => {
+      if (cause.message === WRONG_CA_FINGERPRINT) return ''
       const failure = `cannot reach the node at ${where}, which the token names (${outboundTlsFailureText(cause)})`
       if (hasExpired(token)) throw new Error(`${failure}, and ${expired}. ${NEW_TOKEN}`)
       throw new JoinTargetUnreachableError(
@@ -75,15 +73,10 @@ export async function askToJoinCluster(
   }
 }
 
-/** Returns the reply. It is empty if the port does not have the CA that the token pins. */
-async function post(token: JoinToken, body: string, tls: ProcessTlsCertificates | null): Promise<string> {
+/** Returns the reply. Nothing is sent to a port that does not have the CA that the token pins. */
+function post(token: JoinToken, body: string, tls: ProcessTlsCertificates | null): Promise<string> {
   const { address, caPin } = token
-  let trust: TlsSource | null = tls?.dial ?? null
-  if (caPin !== null) {
-    const ca = await fetchCa(token)
-    if (ca === null || caPinOf(ca) !== caPin) return ''
-    trust = { ca: ca.toString() }
-  }
+  const trust = caPin === null ? (tls?.dial ?? null) : { fingerprint: caPin }
   return withSocket(dialSocket(address, trust), (socket, resolve, reject) => {
     const options = { ...address, method: 'POST', path: JOIN_HTTP_PATH, createConnection: () => socket }
     httpRequest(options, async (response) =>
@@ -93,17 +86,6 @@ async function post(token: JoinToken, body: string, tls: ProcessTlsCertificates 
       .end(body)
   })
 }
-
-/**
- * Returns the CA that a port shows after its certificate. Nothing is sent, because nothing is verified yet.
- */
-const fetchCa = ({ address }: JoinToken): Promise<X509Certificate | null> =>
-  withSocket(dialSocket(address, {}, { acceptsUnverified: true }), (socket, resolve) => {
-    socket.once('secureConnect', () => {
-      const { issuerCertificate: ca } = (socket as TLSSocket).getPeerCertificate(true)
-      resolve(ca === undefined ? null : new X509Certificate(ca.raw))
-    })
-  })
 
 /** Waits for `work` for a limited time, and then closes the socket. */
 async function withSocket<Result>(

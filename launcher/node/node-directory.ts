@@ -2,8 +2,8 @@
  * The data directory of a node. `node.json` is written last, so a directory without it belongs to no node
  * yet. The data server and the coordinator have ordinary data directories inside.
  */
-import { createHash, randomBytes, X509Certificate } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { createHash, randomBytes } from 'node:crypto'
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { parseJsonOrThrow, portSchema, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
@@ -16,8 +16,9 @@ import { KEEP_DIRECTORY_ADVICE } from '../../runtime/storage/data-directory.ts'
 import { checkDirectoryFormat, READABLE_DIRECTORY_FORMATS } from '../../runtime/storage/directory-format.ts'
 import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
 import { restrictToOwner } from '../../runtime/storage/private-files.ts'
-import { createDirectoryDurably } from '../../runtime/storage/wal/segments.ts'
-import { caPinOf, formatJoinToken, type TokenRecord, tokenRecordSchema } from './token.ts'
+import { createDirectoryDurably, syncDirectory } from '../../runtime/storage/wal/segments.ts'
+import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
+import { formatJoinToken, type TokenRecord, tokenRecordSchema } from './token.ts'
 
 /** The ports of a node, by the names of their options. */
 export type NodePorts = SchemaOutput<typeof portsSchema>
@@ -146,16 +147,20 @@ export class NodeDirectory {
     return join(this.path, `${user}.password`)
   }
 
+  /** The fingerprint of the cluster's own CA, or null if the node does not use that CA. */
+  get caFingerprint(): string | null {
+    return clusterCaFingerprint(readSecretFile(this.secretFile).tls?.ca ?? '')
+  }
+
   /** Returns the text of a token, with which other nodes join through this one. */
   token(record: TokenRecord): string {
     const { cluster, usesTls, host, ports } = this.state
     const secret = readSecretFile(this.secretFile)
-    const caPin = secret.tls?.ca ? caPinOf(new X509Certificate(secret.tls.ca)) : null
     return formatJoinToken(secret, {
       ...record,
       cluster,
       usesTls,
-      caPin,
+      caPin: this.caFingerprint,
       address: { host, port: ports['http-port'] },
     })
   }
@@ -184,6 +189,22 @@ export class NodeDirectory {
     const ca = tls?.files === null ? tls.ca : null
     writeIfDifferent(this.secretFile, formatSecretFileText(word, tls && { ca }))
     if (ca !== null) writeIfDifferent(this.caFile, ca)
+  }
+
+  /**
+   * Deletes the secret durably, with what an interrupted write has left of it.
+   * @param tokenFile - a valid token is as good as the secret, so it is deleted if it is in this directory.
+   */
+  deleteSecret(tokenFile: string | null): void {
+    const token = tokenFile === null ? '' : resolve(tokenFile)
+    this.#attempt(() => {
+      for (const name of readdirSync(this.path)) {
+        const file = join(this.path, name)
+        if (file.replace(/\.[0-9a-f]{12}\.tmp$/, '') === this.secretFile) rmSync(file)
+      }
+      if (token.startsWith(join(this.path, '/'))) rmSync(token, { force: true })
+      syncDirectory(this.path)
+    })
   }
 
   /** Returns null unless the directory of a coordinator that has been a member is missing. */

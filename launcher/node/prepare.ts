@@ -11,6 +11,7 @@ import { type Binding, checkBoundPorts } from '../../runtime/binding.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import {
   ClusterSecret,
+  generateSecret,
   parseSecretFileText,
   readSecretFile,
   TLS_SECRET_PREFIX,
@@ -87,8 +88,10 @@ export async function foundCluster(
   const provided = existsSync(directory.secretFile) ? readSecretFile(directory.secretFile) : null
   if (options.isPlain && provided?.tls)
     throw new Error(`${directory.secretFile} may only be used with TLS: delete it, or leave out --insecure`)
+  if (provided?.isGuessable && !(await wasUsedByCluster(provided)))
+    throw new Error(`${guessableSecretText(directory)}. Or delete the file, and this command makes one`)
   const prefix = options.isPlain ? '' : TLS_SECRET_PREFIX
-  const secret = directory.readSecretWord() ?? prefix + randomBytes(32).toString('base64url')
+  const secret = directory.readSecretWord() ?? prefix + generateSecret()
   const needsCa = tls === null && !options.isPlain
   const own = needsCa
     ? await certificatesOfClusterCa(provided ?? new ClusterSecret(Buffer.from(secret)), host, options.logger)
@@ -109,6 +112,18 @@ export async function foundCluster(
     { secret, tls: own },
   )
   return directory.token(token)
+}
+
+const guessableSecretText = ({ secretFile }: NodeDirectory): string =>
+  `${secretFile} was not made by \`catenary secret\`, and one handshake lets anybody guess a chosen secret offline. Use the output of \`echo "tls.$(catenary secret)"\``
+
+/**
+ * Whether the secret's file was kept from an earlier cluster, because it has that cluster's CA. A restore needs
+ * the same CA, however weak the secret is, and `health` then warns.
+ */
+async function wasUsedByCluster(secret: ClusterSecret): Promise<boolean> {
+  const { ClusterCa } = await import('../../runtime/security/cluster-ca.ts')
+  return new ClusterCa(secret).pem === secret.tls?.ca
 }
 
 async function checkNewNode(
@@ -189,7 +204,8 @@ export const removedNodeText = ({ state, path }: NodeDirectory): string =>
 
 /**
  * A node with a wrong secret would run, but no other process would talk to it.
- * @throws if the secret is missing, or has changed although the operator has not announced that.
+ * @throws if the secret is missing, has changed although the operator has not announced that, or has
+ * changed to one that can be guessed.
  */
 export function checkSecret(
   directory: NodeDirectory,
@@ -198,7 +214,9 @@ export function checkSecret(
   if (!directory.hasNode || directory.state.isRemoved) return
   const { secretFile, state } = directory
   if (!existsSync(secretFile)) throw new Error(`${secretFile} is missing. Copy it from another node`)
-  if (isChanging || state.secretHash === undefined || state.secretHash === directory.hashSecret()) return
+  if (state.secretHash === undefined || state.secretHash === directory.hashSecret()) return
+  if (isChanging && readSecretFile(secretFile).isGuessable) throw new Error(guessableSecretText(directory))
+  if (isChanging) return
   throw new Error(
     `${secretFile} is not the secret that this node has used so far. Copy it from another node. If you are changing the secret of all nodes, give --former-secret-file`,
   )
@@ -218,7 +236,10 @@ async function reopen(
   tls: ProcessTlsCertificates | null,
 ): Promise<void> {
   const { state, path } = directory
-  if (state.isRemoved) throw new Error(removedNodeText(directory))
+  if (state.isRemoved) {
+    directory.deleteSecret(options.tokenFile) // the node may have crashed before it did that
+    throw new Error(removedNodeText(directory))
+  }
   const token = options.join && tokenOf(options.join)
   if (token !== null && token.cluster !== state.cluster)
     throw new Error(

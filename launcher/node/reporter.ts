@@ -4,6 +4,7 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { formatStoreUrl } from '../../client/url.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
+import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { quoteForShell } from '../../runtime/shell-word.ts'
@@ -44,6 +45,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
     said = line
   }
   const look = () => {
+    if (directory.state.isRemoved) return
     const status = parts.status()
     const reason = isReady ? null : waitsFor(status)
     if (reason !== null && performance.now() - startedMs > NOT_READY_REPORT_DELAY_MS)
@@ -53,7 +55,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
       const { host, ports, isNew } = directory.state
       const role = isMember(status) ? '' : ', as a spare'
       say(`Node ${status.server} is ready at ${formatAddress({ host, port: ports.port })}${role}.`)
-      if (isNew) say(nextSteps(parts))
+      if (isNew) say(nextSteps(parts, status))
       try {
         directory.update({ isNew: false })
       } catch {
@@ -110,9 +112,15 @@ export function redundancyText(
 }
 
 /** The text of a node's first start. Only the first node has the passwords, and shows one only here. */
-function nextSteps({ directory, isLoopback, showsToken }: ReporterParts): string {
+function nextSteps(
+  { directory, isLoopback, showsToken }: ReporterParts,
+  { cluster }: DataServerStatus,
+): string {
   const { host, ports, number, usesTls, tlsFiles, firstTokens } = directory.state
+  // The clients of 0.3.0 refuse a URL with a fingerprint.
+  const fingerprint = cluster === null || mayGoBackToRelease03(cluster) ? null : directory.caFingerprint
   const files = {
+    ...(fingerprint !== null && { fingerprint }),
     ...(tlsFiles?.ca && { ca: tlsFiles.ca }),
     ...(tlsFiles?.mutual && { cert: tlsFiles.cert, key: tlsFiles.key }),
   }

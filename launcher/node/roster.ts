@@ -18,6 +18,8 @@ const rosterSchema = v.array(
     id: v.string(),
     host: v.string(),
     isRemoved: v.optional(v.boolean()),
+    /** Whether the removed node has confirmed that its directory no longer has the secret. */
+    hasDeletedSecret: v.optional(v.boolean()),
     /** The id of the node's last move. A directory that does not know it is an outdated copy. */
     moveId: v.optional(v.string()),
   }),
@@ -102,10 +104,16 @@ export async function addToRoster(
 }
 
 /** Marks a node as removed. Its record stays, so that its number is not used again. */
-export async function markRemovedInRoster(client: CoordinatorClient, number: number): Promise<void> {
+export async function markRemovedInRoster(
+  client: CoordinatorClient,
+  number: number,
+  confirmation?: { readonly hasDeletedSecret: true },
+): Promise<void> {
   for (;;) {
     const { roster, rosterVersion } = await readEnsembleAndRoster(client)
-    const marked = roster.map((node) => (node.number === number ? { ...node, isRemoved: true } : node))
+    const marked = roster.map((node) =>
+      node.number === number ? { ...node, isRemoved: true, ...confirmation } : node,
+    )
     try {
       return void (await client.setData(
         CLUSTER_ZNODE_PATHS.nodes,

@@ -1,6 +1,8 @@
 /** Starts the parts of a node in order, and stops them in reverse (docs/architecture/nodes.md). */
 
+import { existsSync } from 'node:fs'
 import { isIP } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
@@ -28,7 +30,7 @@ import { openNodeTls } from './node-tls.ts'
 import { checkSecret, type NodeSetupOptions, prepareNodeDirectory, removedNodeText } from './prepare.ts'
 import { refuseIfClone, refuseIfClusterHasOtherCopy } from './refuse-clone.ts'
 import { NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
-import { addToRoster, serverIdForNode } from './roster.ts'
+import { addToRoster, markRemovedInRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
 import { JOIN_TOKEN_TTL_MS, newTokenRecord } from './token.ts'
 import { recordToken } from './token-list.ts'
@@ -42,6 +44,9 @@ interface NodeOptions extends Omit<NodeSetupOptions, 'logger'>, CoordinatorChild
   /** Asks the caller to stop the node, because it has turned out to be a clone after its start. */
   readonly onClone: (message: string) => void
 }
+
+/** How long a removed node tries to confirm that it has deleted the secret. */
+const CONFIRM_MS = 10_000
 
 /**
  * Starts a node, which first joins a cluster if its directory is empty. Resolves once the data server
@@ -83,7 +88,9 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     (await retryOnSessionLossOrMissingZnode(() => addToRoster(client, directory.state)))
   clearTimeout(patience)
   directory.update({ number })
-  const onRemoved = () => {
+  const onRemoved = async () => {
+    await child.stop() // it would need the secret for a restart
+    await giveUpSecret(client, directory, options)
     say(`${removedNodeText(directory)}.`)
     options.requestStop()
   }
@@ -161,6 +168,30 @@ function coordinatorSourceOf(directory: NodeDirectory, { logger }: NodeOptions):
   }
 }
 
+/** Deletes the secret of a removed node, and tells `catenary node remove` so, which waits for that. */
+async function giveUpSecret(
+  client: CoordinatorClient,
+  directory: NodeDirectory,
+  { tokenFile, say }: NodeOptions,
+): Promise<void> {
+  try {
+    directory.deleteSecret(tokenFile)
+  } catch (error) {
+    return say(`Delete ${directory.secretFile}, because it opens the cluster: ${asError(error).message}`)
+  }
+  say(`This node has deleted ${directory.secretFile}, and keeps its data.`)
+  const passwords = FIRST_USERS.map(({ name }) => directory.passwordFile(name)).filter(existsSync)
+  if (passwords.length > 0)
+    say(
+      `The first passwords may have no other copy, so they stay. Move ${passwords.join(' and ')} elsewhere.`,
+    )
+  const confirmed = retryOnSessionLossOrMissingZnode(() =>
+    markRemovedInRoster(client, directory.state.number ?? 0, { hasDeletedSecret: true }),
+  )
+  // Without the confirmation, the operator is only told to replace the secret.
+  await Promise.race([confirmed.catch(() => {}), sleep(CONFIRM_MS, null, { ref: false })])
+}
+
 function waitingText({ state }: NodeDirectory): string {
   const addresses = coordinatorClientAddresses(state.coordinators)
   const names = state.coordinators.map(({ id }, i) => `${id} at ${addresses[i]}`)
@@ -226,6 +257,7 @@ function keepTokenFile(
     const record = newTokenRecord()
     try {
       await retryOnSessionLossOrMissingZnode(() => recordToken(client, { ...record, host }))
+      if (directory.state.isRemoved) return
       writeFileAtomically(tokenFile, `${directory.token(record)}\n`)
     } catch (error) {
       if (isCoordinatorError(error, 'CLOSED')) return

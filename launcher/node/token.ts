@@ -3,12 +3,13 @@
  * from the cluster's secret and the token's record. It is valid while that record is in the tree
  * (token-list.ts).
  */
-import { createHash, randomBytes, type X509Certificate } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import * as v from 'valibot'
 import { formatAddress, parseHostPort } from '../../protocol/address.ts'
 import { countSchema, type SchemaOutput } from '../../protocol/json.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
+import { CA_FINGERPRINT_BYTES } from '../../transport/ca-fingerprint.ts'
 import { deriveKey } from './encryption.ts'
 
 /** The stored part of a token. It is no secret. */
@@ -24,7 +25,7 @@ export interface JoinToken extends TokenRecord {
   readonly cluster: string
   readonly key: Buffer
   readonly usesTls: boolean
-  /** The hash of the public key of the cluster's own CA, in hex. Null if the cluster does not use that CA. */
+  /** The fingerprint of the cluster's own CA. Null if the cluster does not use that CA. */
   readonly caPin: string | null
   /** The http port of the node that has made the token. */
   readonly address: Address
@@ -37,7 +38,6 @@ export const CLUSTER_ID_BYTES = 8
 const PREFIX = 'cat1_'
 const KEY_BYTES = 16
 const ID_BYTES = 6
-const PIN_BYTES = 16
 const CHECKSUM_BYTES = 4
 /** The layout: cluster, expiry (5 bytes), key, flags (1 byte), id, pin, address, checksum. */
 const EXPIRES_AT = CLUSTER_ID_BYTES
@@ -48,12 +48,6 @@ const ID_AT = FLAGS_AT + 1
  * Tokens of earlier builds have no id. They open nothing, but may still be among the options of a restart.
  */
 const FLAGS = { tls: 1, id: 2, pin: 4 } as const
-
-export const caPinOf = ({ publicKey }: X509Certificate): string =>
-  createHash('sha256')
-    .update(publicKey.export({ type: 'spki', format: 'der' }))
-    .digest()
-    .toString('hex', 0, PIN_BYTES)
 
 /** Makes the record of a token that is valid for `ttlMs` from now on, rounded up to a whole second. */
 export const newTokenRecord = (ttlMs = JOIN_TOKEN_TTL_MS): TokenRecord => ({
@@ -100,7 +94,7 @@ export function parseJoinToken(text: string, source: string): JoinToken {
   const body = bytes.subarray(0, -CHECKSUM_BYTES)
   const has = (flag: keyof typeof FLAGS) => ((body[FLAGS_AT] ?? 0) & FLAGS[flag]) !== 0
   const pinAt = ID_AT + (has('id') ? ID_BYTES : 0)
-  const addressAt = pinAt + (has('pin') ? PIN_BYTES : 0)
+  const addressAt = pinAt + (has('pin') ? CA_FINGERPRINT_BYTES : 0)
   const address = parseHostPort(body.subarray(addressAt).toString())
   // The decoder skips foreign characters and spare bits, so also compare the text with its own encoding.
   const isWhole =

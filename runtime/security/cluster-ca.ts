@@ -19,6 +19,7 @@ import { isIP } from 'node:net'
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema'
 import * as x509 from '@peculiar/asn1-x509'
 import { unbracketedHost } from '../../protocol/address.ts'
+import { clusterCaName } from '../../transport/ca-fingerprint.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import type { ClusterSecret } from './secret.ts'
 
@@ -46,7 +47,7 @@ export class ClusterCa {
     this.#key = privateKeyFrom(caSeed)
     const publicKey = createPublicKey(this.#key)
     this.#keyId = keyIdOf(publicKey)
-    this.#name = nameOf(`Catenary CA ${this.#keyId.toString('hex', 0, 4)}`)
+    this.#name = nameOf(clusterCaName(this.#keyId.toString('hex')))
     this.pem =
       tls?.ca && belongsTo(tls.ca, this.#key)
         ? tls.ca

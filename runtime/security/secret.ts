@@ -2,7 +2,7 @@
  * The secret that all processes of a cluster share. It is never sent. Each purpose has a key of its own,
  * which is derived from the secret and does not reveal it.
  */
-import { createHmac, X509Certificate } from 'node:crypto'
+import { createHmac, randomBytes, X509Certificate } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { inspect } from 'node:util'
 
@@ -21,6 +21,19 @@ export const TLS_SECRET_PREFIX = 'tls.'
  * one.
  */
 const TLS_LINE = '\n# This cluster uses TLS. Programs that use this file never connect without it.'
+
+/** Makes a secret of 256 random bits, without the prefix for TLS. */
+export const generateSecret = (): string => randomBytes(32).toString('base64url')
+
+/**
+ * Whether a secret has the form of `generateSecret`, with or without the prefix for TLS. That excludes what
+ * people choose by mistake, and cannot prove randomness. Fewer than one generated secret in 10^9 fails.
+ */
+export function hasGeneratedForm(word: string): boolean {
+  const text = word.startsWith(TLS_SECRET_PREFIX) ? word.slice(TLS_SECRET_PREFIX.length) : word
+  const isEncoded = text.length === 43 && Buffer.from(text, 'base64url').toString('base64url') === text
+  return isEncoded && /[a-z]/.test(text) && /[A-Z]/.test(text) && new Set(text).size >= 16
+}
 
 /**
  * The TLS that a secret's file demands. `ca` is in PEM, and null unless the file has the cluster's own CA.
@@ -79,6 +92,8 @@ export class ClusterSecret {
   readonly caSeed: Uint8Array
   /** Null unless the secret may only be used with TLS. */
   readonly tls: RequiredTls
+  /** Whether somebody has chosen the secret. One handshake lets anybody try guesses offline. */
+  readonly isGuessable: boolean
 
   constructor(secret: Uint8Array, tls: RequiredTls = null) {
     const derived = (label: string) => createHmac('sha256', secret).update(label).digest()
@@ -90,6 +105,7 @@ export class ClusterSecret {
     this.ticketKey = derived('ticket')
     this.caSeed = derived('ca')
     this.tls = tls
+    this.isGuessable = !hasGeneratedForm(Buffer.from(secret).toString())
   }
 
   [inspect.custom](): string {

@@ -7,7 +7,7 @@ import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { NODE_PORT_OPTION_NAMES } from '../../launcher/node/node-directory.ts'
-import { readSecretFile } from '../../runtime/security/secret.ts'
+import { generateSecret, readSecretFile } from '../../runtime/security/secret.ts'
 import { FOREIGN_CA, openImpostor } from '../support/impostor.ts'
 import { joinTokenIn } from '../support/join-token.ts'
 import {
@@ -261,13 +261,16 @@ test('after the secret was replaced, the former one and its CA open nothing', as
   const [token, former, formerCa] = [await tokenOf('a'), join(root, 'a', 'former.secret'), caOf('a')]
   await Promise.all(runs.map((one) => one.end('SIGTERM')))
   copyFileSync(directory('a').secretFile, former)
-  for (const name of NAMES) writeFileSync(directory(name).secretFile, 'a new secret that is long enough')
+  const secret = generateSecret()
+  for (const name of NAMES) writeFileSync(directory(name).secretFile, secret)
   await Promise.all(
     NAMES.map((name) => node(name, { ...hostOf(name), 'former-secret-file': former }).says(REDUNDANT)),
   )
 
   await expect.poll(async () => (await command('health', ['a'])).output).toContain('all is well')
-  expect(await run('user list')).toContain('app') // the profile has learned the new CA
+  await refused(new Run(['user', 'list']), 'replaces the pin')
+  await run(`login ${urlOf('admin')} --tls-ca ${directory('a').caFile}`)
+  expect(await run('user list')).toContain('app')
   await using client = await connect(urlOf('app'), { tls: caOf('b') })
   expect((await client.get(KEY))?.text()).toBe(VALUE)
   await expect(connect(urlOf('app'), { tls: formerCa })).rejects.toThrow('not signed by a trusted CA')
@@ -291,7 +294,7 @@ test('a plain node becomes encrypted by a new secret, and keeps its data and its
   await plain.end('SIGTERM')
   const former = join(root, 'a', 'former.secret')
   copyFileSync(directory('a').secretFile, former)
-  writeFileSync(directory('a').secretFile, 'tls.a new secret that is long enough')
+  writeFileSync(directory('a').secretFile, `tls.${generateSecret()}`)
   const changing = node('a', { 'former-secret-file': former })
   await changing.says('is ready')
   await changing.end('SIGTERM')

@@ -81,6 +81,7 @@ const untilHealthSays = (reader: Reader, text: string, times: number) =>
 
 async function forgetCluster(reader: Reader): Promise<void> {
   await crash(reader, ...HOSTS)
+  await reader.type('catenary logout')
   for (const host of HOSTS) await reader.type('rm -rf data n? coordinator-? cluster.secret .variables', host)
 }
 

@@ -9,6 +9,7 @@ import { findFreePorts } from '../../launcher/free-ports.ts'
 import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { CLUSTER_ZNODE_PATHS, serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
+import { generateSecret } from '../../runtime/security/secret.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 import {
   addressOf,
@@ -264,7 +265,7 @@ test('a restart is refused without the coordinator’s directory, or with a wron
   const [{ secretFile }, former] = [directory('a'), join(root, 'a', 'former.secret')]
   renameSync(secretFile, former)
   await refused(node('a'), 'is missing. Copy it from another node')
-  writeFileSync(secretFile, 'another secret, which is long enough to be one', { mode: 0o600 })
+  writeFileSync(secretFile, generateSecret(), { mode: 0o600 })
   await refused(node('a'), 'is not the secret that this node has used')
   const changing = node('a', { 'former-secret-file': former })
   await changing.says('is ready')

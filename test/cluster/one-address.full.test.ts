@@ -1,9 +1,11 @@
 /** One data server's URL, with an admin's login, is enough for every command. */
+
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { LoginProfile } from '../../cli/target/profile.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
+import { generateSecret } from '../../runtime/security/secret.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { LONG_SESSION_MS, STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support/cluster.ts'
 
@@ -26,7 +28,7 @@ async function output(words: string, input = ''): Promise<string> {
 
 beforeAll(async () => {
   const shape = { coordinators: 1, servers: 2, replication: 2, sessionTimeoutMs: LONG_SESSION_MS }
-  testing = await startTestCluster({ ...shape, secret: 'of nobody else at all' })
+  testing = await startTestCluster({ ...shape, secret: generateSecret() })
   const operator = `--url catenary://${testing.cluster.address('n1')} --secret-file ${testing.cluster.secretFile}`
   await output(`user add root admin: --password-file - ${operator}`, 'geheim')
 }, STORY_TIMEOUT_MS)

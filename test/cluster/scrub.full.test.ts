@@ -1,8 +1,10 @@
 /** Rows that no checksum shows to be wrong are found by `catenary scrub`, and repaired, on real processes. */
+
 import { join } from 'node:path'
 import { type Database, open } from 'lmdb'
 import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import { generateSecret } from '../../runtime/security/secret.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 
@@ -22,7 +24,7 @@ async function editItems<Result>(cluster: LocalCluster, edit: (items: Database<B
 }
 
 test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }, () =>
-  withCluster({ coordinators: 1, secret: 's'.repeat(43) }, async ({ cluster, connect }) => {
+  withCluster({ coordinators: 1, secret: generateSecret() }, async ({ cluster, connect }) => {
     const env = {
       CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(),
       CATENARY_SERVERS: cluster.clientServers.join(),

@@ -1,12 +1,17 @@
 /**
  * A client with a password and without a CA knows a server by its proof, which is bound to the connection.
  */
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import { createServer } from 'node:tls'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Address } from '../../protocol/transport.ts'
 import { ClusterCa } from '../../runtime/security/cluster-ca.ts'
 import { createLinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { certificatesOfClusterCa } from '../../runtime/security/tls.ts'
+import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
+import { httpGet } from '../../transport/http-get.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { openTcpClientTransport, type TcpTransportOptions } from '../../transport/tcp-dial.ts'
 import { FOREIGN_CA, openImpostor } from '../support/impostor.ts'
@@ -90,4 +95,45 @@ test('an unverified server without TLS 1.3 gets no proof', async () => {
   const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer(), 'TLSv1.2')
   expect(await dial(address, { credentials, tls: {} })).toContain('no TLS 1.3')
   expect(seen.text).not.toContain('n=member')
+})
+
+const ownCa = new ClusterCa(secret).pem
+const fingerprint = clusterCaFingerprint(ownCa) ?? ''
+
+test('a fingerprint admits the servers of its CA, under any name', async () => {
+  const tls = { fingerprint: fingerprint.toUpperCase(), servername: 'alias.example' }
+  expect(await dial(await openServer(), { credentials, tls })).toBe('up')
+})
+
+test.for([
+  ['its own CA', FOREIGN_CA.pem],
+  ['a copy of the pinned CA', ownCa],
+  ['no CA', ''],
+] as const)('with a fingerprint, an impostor that shows %s gets no byte', async ([, shown]) => {
+  const { cert, key } = FOREIGN_CA.issue(HOST)
+  let heard = ''
+  const server = createServer(
+    { cert: String(cert).replace(FOREIGN_CA.pem, shown), key: String(key) },
+    (socket) => socket.on('error', quiet).on('data', (chunk) => (heard += chunk)),
+  )
+  await once(server.listen(0, HOST), 'listening')
+  const address = { host: HOST, port: (server.address() as AddressInfo).port }
+  const tls = { fingerprint }
+  expect(await dial(address, { credentials, tls })).toContain('not signed by the pinned CA')
+  const [error] = await once(
+    httpGet({ ...address, path: '/', authorization: 'a ticket', tls }, quiet),
+    'error',
+  )
+  expect(error.message).toContain('not signed by the pinned CA')
+  await once(server.close(), 'close')
+  expect(heard).toBe('')
+})
+
+test('a CA that a profile has pinned cannot pass a proof on, and such a profile accepts no other', async () => {
+  const { address } = await openImpostor({ host: HOST, port: 0 }, await openServer())
+  const tls = { ca: FOREIGN_CA.pem, isPinned: true }
+  expect(await dial(address, { credentials, tls })).toContain('something intercepts the connection')
+  expect(await dial(address, { credentials, tls: { isPinned: true } })).toContain(
+    'not signed by a trusted CA',
+  )
 })

@@ -1,6 +1,7 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { ENSEMBLE_SIZE } from '../../../launcher/node/ensemble-step.ts'
-import { markRemovedInRoster } from '../../../launcher/node/roster.ts'
+import { markRemovedInRoster, readEnsembleAndRoster } from '../../../launcher/node/roster.ts'
 import { retryOnSessionLossOrMissingZnode } from '../../../launcher/node/sessions.ts'
 import { lastMembersOf, servingMembers } from '../../../protocol/chain-config.ts'
 import { desiredChainLength } from '../../../protocol/cluster.ts'
@@ -27,21 +28,30 @@ export const removeNodeCommand = defineCommand({
   describe: 'Remove a node permanently, whether it is running or not, with its replicas and its coordinator',
   positionals: { node: requiredStringOption('Name of the node, such as n1') },
   options: { ...confirmWeakerDurabilityOption, ...coordinatorConnectionOptions },
-  examples: { '$0 node remove n1': 'a running n1 then stops by itself' },
+  examples: { '$0 node remove n1': 'a running n1 then deletes its secret, and stops' },
   epilogue: [
     'It refuses to remove the last copy of any data, or to leave the coordinators without a majority. To leave only one copy, it needs --yes.',
     'If there is a spare, a running node stays until the spare has its data. If the command is interrupted, repeat it.',
   ].join(' '),
   handler: async (args) => {
     const removal: Removal = { name: args.node, yes: args.yes, hasBegun: false }
-    const remaining = await withDiscoveredCoordinatorSession({ ...args, endless: true }, (client, target) =>
-      // The session may be at the coordinator that leaves. Every step can be repeated.
-      retryOnSessionLossOrMissingZnode(() => remove(client, removal, target)),
+    const { remaining, node, hasDeletedSecret } = await withDiscoveredCoordinatorSession(
+      { ...args, endless: true },
+      (client, target) =>
+        // The session may be at the coordinator that leaves. Every step can be repeated.
+        retryOnSessionLossOrMissingZnode(() => remove(client, removal, target)),
     ).catch((cause: Error) => {
       throw removal.hasBegun ? new Error(`${cause.message}\n${halfDoneText(args.node)}`, { cause }) : cause
     })
     printToStdout(`${args.node} is removed. The cluster has the nodes ${remaining.join(', ')}.`)
     if (remaining.length < ENSEMBLE_SIZE) printToStdout('It is not redundant until it has three nodes.')
+    printToStdout(
+      hasDeletedSecret ? `${node.name} has deleted the secret in its directory.` : keptSecretText(node),
+    )
+    if (node.number === 1)
+      printToStdout(
+        'Its files admin.password and app.password stay: move them elsewhere, if they still exist.',
+      )
   },
 })
 
@@ -55,12 +65,19 @@ interface Removal {
 const halfDoneText = (name: string) =>
   `${name} is drained, but not removed yet: repeat the command, or undo it by \`catenary chain add ${name}\``
 
-/** Returns the names of the nodes that remain. */
+const keptSecretText = ({ name }: ClusterNode) =>
+  `${name} has not confirmed that it has deleted the secret, so its directory may still open the whole cluster. ` +
+  `Start ${name} once more, or destroy its disk. Otherwise the secret must be replaced: see "A disk was stolen" in docs/OPERATIONS.md.`
+
+/** How long a running node gets to confirm that it has deleted the secret. */
+const CONFIRM_MS = 15_000
+
+/** Returns the node, the names of those that remain, and whether the node has deleted its secret. */
 async function remove(
   client: CoordinatorClient,
   removal: Removal,
   target: DiscoveredClusterTarget,
-): Promise<string[]> {
+): Promise<{ node: ClusterNode; remaining: string[]; hasDeletedSecret: boolean }> {
   const { name } = removal
   const nodes = await readClusterNodes(client)
   const remaining = nodes.flatMap((one) => (one.isRemoved || one.name === name ? [] : one.name))
@@ -85,7 +102,20 @@ async function remove(
   await checkRemainingMajority(client, drained, target)
   if (drained.coordinator !== null) await client.reconfig({ leaving: String(node.number) })
   await markRemovedInRoster(client, node.number)
-  return remaining
+  const hasDeletedSecret = await awaitDeletedSecret(client, node, tree.servers.has(name) ? CONFIRM_MS : 0)
+  return { node, remaining, hasDeletedSecret }
+}
+
+async function awaitDeletedSecret(
+  client: CoordinatorClient,
+  node: ClusterNode,
+  waitMs: number,
+): Promise<boolean> {
+  for (const untilMs = performance.now() + waitMs; ; await sleep(100)) {
+    const { roster } = await readEnsembleAndRoster(client)
+    if (roster.some(({ number, hasDeletedSecret }) => number === node.number && hasDeletedSecret)) return true
+    if (performance.now() >= untilMs) return false
+  }
 }
 
 /** @throws if the server may have data that no other running server has. */

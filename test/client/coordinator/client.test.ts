@@ -488,3 +488,28 @@ test('each silent address costs a second at first, and a slow coordinator then g
   await client.close()
   expect(await call).toEqual(coded('CLOSED'))
 })
+
+test('a stranger that refuses the login costs neither the login nor the session', async () => {
+  members.push(await FakeMember.listen())
+  const [stranger, real] = members as [FakeMember, FakeMember]
+  const client = openCoordinatorClient(
+    { servers: [stranger.address, real.address], auth: [{ scheme: 'digest', auth: 'ann:secret' }] },
+    { ...createNodejsSessionEnvironment(null), random: () => 0 },
+  )
+  clients.push(client)
+  const foreign = await stranger.accept({ sessionId: 0x666n })
+  foreign.fail((await foreign.next('auth')).xid, 0, 'AuthFailed')
+  foreign.destroy()
+  const own = await real.accept()
+  expect((await own.connectRequest).sessionId).toBe(0n)
+  own.write(encodeReply({ xid: (await own.next('auth')).xid, zxid: 0, err: 0 }, null))
+  await reached(client, 'connected')
+})
+
+test('a login that most coordinators refuse fails', async () => {
+  members.push(await FakeMember.listen())
+  const refused = expect(open().addAuth('digest', 'ann:wrong')).rejects.toEqual(coded('AUTH_FAILED'))
+  for (const accepted of members.map((member) => member.accept()))
+    void accepted.then(async (one) => one.fail((await one.next('auth')).xid, 0, 'AuthFailed'))
+  await refused
+})

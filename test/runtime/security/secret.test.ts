@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { afterAll, expect, test } from 'vitest'
-import { readSecretFile } from '../../../runtime/security/secret.ts'
+import { generateSecret, readSecretFile } from '../../../runtime/security/secret.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-secret-'))
 const path = join(directory, 'cluster.secret')
@@ -36,4 +36,16 @@ test('a file that is no secret is refused, with what to do', () => {
   expect(written('0123456789abcde\n')).toThrow(/has 15 bytes, but a secret needs at least.*catenary secret/)
   for (const mode of [0o640, 0o604, 0o660]) expect(written('0123456789abcdef', mode)).toThrow(/chmod 600/)
   expect(() => readSecretFile(join(directory, 'none'))).toThrow(/cannot be read/)
+})
+
+test('only a secret of the generated form counts as safe from guessing', () => {
+  for (const prefix of ['', 'tls.']) {
+    expect(written(`${prefix}${generateSecret()}\n`)().isGuessable).toBe(false)
+    for (const word of [
+      'Catenary2026Catenary',
+      'aA'.repeat(21).concat('A'),
+      'the-quick-brown-fox-jumps-over-the-lazy-dog',
+    ])
+      expect(written(prefix + word)().isGuessable, word).toBe(true)
+  }
 })

@@ -1,0 +1,64 @@
+/**
+ * Decides when refused connections mean that the client is at fault. Anybody may listen at one of the
+ * addresses and claim that the password is wrong, so a single refusal without a proof decides nothing.
+ */
+import { StoreError } from '../protocol/errors.ts'
+import type { HandshakeRefusal } from '../protocol/transport.ts'
+
+export interface Refusal {
+  readonly reason: string
+  readonly code: HandshakeRefusal
+  /** Whether the peer has first proved that it belongs to the cluster. */
+  readonly isProved: boolean
+}
+
+/** The refusals of the peers that a client was told to try. */
+export class Refusals {
+  readonly #peers: ReadonlySet<string>
+  readonly #byPeer = new Map<string, Refusal>()
+
+  constructor(peers: Iterable<string>) {
+    this.#peers = new Set(peers)
+  }
+
+  add(peer: string, refusal: Refusal): void {
+    if (this.#peers.has(peer)) this.#byPeer.set(peer, refusal)
+  }
+
+  /** Notes that a peer has accepted us after all. */
+  delete(peer: string): void {
+    this.#byPeer.delete(peer)
+  }
+
+  /** The error if waiting cannot help: every peer has refused, or a proved one has. Otherwise null. */
+  get final(): StoreError | null {
+    return this.#errorIf(this.#byPeer.size === this.#peers.size)
+  }
+
+  /** The error after the time has run out. It is null unless a proved peer has refused, or most peers have. */
+  get atTimeout(): StoreError | null {
+    return this.#errorIf(this.#byPeer.size > this.#peers.size / 2)
+  }
+
+  /** Says who has refused, and why. Empty if nobody has. */
+  get text(): string {
+    return [...this.#byPeer]
+      .map(([peer, { reason }]) => {
+        const name = peer.replace(/^@/, '')
+        return reason.startsWith(name) ? reason : `${name}: ${reason}`
+      })
+      .sort()
+      .join('; ')
+  }
+
+  #errorIf(areEnough: boolean): StoreError | null {
+    const all = [...this.#byPeer.values()]
+    const proved = all.find(({ isProved }) => isProved)
+    if (proved !== undefined) return new StoreError(proved.code, proved.reason)
+    const [first] = all
+    if (first === undefined || !areEnough) return null
+    const isUnanimous = all.length === this.#peers.size && all.every(({ reason }) => reason === first.reason)
+    const code = all.every(({ code }) => code === first.code) ? first.code : 'UNAUTHENTICATED'
+    return new StoreError(code, isUnanimous ? first.reason : this.text)
+  }
+}

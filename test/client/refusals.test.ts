@@ -1,0 +1,84 @@
+/** A stranger at one address of a client's list is not believed, whatever it says. */
+import { pino } from 'pino'
+import { expect, onTestFinished, test } from 'vitest'
+import { discoverCluster } from '../../cli/target/discover-cluster.ts'
+import { resolveClusterTarget } from '../../cli/target/target.ts'
+import { connect } from '../../client/index.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
+import { createLinkAuthentication } from '../../runtime/security/link-authentication.ts'
+import { ClusterSecret } from '../../runtime/security/secret.ts'
+import { certificatesOfClusterCa } from '../../runtime/security/tls.ts'
+import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
+import { openTcpServerTransport } from '../../transport/tcp.ts'
+import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
+
+const HOST = '127.0.0.1'
+const OURS = new ClusterSecret(Buffer.from('the secret of this cluster'))
+const THEIRS = new ClusterSecret(Buffer.from('the secret of another cluster'))
+const login = { ...createLinkAuthentication(OURS, null).credentials, tls: {} }
+/** A test that waits for this time fails. */
+const NEVER_MS = 1_800_000
+
+async function openServer({ secret = OURS, port = 0, hasTls = true, hasLogin = true, version = 0 } = {}) {
+  const secure = await certificatesOfClusterCa(secret, HOST, pino({ level: 'silent' }))
+  const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
+  const server = await cluster.listen('n1', (events) =>
+    openTcpServerTransport({
+      self: 'n1',
+      cluster: 'catenary',
+      host: HOST,
+      port,
+      events,
+      ...(hasTls && { secure }),
+      ...(hasLogin && { gate: { ...createLinkAuthentication(secret, null).gate, refusalMs: 0 } }),
+      ...(version > 0 && { versions: { oldest: version, newest: version } }),
+    }),
+  )
+  onTestFinished(() => server.close().then(() => secure.close()))
+  return {
+    address: `${HOST}:${server.address.port}`,
+    fingerprint: clusterCaFingerprint(secure.ca ?? '') ?? '',
+  }
+}
+
+async function closedPort() {
+  const [port = 0] = await findFreePorts(1)
+  return { port, address: `${HOST}:${port}` }
+}
+
+const openLate = (port: number) => void setTimeout(() => openServer({ port }), 1500)
+
+test.for([
+  ['another secret', {}],
+  ['no TLS', { hasTls: false }],
+  ['no logins', { hasLogin: false }],
+  ['another version', { version: 200 }],
+] as const)('connect waits for the real server beside two strangers with %s', async ([, kind]) => {
+  const strangers = await Promise.all([1, 2].map(() => openServer({ secret: THEIRS, ...kind })))
+  const real = await closedPort()
+  openLate(real.port)
+  const servers = [...strangers, real].map(({ address }) => address)
+  await using client = await connect({ servers, ...login, connectTimeoutMs: NEVER_MS })
+  expect(client.clusterId).toBe('fake')
+})
+
+test('a wrong password ends connect at once if all refuse it, or a server with the pinned CA does', async () => {
+  const [one, two, closed] = await Promise.all([openServer(), openServer(), closedPort()])
+  const wrong = { ...login, password: 'wrong', connectTimeoutMs: NEVER_MS }
+  const error = { code: 'UNAUTHENTICATED', message: 'connect: as user "member": wrong user name or password' }
+  await expect(connect({ ...wrong, servers: [one.address, two.address] })).rejects.toMatchObject(error)
+  const pinned = { ...wrong, tls: { fingerprint: one.fingerprint } }
+  await expect(connect({ ...pinned, servers: [closed.address, one.address] })).rejects.toMatchObject(error)
+})
+
+test('the refusal of one stranger is named, but is no final error, for connect and for commands', async () => {
+  const [stranger, closed] = await Promise.all([openServer({ secret: THEIRS }), closedPort()])
+  const servers = [closed.address, stranger.address]
+  await expect(connect({ servers, ...login, connectTimeoutMs: 3000 })).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    message: expect.stringContaining(`${stranger.address}: as user "member": wrong user name or password`),
+  })
+  const target = resolveClusterTarget({ url: `catenarys://${servers}`, timeout: '2s' })
+  const { silence } = await discoverCluster({ ...target, user: login })
+  expect(silence).toContain('wrong user name or password')
+})

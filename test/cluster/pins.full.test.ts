@@ -1,0 +1,98 @@
+/** What a profile's pin, a node's secret and its removal promise, with real nodes. */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { connect } from '../../client/index.ts'
+import { ClusterCa } from '../../runtime/security/cluster-ca.ts'
+import { ClusterSecret, formatSecretFileText, generateSecret } from '../../runtime/security/secret.ts'
+import { openImpostor } from '../support/impostor.ts'
+import {
+  addressOf,
+  caOf,
+  directory,
+  init,
+  node,
+  passwordOf,
+  Run,
+  refused,
+  root,
+  tokenOf,
+  useNodes,
+} from '../support/nodes.ts'
+
+useNodes()
+
+const run = (line: string) => new Run(line.split(' '))
+
+async function outputOf(line: string): Promise<string> {
+  const ran = run(line)
+  expect(await ran.status, `${line}: ${ran.output}`).toBe(0)
+  return ran.output
+}
+
+test('a pin keeps every login from an impostor, and a weak secret is refused, reported and replaced', async () => {
+  const [weak, { secretFile }] = ['tls.Catenary2026', directory('a')]
+  mkdirSync(join(root, 'a'))
+  writeFileSync(secretFile, weak, { mode: 0o600 })
+  await refused(init('a'), 'was not made by `catenary secret`')
+  // This is the file that was kept of a lost cluster.
+  const ca = new ClusterCa(new ClusterSecret(Buffer.from(weak))).pem
+  writeFileSync(secretFile, formatSecretFileText(weak, { ca }))
+  expect(await init('a').status).toBe(0)
+  expect(caOf('a').ca).toBe(ca)
+  const a = node('a')
+  await a.says('run once')
+  const printed = /catenarys:\/\/app:\S+\?fingerprint=[\da-f]{32}/.exec(a.output)?.[0] ?? ''
+  const url = printed.replace('PASSWORD', passwordOf('app'))
+  await (await connect(url, { connectTimeoutMs: 60_000 })).close()
+  const login = `login catenarys://admin:${passwordOf('admin')}@${addressOf('a')}`
+  expect(await outputOf(login)).toContain(printed.replace(/.*\?/, '?'))
+  await refused(run('health --timeout=30s'), '! the secret was not made by `catenary secret`')
+
+  await a.end('SIGTERM')
+  const { host, ports } = directory('a').state
+  const impostor = await openImpostor({ host, port: ports.port })
+  const otherLogin = `get k --user app --password-file ${directory('a').passwordFile('app')}`
+  for (const ran of ['health', otherLogin, login, login.replace('login', 'get k --url')].map(run))
+    await refused(ran, 'This may be an impostor')
+  await refused(run(login.replace('catenarys', 'catenary')), 'the profile pins a CA')
+  await expect(connect(url)).rejects.toThrow('not signed by the pinned CA')
+  expect([impostor.seen.connections > 0, impostor.seen.text]).toEqual([true, ''])
+  impostor.close()
+
+  const former = join(root, 'a', 'former.secret')
+  writeFileSync(former, weak, { mode: 0o600 })
+  writeFileSync(secretFile, 'tls.Catenary2027')
+  await refused(node('a', { 'former-secret-file': former }), 'was not made by `catenary secret`')
+  writeFileSync(secretFile, `tls.${generateSecret()}`)
+  await node('a', { 'former-secret-file': former }).says('is ready')
+  await refused(run('user list'), 'replaces the pin')
+  await outputOf(
+    `login catenarys://${addressOf('a')}?fingerprint=${directory('a').caFingerprint} --secret-file ${secretFile}`,
+  )
+  expect(readFileSync(join(root, 'catenary', 'profile.json'), 'utf8')).not.toContain('fingerprint')
+  await outputOf(login)
+  expect(await outputOf('user list')).toContain('app')
+})
+
+test('a removed node deletes its secret when it learns of that, and `node remove` says whether it has', async () => {
+  expect(await init('a').status).toBe(0)
+  await node('a').says('is ready')
+  await outputOf(`login catenarys://${addressOf('a')} --secret-file ${directory('a').secretFile}`)
+  const tokenFile = join(root, 'b', 'token')
+  const b = node('b', { join: await tokenOf('a'), 'token-file': tokenFile })
+  await b.says('2 of 3 copies')
+  expect(existsSync(tokenFile)).toBe(true)
+  expect(await outputOf('node remove n2 --yes')).toContain('n2 has deleted the secret')
+  expect(await b.status).toBe(0)
+  const { secretFile, serverPath } = directory('b')
+  expect([secretFile, tokenFile, serverPath].map(existsSync)).toEqual([false, false, true])
+
+  const c = node('c', { join: await tokenOf('a') })
+  await c.says('2 of 3 copies')
+  await c.end('SIGTERM')
+  expect(await outputOf('node remove n3 --yes')).toContain('the secret must be replaced')
+  expect(await node('c').status).toBe(0)
+  expect(existsSync(directory('c').secretFile)).toBe(false)
+  expect(await outputOf('node remove n3 --yes')).toContain('n3 has deleted the secret')
+})

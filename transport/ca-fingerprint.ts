@@ -1,0 +1,48 @@
+/**
+ * Recognises a cluster's own CA by a hash of its public key. The CA's certificate may be signed anew, but its
+ * key stays as long as the secret does. Every server sends that certificate after its own.
+ */
+import { createHash, X509Certificate } from 'node:crypto'
+import type { TLSSocket } from 'node:tls'
+
+export const CA_FINGERPRINT_BYTES = 16
+
+/** Returns the first 128 bits of the SHA-256 of a certificate's public key, in hex. */
+const caFingerprintOf = ({ publicKey }: X509Certificate): string =>
+  createHash('sha256')
+    .update(publicKey.export({ type: 'spki', format: 'der' }))
+    .digest()
+    .toString('hex', 0, CA_FINGERPRINT_BYTES)
+
+/** Returns the common name of a cluster's own CA. */
+export const clusterCaName = (fingerprint: string): string => `Catenary CA ${fingerprint.slice(0, 8)}`
+
+/**
+ * Returns the fingerprint of a cluster's own CA, or null for anything else. Another CA may also sign the
+ * certificates of strangers, so its signature alone does not identify a server.
+ */
+export function clusterCaFingerprint(certificate: string | Uint8Array): string | null {
+  try {
+    const ca = new X509Certificate(certificate)
+    const fingerprint = caFingerprintOf(ca)
+    return ca.subject === `CN=${clusterCaName(fingerprint)}` && ca.verify(ca.publicKey) ? fingerprint : null
+  } catch {
+    return null
+  }
+}
+
+/**
+ * Returns the fingerprint of the cluster's CA that has signed a server's certificate. Returns null if no such
+ * CA has, or the certificate has expired. Only a holder of the secret can sign, so no host name is checked.
+ */
+export function signingClusterCaOf(socket: TLSSocket): string | null {
+  try {
+    const { raw, issuerCertificate: issuer } = socket.getPeerCertificate(true)
+    const own = new X509Certificate(raw)
+    const isValid =
+      own.verify(new X509Certificate(issuer.raw).publicKey) && Date.parse(own.validTo) >= Date.now()
+    return isValid ? clusterCaFingerprint(issuer.raw) : null
+  } catch {
+    return null // the server has sent no CA, or a certificate that cannot be read
+  }
+}
