@@ -8,7 +8,7 @@ export const BREAKABLE_ZNODE_RULES = {
   },
   'zxid-falls-back': {
     rule: 'entries count on from a raised zxid',
-    mutant: { change: () => 0, noticed: { seed: 1 } },
+    mutant: { change: () => 0, noticed: { seed: 25 } },
   },
   'writes-overtake-syncs': {
     rule: 'a write waits for the syncs that its session sent before it',
