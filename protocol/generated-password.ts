@@ -10,5 +10,9 @@ const BASE64URL = /^(?=.*[a-z])(?=.*[A-Z])[\w-]{42}[AEIMQUYcgkosw048]$/
  */
 export function hasGeneratedForm(password: string): boolean {
   if (HEX.test(password)) return new Set(password).size >= 8
-  return BASE64URL.test(password) && new Set(password).size >= 18
+  return hasFormOfGeneratedSecret(password)
 }
+
+/** Whether a word looks like the output of `catenary secret`. */
+export const hasFormOfGeneratedSecret = (word: string): boolean =>
+  BASE64URL.test(word) && new Set(word).size >= 18

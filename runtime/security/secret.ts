@@ -2,9 +2,11 @@
  * The secret that all processes of a cluster share. It is never sent. Each purpose has a key of its own,
  * which is derived from the secret and does not reveal it.
  */
+
 import { createHmac, randomBytes, X509Certificate } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { inspect } from 'node:util'
+import { hasFormOfGeneratedSecret } from '../../protocol/generated-password.ts'
 
 const BYTES_MIN = 16
 const BYTES_MAX = 4096
@@ -27,13 +29,10 @@ export const generateSecret = (): string => randomBytes(32).toString('base64url'
 
 /**
  * Whether a secret has the form of `generateSecret`, with or without the prefix for TLS. That excludes what
- * people choose by mistake, and cannot prove randomness. Fewer than one generated secret in 10^9 fails.
+ * people choose by mistake, and cannot prove randomness.
  */
-export function hasGeneratedForm(word: string): boolean {
-  const text = word.startsWith(TLS_SECRET_PREFIX) ? word.slice(TLS_SECRET_PREFIX.length) : word
-  const isEncoded = text.length === 43 && Buffer.from(text, 'base64url').toString('base64url') === text
-  return isEncoded && /[a-z]/.test(text) && /[A-Z]/.test(text) && new Set(text).size >= 16
-}
+const isGeneratedSecret = (word: string): boolean =>
+  hasFormOfGeneratedSecret(word.startsWith(TLS_SECRET_PREFIX) ? word.slice(TLS_SECRET_PREFIX.length) : word)
 
 /**
  * The TLS that a secret's file demands. `ca` is in PEM, and null unless the file has the cluster's own CA.
@@ -105,7 +104,7 @@ export class ClusterSecret {
     this.ticketKey = derived('ticket')
     this.caSeed = derived('ca')
     this.tls = tls
-    this.isGuessable = !hasGeneratedForm(Buffer.from(secret).toString())
+    this.isGuessable = !isGeneratedSecret(Buffer.from(secret).toString())
   }
 
   [inspect.custom](): string {
