@@ -2,6 +2,7 @@ import type { ChainConfig } from '../protocol/chain-config.ts'
 import { rebuildsDamagedMembers } from '../protocol/replication.ts'
 import { SLOT_COUNT, slotOfKey } from '../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
+import { type NodeSetBack, type SetBackNodeInjector, setBackNode } from './faults/set-back-node.ts'
 import { UnrelatedSimCluster } from './foreign-cluster.ts'
 import type { MessageFaultRates } from './kernel/transport.ts'
 import { ReserveChecker } from './rules/reserve.ts'
@@ -72,6 +73,8 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
     ...ordersOf(cluster),
     override: (chain: string) => override(cluster, chain),
     copyCoordinators: (what: 'disks' | 'nothing') => copyCoordinators(cluster, what),
+    setBackNode: (injector: SetBackNodeInjector, fault: NodeSetBack) =>
+      setBackNode(cluster, injector, fault, (except) => copyCoordinators(cluster, 'disks', except)),
     /**
      * With `true`, data servers that dial our coordinators' addresses reach the coordinator of a different
      * cluster. With `false`, they reach our coordinators again.
@@ -137,16 +140,17 @@ function ordersOf(cluster: SimCluster) {
 }
 
 /**
- * Backs up the disks of all coordinators. With `nothing`, the backup is empty.
+ * Backs up the disks of all coordinators, but that of `except`. With `nothing`, the backup is empty.
  *
  * @returns a function that restores the backup and repairs the tree. Call it while all coordinators are down.
  */
-function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing'): () => void {
-  const copies = what === 'nothing' ? [] : cluster.coordinators.map((one) => one.copy())
+function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing', except?: string): () => void {
+  const coordinators = cluster.coordinators.filter(({ name }) => name !== except)
+  const copies = what === 'nothing' ? [] : coordinators.map((one) => one.copy())
   const kept = what === 'nothing' ? 0 : cluster.observer.raft.committed.length
   return () => {
     cluster.harsh.dropLate()
-    for (const one of cluster.coordinators) one.wipe()
+    for (const one of coordinators) one.wipe()
     for (const putBack of copies) putBack()
     if (what === 'nothing') cluster.clusterId = 'founded-anew'
     cluster.observer.coordinatorsSetBack(kept, (chain) => newestRemembered(cluster, chain))

@@ -347,7 +347,7 @@ function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds
   const lacking = [
     ...(supportsFeature(REPLICATION_PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
     ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
-    ...(rebuildsDamagedMembers(replication) ? [] : ['lost-files']),
+    ...(rebuildsDamagedMembers(replication) ? [] : ['lost-files', 'node-set-back']),
     // Only the observer of chains can follow a history that has lost its end.
     ...(replication === 'craq' || replication === 'chain' ? [] : ['lossy-power-cut']),
   ]

@@ -39,7 +39,9 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   invariant('ServingNeverEmpty', stays, () => `all who serve were asked to leave: ${story(proposal)}`)
   const staying = servingMembers(after).filter((member) => !member.leaving && isMemberAlive(view, member))
   invariant('TwoServeOn', proposal.step !== 'demote' || staying.length >= 2, () => story(proposal))
-  invariant('EpochFence', seeds || after.epoch === (before?.epoch ?? 0) + 1, () => story(proposal))
+  const rise = after.epoch - (before?.epoch ?? 0)
+  const mayJump = after.wentOnAlone?.epoch === after.epoch
+  invariant('EpochFence', seeds || rise === 1 || (mayJump && rise > 1), () => story(proposal))
   for (const { server } of [...after.members, ...(after.joining ? [after.joining] : [])]) {
     const registration = view.servers.get(server)
     const isOurs = registration === undefined || !isServerOfOtherCluster(view, registration)

@@ -5,7 +5,8 @@
  * Each of the *last members* had every acknowledged write on its disk when it stopped. But the files of one of
  * them may have been cut short, deleted or set back since, and it need not know that. So the manager waits for
  * two of them, and chooses the one with the newer log. The chain serves again when a second member has that
- * log. Only a member that *goes on alone* is trusted by itself.
+ * log. Only a member that *goes on alone* is trusted by itself. If the list of last members may itself be old
+ * (set-back.ts), the manager waits for all of them.
  */
 import {
   awaitsSecondMember,
@@ -29,6 +30,7 @@ import {
   targetMemberCount,
 } from './chain-context.ts'
 import { hasHungDisk } from './health-reports.ts'
+import { lastMembersBack, whyLastMembersMayBeOld } from './set-back.ts'
 import { compareTuples, isMemberAlive } from './view.ts'
 
 /** The last member that is to restore a chain. */
@@ -41,6 +43,8 @@ export interface Restorer {
    * - `alone`: no second last member has returned in time, so it may lack acknowledged writes.
    */
   readonly basis: 'compared' | 'trusted' | 'alone'
+  /** Set if the list of last members may be old, and the absent ones have not returned in time. */
+  readonly isInDoubt?: true
 }
 
 /**
@@ -61,7 +65,7 @@ const givesWay = (chain: ChainPlanningContext, member: Member): boolean =>
 /** Lets the best of the last members restore a chain that is down. The others join behind it. */
 export function restoreDeadChain(chain: ChainPlanningContext): ChainConfigChange | null {
   const { config } = chain
-  const back = lastMembersBack(chain)
+  const back = lastMembersBack(chain.view, config)
   const restorer = newBeginning(chain, back) ?? chooseRestorer(chain, back)
   if (restorer === null) return null
   if (chain.inGrace && lastMembersOf(config).length > 1) {
@@ -75,7 +79,8 @@ export function restoreDeadChain(chain: ChainPlanningContext): ChainConfigChange
 
 /** Returns the last member that may carry the chain in place of members whose disks hang, or null. */
 export function chooseRestorerForHungMembers(chain: ChainPlanningContext): Restorer | null {
-  const back = lastMembersBack(chain).filter((registration) => !hasHungDisk(chain.view, registration))
+  const { config, view } = chain
+  const back = lastMembersBack(view, config).filter((registration) => !hasHungDisk(view, registration))
   return back.length === 0 ? null : chooseRestorer(chain, back)
 }
 
@@ -99,7 +104,7 @@ export function goOnAloneIfDue(chain: ChainPlanningContext): ChainConfigChange |
 /** Makes a last member the only one that serves. */
 export function restoreChainFromMember(
   chain: ChainPlanningContext,
-  { registration, basis }: Restorer,
+  { registration, basis, isInDoubt }: Restorer,
 ): ChainConfigChange {
   const { config, view } = chain
   const { server, incarnation } = registration
@@ -113,6 +118,7 @@ export function restoreChainFromMember(
   // Mutant: one-copy-commits
   const lastMembers = isShared ? last : [server]
   const back = `${server} is back${held === undefined ? '' : ' with its data'}`
+  const loss = isInDoubt ? `. Writes that only ${lastMembersAway(chain).join(', ')} held are lost` : ''
   return {
     step: 'return',
     members: [
@@ -121,12 +127,13 @@ export function restoreChainFromMember(
     ],
     joining: config.joining && staysBehind(config.joining) ? config.joining : null,
     ...(hasList && { lastMembers }),
-    ...(basis === 'alone' && { aloneFrom: lastEntryOf(held) }),
+    ...((basis === 'alone' || isInDoubt) && { aloneFrom: lastEntryOf(held) }),
+    ...(isInDoubt && { skipsEpochs: true }),
     reason:
       basis === 'alone'
         ? `${back} and GOES ON ALONE in ${config.chain}: writes that only ${others} held are lost`
         : isShared
-          ? `${back}, and has the newest log of ${config.chain}; the chain serves when a second member has it`
+          ? `${back}, and has the newest log of ${config.chain}; the chain serves when a second member has it${loss}`
           : `${back} and serves ${config.chain} again${others === '' ? '' : `; ${others} must rejoin`}`,
   }
 }
@@ -136,9 +143,8 @@ export const lastEntryOf = (held: StoredChainData | undefined): LogPosition => (
   seq: asSeq(held?.last ?? 0),
 })
 
-/** Returns the last members that are registered, in the order of the chain. No other server counts. */
-const lastMembersBack = ({ config, view }: ChainPlanningContext): ServerRegistration[] =>
-  lastMembersOf(config).flatMap((server) => view.servers.get(server) ?? [])
+const lastMembersAway = ({ config, view }: ChainPlanningContext): ServerId[] =>
+  lastMembersOf(config).filter((server) => !view.servers.has(server))
 
 /**
  * Handles a chain that was just added, and whose first members died before they had stored anything. The chain
@@ -162,8 +168,9 @@ function chooseRestorer(chain: ChainPlanningContext, back: readonly ServerRegist
   const candidates = back
     .filter((one) => whyNotChosen(chain, one) === null)
     .sort((a, b) => compareTuples(rank(chain, a), rank(chain, b)))
+  const doubt = whyLastMembersMayBeOld(view, config)
   const survivor = candidates.find((one) => hasNeverStopped(chain, one, back))
-  if (survivor !== undefined) return { registration: survivor, basis: 'trusted' }
+  if (survivor !== undefined && doubt === null) return { registration: survivor, basis: 'trusted' }
   const [registration] = candidates
   if (registration !== undefined) {
     if (lastMembersOf(config).length === 1 || !rebuildsDamagedMembers(view.options.replication))
@@ -172,8 +179,16 @@ function chooseRestorer(chain: ChainPlanningContext, back: readonly ServerRegist
     // A server that is too old does not, because its log may be the only whole one.
     // Mutant: first-back-restores
     const areTwoBack = back.filter((one) => !isTooOld(chain, one)).length >= 2
-    if (areTwoBack) return { registration, basis: 'compared' }
-    if (hasWaitedAlone(chain, registration, 'returned')) return { registration, basis: 'alone' }
+    if (areTwoBack && doubt === null) return { registration, basis: 'compared' }
+    if (hasWaitedAlone(chain, registration, 'returned'))
+      return { registration, basis: areTwoBack ? 'compared' : 'alone', ...(doubt && { isInDoubt: true }) }
+    if (areTwoBack) {
+      const away = lastMembersAway(chain).join(' and ')
+      chain.wait(
+        `${config.chain} is down: it waits for ${away}, because ${doubt}, so the coordinators may have been set back, too; it goes on without ${away} ${describeEndOfWait(chain, registration.server)}`,
+      )
+      return null
+    }
   }
   chain.wait(describeWait(chain, back, registration))
   return null
@@ -257,10 +272,13 @@ function describeWait(
   ].join('; ')
 }
 
-function describeGoingAlone(chain: ChainPlanningContext, server: ServerId): string {
+const describeGoingAlone = (chain: ChainPlanningContext, server: ServerId): string =>
+  `${server} goes on alone ${describeEndOfWait(chain, server)}`
+
+function describeEndOfWait(chain: ChainPlanningContext, server: ServerId): string {
   const waitMs = goOnAloneAfterMs(chain.view.options)
   const byItself = Number.isFinite(waitMs) ? `after a wait of ${waitMs / 1000} s, or ` : 'only '
-  return `${server} goes on alone ${byItself}by ${resetCommand(chain, server)}`
+  return `${byItself}by ${resetCommand(chain, server)}`
 }
 
 const resetCommand = ({ config }: ChainPlanningContext, server: ServerId): string =>

@@ -42,6 +42,7 @@ import {
 } from './placement.ts'
 import { updatePlannerTimers } from './planner-timers.ts'
 import { describeRejoinProbations, liftedProbations } from './probation.ts'
+import { FORCED_RECOVERY_EPOCH_JUMP } from './recovery.ts'
 import { planChainRemoval } from './removal.ts'
 import { planForcedChainReset } from './reset.ts'
 import { sitePlacementWarning } from './site-rules.ts'
@@ -383,7 +384,7 @@ function propose(
 function applied(before: ChainConfig, change: ChainConfigChange): ChainConfig {
   const { yielding: _, lastMembers: listed, ...config } = before
   const { members = config.members, lastMembers = listed, aloneFrom } = change
-  const epoch = asEpoch(config.epoch + 1)
+  const epoch = asEpoch(config.epoch + (change.skipsEpochs ? FORCED_RECOVERY_EPOCH_JUMP : 1))
   const areTwoServing = members.filter(({ serving }) => serving).length >= 2
   return {
     ...config,

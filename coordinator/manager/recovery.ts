@@ -43,7 +43,8 @@ interface RecoveredChains {
 /**
  * If an operator forces a recovery although some servers are unreachable, the chain's epoch jumps by this
  * much. It is then higher than any epoch that those servers have seen. This matters because two
- * configurations of one chain must never have the same epoch.
+ * configurations of one chain must never have the same epoch. A chain that goes on although its list of
+ * last members may be old (set-back.ts) jumps for the same reason.
  */
 export const FORCED_RECOVERY_EPOCH_JUMP = 1_000_000
 

@@ -9,6 +9,8 @@ import { hasFixedMembers, isLeaderless, rebuildsDamagedMembers } from '../../pro
 import { isOutOfService } from './health-reports.ts'
 import { lastEntryOf } from './last-member.ts'
 import { initialHashSlots } from './placement.ts'
+import { FORCED_RECOVERY_EPOCH_JUMP } from './recovery.ts'
+import { whyLastMembersMayBeOld } from './set-back.ts'
 import { type ChainView, isMemberAlive, type ManagerClusterView, newestEpochSeen } from './view.ts'
 
 type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | { readonly refused: string }
@@ -53,7 +55,10 @@ export function planForcedChainReset(
   const what = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NO DATA'
   // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
   const epochs = [...view.servers.values()].map((server) => newestEpochSeen(server, chain))
-  const epoch = asEpoch(Math.max(config?.epoch ?? 0, ...epochs) + 1)
+  const isInDoubt = config !== null && whyLastMembersMayBeOld(view, config) !== null
+  const epoch = asEpoch(
+    Math.max(config?.epoch ?? 0, ...epochs) + (isInDoubt ? FORCED_RECOVERY_EPOCH_JUMP : 1),
+  )
   const former = config === null ? [] : (config.lastMembers ?? toServerIds(config.members))
   const lost = former.filter((server) => server !== seed.server).join(', ') || 'nobody'
   // A member that has served until now, or that the manager has chosen, lacks no acknowledged write.

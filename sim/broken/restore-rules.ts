@@ -10,6 +10,10 @@ export const BREAKABLE_RESTORE_RULES = {
     rule: 'a chain that was down waits until two of its last members are back',
     mutant: { change: () => true, noticed: { seed: 33, faults: 'lost-files' } },
   },
+  'set-back-node-restores': {
+    rule: 'a chain waits for all its last members if one that has returned is damaged or lacks a commit',
+    mutant: { change: () => null, noticed: { story: 'an empty member counts' } },
+  },
   'longest-log-restores': {
     rule: 'the log whose last entry has the higher epoch restores a chain, and only then the longer one',
     mutant: { change: byLengthAlone, noticed: { story: 'an old copy with a longer log' } },

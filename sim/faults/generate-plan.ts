@@ -140,6 +140,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'other-coordinators': [10_000, 90_000],
   'coordinators-emptied': [2_000, 15_000],
   'coordinators-restored': [2_000, 15_000],
+  'node-set-back': [2_000, 8_000],
   'harsh-raft': [5_000, 30_000],
   elections: [8_000, 60_000],
   operator: [2_000, 20_000],
@@ -459,6 +460,13 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     type: 'coordinators-restored',
     copyAgeMs: forMs(context, 500, 20_000),
     downMs: forMs(context, 100, 10_000),
+  }),
+  'node-set-back': (context) => ({
+    type: 'node-set-back',
+    firstMember: context.rng.below(3),
+    absentMs: forMs(context, 2_000, 12_000),
+    // The chains of a simulation wait 8 s for their last members.
+    lateMs: forMs(context, 3_000, 7_500),
   }),
   'harsh-raft': (context) => ({
     type: 'harsh-raft',

@@ -45,6 +45,8 @@ export const FAULT_KIND_DESCRIPTIONS = {
     'all coordinators lose their disks, and an operator gives new ones the tree back that the data servers remember',
   'coordinators-restored':
     'all coordinators get a copy of their disks back that is up to 20 s old, start when all leases have run out, and an operator repairs their tree',
+  'node-set-back':
+    'a data server and its coordinator return from an old copy, beside a node that the chains had dropped; the others return later, and an operator repairs the tree',
   'harsh-raft': 'messages between coordinators are lost, doubled, overtaken and late',
   elections:
     'a leader that was cut off with entries of its own returns while its successor is cut off; some runs are a storm of elections, without data servers',
@@ -103,6 +105,7 @@ export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'other-coordinators',
   'coordinators-emptied',
   'coordinators-restored',
+  'node-set-back',
 ]
 
 /** Kinds of faults that may last for ever, and that a chain must get over by itself. */
@@ -130,6 +133,7 @@ export const SLOT_MOVE_FAULT_KINDS: readonly FaultKind[] = ['slot-moves', 'scale
 export const COORDINATOR_DATA_LOSS_FAULT_KINDS: readonly FaultKind[] = [
   'coordinators-emptied',
   'coordinators-restored',
+  'node-set-back',
 ]
 
 /**

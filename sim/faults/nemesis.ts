@@ -224,6 +224,8 @@ export class NemesisFaultInjector {
         return this.#loseCoordinators('nothing', 0, fault.downMs)
       case 'coordinators-restored':
         return this.#loseCoordinators('disks', fault.copyAgeMs, fault.downMs)
+      case 'node-set-back':
+        return this.#setBackNode(fault)
       case 'partition':
         return this.#partition(fault.shape, fault.forMs)
       case 'one-way':
@@ -439,6 +441,22 @@ export class NemesisFaultInjector {
       for (const { name } of this.#cluster.view.coordinators) this.#rotten.delete(name)
     }
     this.#after(copyAgeMs, lose)
+  }
+
+  #setBackNode(fault: Extract<Fault, { type: 'node-set-back' }>): void {
+    if (this.#hasLostCoordinators) return
+    this.#hasLostCoordinators = true
+    this.#hasOldCopy = true
+    this.#cluster.setBackNode(
+      {
+        after: (ms, run) => this.#after(ms, run),
+        crash: (name, downMs) => this.#crash(name, downMs),
+        delayHealing: (ms) => {
+          this.#leasesEndUs = this.#cluster.scheduler.nowUs + ms * 1000
+        },
+      },
+      fault,
+    )
   }
 
   #coordinatorOutage(downMs: number): void {

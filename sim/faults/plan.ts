@@ -185,6 +185,13 @@ const fault = v.variant('type', [
     copyAgeMs: nonNegativeSchema,
     downMs: nonNegativeSchema,
   }),
+  // See `setBackNode`. One node is away for `absentMs`. The other processes return `lateMs` after the two nodes.
+  v.object({
+    type: v.literal('node-set-back'),
+    firstMember: nonNegativeSchema,
+    absentMs: nonNegativeSchema,
+    lateMs: nonNegativeSchema,
+  }),
   v.object({ type: v.literal('harsh-raft'), model: harsh, forMs: nonNegativeSchema }),
   // A scripted scenario in which a Raft leader is cut off and later returns (see `OldTermLeaderScenario`).
   // `tail`: the number of requests that fill its log meanwhile. `meanwhile`: what the next leader does before

@@ -33,8 +33,9 @@ export function checkConfigTransition(
   assertInvariant('ServingNeverEmpty', servingMembers(after).length > 0, who, words)
   if (before === null) return
   // Epochs normally grow by one. They may jump when the operator forces the recovery of a chain that owns no
-  // slots.
-  const isForced = after.slots.length === 0 && after.epoch >= before.epoch + FORCED_RECOVERY_EPOCH_JUMP
+  // slots, and when a chain gives up waiting for its last members.
+  const mayJump = after.slots.length === 0 || after.wentOnAlone?.epoch === after.epoch
+  const isForced = mayJump && after.epoch >= before.epoch + FORCED_RECOVERY_EPOCH_JUMP
   const isNext = overridden || isForced ? after.epoch > before.epoch : after.epoch === before.epoch + 1
   assertInvariant('EpochFence', isNext, who, words)
   if (overridden) return

@@ -33,8 +33,7 @@ export function useNodes(): void {
     await Promise.all(clients.map((client) => client.close()))
     await Promise.all(runs.map((run) => run.end('SIGKILL')))
     // A coordinator ends when it has noticed the end of its node.
-    const locks = readdirSync(root).map((name) => join(root, name, 'coordinator', 'lock'))
-    await expect.poll(() => locks.filter(isHeld)).toEqual([])
+    await expect.poll(() => readdirSync(root).filter(isCoordinatorRunning)).toEqual([])
     rmSync(root, { recursive: true })
     runs = []
     clients = []
@@ -42,7 +41,8 @@ export function useNodes(): void {
 }
 
 /** A process that is stopped while it starts leaves its lock behind. */
-function isHeld(lock: string): boolean {
+export function isCoordinatorRunning(name: string): boolean {
+  const lock = join(root, name, 'coordinator', 'lock')
   try {
     return process.kill(JSON.parse(readFileSync(lock, 'utf8')).pid, 0)
   } catch {

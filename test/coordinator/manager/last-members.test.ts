@@ -23,7 +23,7 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(next({ servers: [back('n2')], chain })).toBe(
       'nothing: c0 is down: it waits for n1 or n3 to return with its data; n2 goes on alone after a wait of 300 s, or by `catenary chain reset c0 --to n2`',
     )
-    const servers = [back('n2', { last: 10 }), back('n3')]
+    const servers = [back('n1', { last: 10 }), back('n2', { last: 10 }), back('n3')]
     expect(written({ servers, chain })).toMatchObject({ members: [{ server: 'n3' }], lastMembers: LAST })
   })
 
@@ -33,15 +33,32 @@ describe('SecondCopyFirst: a chain that is down', () => {
 
   test('counts an empty or damaged member, but never chooses it', () => {
     for (const held of [null, { last: 30, damage: 'a bad row' }]) {
-      expect(next({ servers: [back('n1', held), back('n2')], chain })).toBe('return: n2@2')
+      const servers = [back('n1', held), back('n2')]
+      expect(next({ servers, chain })).toMatch(/^nothing: c0 is down: it waits for n3, because n1 has/)
+      expect(next({ servers: [...servers, back('n3')], chain })).toBe('return: n2@2')
       expect(first({ servers: [back('n1', held)], chain, aloneAfterMs: 0 })).toMatch(/n1 is back, but/)
     }
   })
 
   test('chooses by the epoch of the last entry, not by the length or the epoch of membership', () => {
     const whole = back('n2', { epoch: 4, last: 20 })
-    expect(next({ servers: [back('n1', { epoch: 3, last: 99 }), whole], chain })).toBe('return: n2@2')
-    expect(next({ servers: [back('n1', { lastEpoch: 4, last: 19 }), whole], chain })).toBe('return: n2@2')
+    expect(next({ servers: [back('n1', { epoch: 3, last: 99 }), whole, back('n3', null)], chain })).toBe(
+      'return: n2@2',
+    )
+    expect(next({ servers: [back('n1', { lastEpoch: 4, last: 19 }), whole, back('n3', null)], chain })).toBe(
+      'return: n2@2',
+    )
+  })
+
+  test('waits for all last members if one lacks a commit of another, and then skips the lost epochs', () => {
+    const [state, servers] = [newPlannerState(), [back('n2', { last: 10 }), back('n3')]]
+    expect(next({ servers, chain }, state)).toMatch(/waits for n1, because n2 lacks writes of c0 that n3 has/)
+    expect(next({ servers: [back('n1', { epoch: 8 }), ...servers], chain })).toMatch(/have lost changes/)
+    expect(written({ servers, chain, nowMs: 400_000 }, state)).toMatchObject({
+      epoch: 1_000_006,
+      lastMembers: LAST,
+      wentOnAlone: { epoch: 1_000_006, last: { epoch: 6, seq: 20 } },
+    })
   })
 
   test('keeps its last members until two serve', () => {
@@ -49,7 +66,7 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(written({ servers, chain: restored() })?.lastMembers).toEqual(LAST)
     const reports = [{ ...report('n2', 7, 'serving'), incarnation: asIncarnation(2) }]
     expect(written({ servers, chain: restored('n1@2 n2@2*'), reports })).not.toHaveProperty('lastMembers')
-    expect(next({ servers: [back('n2'), back('n3', null)], chain: restored() })).toBe('return: n2@2')
+    expect(next({ servers: [back('n2'), back('n3')], chain: restored() })).toBe('return: n2@2')
   })
 
   test('lets a whole last member join first', () => {
@@ -71,7 +88,12 @@ describe('SecondCopyFirst: a chain that is down', () => {
 describe('a damaged member gives way', () => {
   test('if it was chosen, although no other one serves yet', () => {
     const reports = [{ ...report('n1', 7, 'member'), incarnation: asIncarnation(2), damage: 'a bad row' }]
-    const sketch = { servers: [back('n1'), back('n2')], chain: restored(), reports, fenced: { n1: 0 } }
+    const sketch = {
+      servers: [back('n1'), back('n2'), back('n3')],
+      chain: restored(),
+      reports,
+      fenced: { n1: 0 },
+    }
     expect(next(sketch)).toBe('return: n2@2')
   })
 
@@ -125,7 +147,7 @@ describe('a member goes on alone', () => {
   test('at once if its session has only expired, unless another member has committed more', () => {
     const survivor = back('n2', { servedAs: 1 })
     expect(written({ servers: [survivor], chain })?.lastMembers).toEqual(['n2'])
-    expect(next({ servers: [survivor, back('n3', { last: 21 })], chain })).toBe('return: n3@2')
+    expect(next({ servers: [back('n1'), survivor, back('n3', { last: 21 })], chain })).toBe('return: n3@2')
   })
 
   test('at once in a chain of one', () => {

@@ -17,7 +17,7 @@ import type { SimDataServer } from '../../../sim/server/sim-data-server.ts'
 
 const C0 = asChainId('c0')
 
-/** A chain of three without a spare, in which no member ever goes on alone by itself. */
+/** A chain of three without a spare, in which by default no member goes on alone by itself. */
 class Story {
   readonly cluster: SimCluster
   #clientCount = 0
@@ -119,7 +119,7 @@ async function begin(replication: ReplicationProtocolName, aloneAfterMs: number 
 
 export const restoreStories = (replication: ReplicationProtocolName) => ({
   async 'a member whose log was cut short returns first, and waits for a second one'() {
-    const { story, cluster, head, middle, tail } = await begin(replication)
+    const { story, cluster, head, middle, tail } = await begin(replication, 12_000)
     await story.outage()
     middle.cutLogShort(0.3)
     middle.boot()
@@ -131,17 +131,20 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.mustServe(head, middle, tail)
   },
 
-  async 'an empty member counts as one of the two, so that the third may never return'() {
-    const { story, head, middle } = await begin(replication)
+  async 'an empty member counts as one of the two, once the third has not returned in time'() {
+    const { story, cluster, head, middle } = await begin(replication, 6_000)
     await story.outage()
+    const epoch = cluster.config(C0)?.epoch
     head.wipe()
     head.boot()
     middle.boot()
+    await cluster.seconds(5)
+    assert.equal(cluster.config(C0)?.epoch, epoch, 'the chain has not waited for the third')
     await story.mustServe(head, middle)
   },
 
   async 'an old copy with a longer log loses against a last entry of a higher epoch'() {
-    const { story, head, middle, tail } = await begin(replication)
+    const { story, head, middle, tail } = await begin(replication, 6_000)
     await story.strandEntries(head, 10)
     const copy = head.copyFiles()
     await story.put(2)
@@ -172,7 +175,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
   },
 
   async 'a short log does not win because its server became a member last'() {
-    const { story, head, middle, tail } = await begin(replication)
+    const { story, head, middle, tail } = await begin(replication, 6_000)
     await story.strandEntries(head, 0)
     head.boot()
     await story.mustServe(head, middle, tail)
@@ -232,7 +235,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
   },
 
   async 'a chosen member that finds damage gives way'() {
-    const { story, cluster, head, middle } = await begin(replication)
+    const { story, cluster, head, middle } = await begin(replication, 6_000)
     await story.outage()
     const [chosen, other] = await story.returnApart(head, middle)
     chosen.process.run(() => chosen.server?.damage.report(C0, 'a bad row'))

@@ -1,0 +1,66 @@
+/**
+ * Looks for signs that the list of a chain's last members is old (docs/architecture/failover.md). A node has
+ * one disk, so its coordinator is set back together with its server:
+ * 1. n3 stops. The chain drops it, and n1 and n2 acknowledge more writes. Then they stop, too.
+ * 2. n2 returns from an older snapshot, together with n3. Their coordinators are a majority, and neither has
+ *    heard of the drop. So n2 and n3 look like two last members, but only n1 has the writes.
+ *
+ * The coordinators cannot notice that. Only the data of n2 can show it.
+ */
+import {
+  awaitsSecondMember,
+  type ChainConfig,
+  findMember,
+  hasNeverOwnedSlots,
+  lastMembersOf,
+} from '../../protocol/chain-config.ts'
+import type { ServerRegistration, StoredChainData } from '../../protocol/cluster.ts'
+import { asChainId } from '../../protocol/ids.ts'
+import { rebuildsDamagedMembers } from '../../protocol/replication.ts'
+import { isMemberAlive, type ManagerClusterView, reportedDamage } from './view.ts'
+
+/** Returns the last members that are registered, in the order of the chain. No other server counts. */
+export const lastMembersBack = (view: ManagerClusterView, config: ChainConfig): ServerRegistration[] =>
+  lastMembersOf(config).flatMap((server) => view.servers.get(server) ?? [])
+
+/**
+ * Returns why the last members that are back may all lack writes that an absent one has, or null. All chains
+ * of these servers are searched, because a machine is set back as a whole, and an idle chain shows no sign.
+ */
+// Mutant: set-back-node-restores
+export function whyLastMembersMayBeOld(view: ManagerClusterView, config: ChainConfig): string | null {
+  const back = lastMembersBack(view, config)
+  if (back.length === lastMembersOf(config).length) return null
+  if (!rebuildsDamagedMembers(view.options.replication)) return null
+  for (const chain of new Set([config.chain, ...back.flatMap(({ holds }) => Object.keys(holds))])) {
+    const other = view.chains.get(asChainId(chain))?.config
+    if (!other) continue
+    for (const registration of back) {
+      const sign = findSign(view, other, registration)
+      if (sign !== null) return sign
+    }
+  }
+  return null
+}
+
+/** Says how a last member that has returned differs from what it must have had when it stopped. */
+function findSign(view: ManagerClusterView, config: ChainConfig, who: ServerRegistration): string | null {
+  const { chain } = config
+  const { server, holds } = who
+  if (!lastMembersOf(config).includes(server)) return null
+  const member = findMember(config, server)
+  // A member that serves clients has not returned, and its registration lags behind its log.
+  if (member !== null && isMemberAlive(view, member) && !awaitsSecondMember(config)) return null
+  const held = holds[chain]
+  if (held === undefined) return hasNeverOwnedSlots(config) ? null : `${server} has no data of ${chain}`
+  const damage = held.damage ?? held.unreadable ?? reportedDamage(view.chains.get(chain)?.reports ?? [], who)
+  if (damage !== null) return `${server} has damaged data of ${chain}`
+  const ahead = lastMembersBack(view, config).find((other) => lacksCommitOf(held, other.holds[chain]))
+  return ahead === undefined ? null : `${server} lacks writes of ${chain} that ${ahead.server} has committed`
+}
+
+/** A longer log lacks the other's last entry, too, if it ends in an earlier epoch. */
+const lacksCommitOf = (held: StoredChainData, other: StoredChainData | undefined): boolean =>
+  other !== undefined &&
+  (held.last < other.commit ||
+    (other.commit === other.last && (held.lastEpoch ?? held.epoch) < (other.lastEpoch ?? 0)))
