@@ -39,6 +39,8 @@ export const INVARIANTS = {
   LogMatching: 'two logs that agree on an entry’s index and term agree on all before it',
   LeaderCompleteness: 'a committed entry is in the log of every later leader',
   StateMachineSafety: 'no two members apply different commands at one index',
+  EmptiedAbstains:
+    'an emptied coordinator neither votes nor acknowledges until its ensemble has admitted the new directory',
   PromiseKept: 'a member of a quorum votes for nobody while a leader’s lease may rest on its promise',
   SyncedAtMajority: 'an ABD operation ends only when a majority has synced its tag or a higher one',
   OneValuePerTag: 'no two writes of a key in ABD or Hermes have the same tag',

@@ -2,6 +2,7 @@ import type { ChainConfig } from '../protocol/chain-config.ts'
 import { rebuildsDamagedMembers } from '../protocol/replication.ts'
 import { SLOT_COUNT, slotOfKey } from '../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
+import { replaceCoordinator } from './control/replace-coordinator.ts'
 import { type NodeSetBack, type SetBackNodeInjector, setBackNode } from './faults/set-back-node.ts'
 import { UnrelatedSimCluster } from './foreign-cluster.ts'
 import type { MessageFaultRates } from './kernel/transport.ts'
@@ -58,6 +59,11 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
       coordinator(name)?.wipe()
       cluster.observer.wiped(name)
     },
+    /** Whether the ensemble has admitted all coordinators, and each of them has learnt of the ensemble. */
+    areCoordinatorsAdmitted: (): boolean =>
+      cluster.coordinators.every(({ knowsEnsemble }) => knowsEnsemble) &&
+      cluster.observer.raft.members.every(({ directory }) => directory !== undefined),
+    replaceCoordinator: (name: string) => replaceCoordinator(cluster, name),
     /**
      * Makes the network between coordinators lose, duplicate and delay messages. Null restores the normal
      * network.

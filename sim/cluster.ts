@@ -177,7 +177,7 @@ export class SimCluster extends SimWorld {
    * replication.
    */
   readonly copies: ReplicaGroupObserver | null
-  readonly coordinators: readonly SimCoordinator[]
+  readonly coordinators: SimCoordinator[]
   readonly managers = new Map<string, SimChainManager>()
   readonly servers: SimDataServer[] = []
   readonly workloads: readonly KvClientWorkload[]
@@ -257,6 +257,7 @@ export class SimCluster extends SimWorld {
     return [...all].filter((chain) => !tree.config(chain)?.removed)
   }
 
+  /** The first coordinators. Servers and clients know only their addresses. */
   get coordinatorNames(): string[] {
     return Array.from({ length: this.shape.coordinators }, (_, i) => `coordinator-${i + 1}`)
   }
@@ -293,16 +294,23 @@ export class SimCluster extends SimWorld {
     return Groups === null ? null : new Groups(this.servers, this.chains)
   }
 
-  #makeCoordinator(name: string): SimCoordinator {
+  /** Adds a coordinator with a new id that waits to be added to the ensemble, but does not start it. */
+  addCoordinator(): SimCoordinator {
+    const coordinator = this.#makeCoordinator(`coordinator-${this.coordinators.length + 1}`, true)
+    this.coordinators.push(coordinator)
+    return coordinator
+  }
+
+  #makeCoordinator(name: string, joins = false): SimCoordinator {
     const { snapshotEntries, pace } = this.shape
     return new SimCoordinator({
       process: this.addProcess(name),
       network: this.network,
-      members: this.coordinatorNames,
+      members: joins ? [name] : this.coordinatorNames,
       diskModel: this.diskModel,
       harsh: this.harsh,
       onLeading: (term) => this.managers.get(name)?.onHostLeads(term),
-      settings: { tickMs: TICK_MS * pace, zookeeperTickMs: ZOOKEEPER_TICK_MS * pace, snapshotEntries },
+      settings: { tickMs: TICK_MS * pace, zookeeperTickMs: ZOOKEEPER_TICK_MS * pace, snapshotEntries, joins },
     })
   }
 

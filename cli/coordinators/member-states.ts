@@ -3,6 +3,7 @@
  * neither a majority nor a session.
  */
 
+import { ADMISSION_PROBLEMS, type AdmissionProblem } from '../../coordinator/process/status.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
@@ -19,9 +20,11 @@ export interface CoordinatorProbeResult {
   /** Whether this coordinator knows a Raft leader, which means that a majority of the coordinators is up. */
   readonly serves: boolean
   readonly state: string
+  /** Why it neither votes nor acknowledges. Absent if it does, or does not say. */
+  readonly admission?: AdmissionProblem
 }
 
-/** Asks all addresses. @returns their states in the same order, after at most two seconds. */
+/** Asks all addresses. @returns their states in the same order. Each answer may take two seconds. */
 export const probeCoordinators = (
   addresses: readonly Address[],
   tls: TlsSource | null,
@@ -39,9 +42,19 @@ async function lookAt(address: Address, tls: TlsSource | null): Promise<Coordina
     }
   const mode = /^Mode: (\w+)/m.exec(said)?.[1]
   if (mode !== undefined) return { client, answers: true, serves: true, state: mode }
-  const isWaiting = said.includes('not currently serving')
-  const state = isWaiting ? 'answers, but has no leader' : 'answers'
-  return { client, answers: true, serves: !isWaiting, state }
+  if (!said.includes('not currently serving'))
+    return { client, answers: true, serves: true, state: 'answers' }
+  const told = (await fetchCoordinatorEnvironment(address, tls)).get('catenary.admission')
+  const admission = ADMISSION_PROBLEMS.find((problem) => problem === told)
+  if (admission === undefined)
+    return { client, answers: true, serves: false, state: 'answers, but has no leader' }
+  return {
+    client,
+    answers: true,
+    serves: false,
+    state: 'answers, but its directory is not admitted',
+    admission,
+  }
 }
 
 /** Returns what a coordinator reports about itself and its machine, by name. Empty if it reports nothing. */

@@ -1,6 +1,7 @@
 /** Finds what is wrong in a cluster, and says what to do about it. */
 
 import type { ServerStatus } from '../../client/index.ts'
+import { describeAdmissionProblem } from '../../coordinator/process/status.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
 import {
@@ -244,8 +245,13 @@ function coordinatorProblems(
           ),
         ]
       : []),
+    ...coordinators.flatMap(({ client, admission }) =>
+      admission === undefined
+        ? []
+        : `${coordinatorText(nodes, client)} ${describeAdmissionProblem(admission)}`,
+    ),
     ...(coordinators.some(({ serves }) => serves) ? coordinators : [])
-      .filter(({ answers, serves }) => answers && !serves)
+      .filter(({ answers, serves, admission }) => answers && !serves && admission === undefined)
       .map(
         ({ client }) =>
           `${coordinatorText(nodes, client)} does not follow the leader: see its log and its network`,

@@ -3,6 +3,7 @@
  * sockets and clocks.
  */
 
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FrameError } from '../../protocol/frame.ts'
@@ -10,6 +11,7 @@ import type { Address, Transport } from '../../protocol/transport.ts'
 import { advertisedPort, BIND_AS_ADVERTISED, boundAddress } from '../../runtime/binding.ts'
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
+import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
 import { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { CLIENT_DESCRIPTORS_MAX, unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
@@ -30,7 +32,7 @@ import { collectProcessDiagnostics } from './process-facts.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { NODEJS_ENSEMBLE_CRYPTO } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
-import type { CoordinatorMemberStatus } from './status.ts'
+import { type CoordinatorMemberStatus, REPLACE_COORDINATOR_ADVICE } from './status.ts'
 
 export interface Coordinator {
   readonly clientAddress: Address
@@ -79,6 +81,14 @@ export async function startCoordinator(options: CoordinatorOptions): Promise<Coo
     throw error
   }
   return coordinator
+}
+
+/** The ensemble has admitted the id in `identity.json`, so it could not tell that only the log is gone. */
+function checkLogIsNotDeleted({ path, clusterId, wal }: DataDirectory): void {
+  if (clusterId === null || (existsSync(wal.directory) && readdirSync(wal.directory).length > 0)) return
+  throw new Error(
+    `${path} has lost its log, so this coordinator has forgotten its votes. Put ${wal.directory} back. If it is lost, ${REPLACE_COORDINATOR_ADVICE}`,
+  )
 }
 
 class MemberHost implements Coordinator {
@@ -170,6 +180,7 @@ class MemberHost implements Coordinator {
 
   #recover(): CoordinatorMember {
     const { data, fsync = 'sync', logger } = this.#options
+    checkLogIsNotDeleted(data)
     const snapshot = this.#snapshots.load()
     const { storage, stored, wal } = openRaftWal(
       {
@@ -204,7 +215,6 @@ class MemberHost implements Coordinator {
       transport: kind = 'tcp',
       proof,
       tls: secure = null,
-      data,
       logger,
     } = this.#options
     const own = findOwnMember(this.#options)
@@ -231,7 +241,7 @@ class MemberHost implements Coordinator {
     })
     this.#transport = transport
     this.#peerAddress = address && { host: own.host, port: advertisedPort(binding, address.port) }
-    this.#links = new CoordinatorPeerLinks(transport, () => data.clusterId ?? '')
+    this.#links = new CoordinatorPeerLinks(transport, (to) => member.headerFor(to))
     for (const peer of members) {
       if (peer.id !== id) transport.setAddress(peer.id, { host: peer.host, port: peer.peerPort })
     }

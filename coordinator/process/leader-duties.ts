@@ -1,8 +1,9 @@
 /**
  * The work that the ensemble's leader starts itself. It initialises a new ensemble, stores the list of
- * members, carries out a `reconfig`, expires sessions and znodes, and raises the zxid. All of this goes
- * through the log.
+ * members, admits their directories, carries out a `reconfig`, expires sessions and znodes, and raises the
+ * zxid. All of this goes through the log.
  */
+import { namesDirectories, withKnownDirectories, withNextDirectory } from '../raft/directories.ts'
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { TREE_AND_CONNECTION_LIMITS } from '../znodes/limits.ts'
 import { expiredZnodePaths } from '../znodes/reaper.ts'
@@ -11,7 +12,8 @@ import { type CoordinatorPorts, initialRaftMember, raftMemberWithPorts } from '.
 import type { CoordinatorMemberEnvironment } from './member-environment.ts'
 import type { CoordinatorMemberSettings } from './options.ts'
 import type { RaftHost } from './raft-host.ts'
-import { EnsembleReconfigurer } from './reconfigurer.ts'
+import { EnsembleReconfigurer, mayChangeMembers } from './reconfigurer.ts'
+import { isUpgradeFinished } from './release-0-3.ts'
 import type { LeaderSessionExpirer } from './session-keeper.ts'
 import type { CoordinatorStateMachine } from './state-machine.ts'
 import { dueZxidFloor } from './zxid-floor.ts'
@@ -132,9 +134,20 @@ export class LeaderBackgroundTasks {
       const moved = this.#withOwnPorts(members)
       if (moved[0] !== members[0]) return raftHost.changeMembership(moved)
     }
+    const admitting = mayChangeMembers(raftHost.raft, role) ? this.#nextAdmission(members) : null
+    if (admitting !== null) return raftHost.changeMembership(admitting)
     const step = this.#reconfigurer.next(raftHost.raft, machine.tree.reconfig, nowMs)
     if (step?.type === 'change') raftHost.changeMembership(step.members)
     else if (step !== null) forwarder.abandonReconfig()
+  }
+
+  /** Returns the configuration that admits further directories, if one is due. */
+  #nextAdmission(members: readonly RaftMember[]): readonly RaftMember[] | null {
+    const { machine, raftHost } = this.#parts
+    // Until the ensemble has its id, a member of another one could not be told from a new one.
+    if (machine.ensemble === null) return null
+    if (namesDirectories(members)) return withNextDirectory(raftHost.raft)
+    return isUpgradeFinished(machine.tree) ? withKnownDirectories(raftHost.raft, members) : null
   }
 
   /** Applies the ports that `storePorts` was given, once. */

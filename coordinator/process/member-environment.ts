@@ -25,7 +25,10 @@ export interface CoordinatorMemberEnvironment {
   atIterationEnd(run: () => void): void
   readonly rng: Rng
   readonly secrets: EnsembleCrypto
-  readonly identity: Pick<DataDirectory, 'clusterId' | 'adoptCluster' | 'raiseFormatFor' | 'nextIncarnation'>
+  readonly identity: Pick<
+    DataDirectory,
+    'dataId' | 'clusterId' | 'adoptCluster' | 'raiseFormatFor' | 'nextIncarnation'
+  >
   readonly peers: CoordinatorMessageSender
   readonly snapshots: SnapshotStore
   /**

@@ -5,7 +5,7 @@ import type { ConnectionWatchRegistry } from '../znodes/watches.ts'
 import type { ZookeeperServerStats } from '../zookeeper/server-view.ts'
 import type { ZookeeperListener } from '../zookeeper/service.ts'
 import type { CoordinatorStateMachine } from './state-machine.ts'
-import type { CoordinatorMemberStatus } from './status.ts'
+import type { AdmissionProblem, CoordinatorMemberStatus } from './status.ts'
 
 /** The parts of a member that its status is read from. */
 export interface MemberStatusSource {
@@ -16,11 +16,12 @@ export interface MemberStatusSource {
   readonly elections: number
   readonly upMs: number
   readonly serving: boolean
+  readonly admission: AdmissionProblem | null
   readonly failure: Error | null
 }
 
 export function buildMemberStatus(view: MemberStatusSource): CoordinatorMemberStatus {
-  const { raft, machine, watches, listener, failure } = view
+  const { raft, machine, watches, listener, admission, failure } = view
   const { self, role, term, leader, commit, last, snapshot, peers } = raftStatus(raft)
   const { entries, bytes } = machine.sinceSnapshot
   return {
@@ -49,6 +50,7 @@ export function buildMemberStatus(view: MemberStatusSource): CoordinatorMemberSt
     latency: latencyByOperation(listener),
     peers: peers.map(({ member, match }) => ({ member, match, lag: last - match })),
     failure: failure?.message ?? null,
+    ...(admission !== null && { admission }),
   }
 }
 
@@ -89,11 +91,13 @@ export function collectZookeeperServerStats({
   elections,
   upMs,
   serving,
+  admission,
 }: MemberStatusSource): ZookeeperServerStats {
   const { tree } = machine
   const { peers, commit, snapshot } = raftStatus(raft)
   return {
     serving,
+    ...(admission !== null && { admission }),
     mode: modeOf(raft),
     zxid: tree.zxid,
     nodeCount: tree.nodes.size,

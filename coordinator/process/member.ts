@@ -13,6 +13,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import { asError } from '../../runtime/as-error.ts'
+import { admittedDirectory } from '../raft/directories.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import {
   asRaftMemberId,
@@ -23,7 +24,7 @@ import {
 } from '../raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../raft/limits.ts'
 import { newestMembership } from '../raft/membership.ts'
-import type { RaftNodeState } from '../raft/state.ts'
+import { otherVoters, type RaftNodeState } from '../raft/state.ts'
 import type { ZnodeCommand } from '../znodes/command.ts'
 import type { RequestQueueEvent, RequestQueueOutbox } from '../znodes/queue-events.ts'
 import { RequestQueue } from '../znodes/request-queue.ts'
@@ -31,6 +32,7 @@ import { treeMemoryBytes, type ZnodeTree } from '../znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../znodes/watches.ts'
 import { EMPTY_PROCESS_DIAGNOSTICS } from '../zookeeper/server-view.ts'
 import { ZookeeperListener, type ZookeeperListenerDependencies } from '../zookeeper/service.ts'
+import { AdmissionGuard, GREETING } from './admission.ts'
 import { clusterOptionsInTree } from './cluster-options.ts'
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
 import type { EnsembleIdentity } from './ensemble.ts'
@@ -38,11 +40,15 @@ import { CommandForwarder, type CommandForwarderDependencies } from './forwarder
 import { handOverLeadership, LeaderOverloadDetector } from './hand-over.ts'
 import { LeaderBackgroundTasks } from './leader-duties.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
-import type { CoordinatorPorts } from './member-addresses.ts'
+import { type CoordinatorPorts, initialRaftMember } from './member-addresses.ts'
 import type { CoordinatorMemberEnvironment, OpenedRaftStorageAndSnapshot } from './member-environment.ts'
 import { buildMemberStatus, collectZookeeperServerStats, type MemberStatusSource } from './member-status.ts'
 import { type CoordinatorMemberSettings, parseMemberNumber } from './options.ts'
-import type { CoordinatorMessage, CoordinatorMessageBatch } from './peer-messages.ts'
+import type {
+  CoordinatorMessage,
+  CoordinatorMessageBatch,
+  CoordinatorPayloadHeader,
+} from './peer-messages.ts'
 import { RaftHost, type RaftHostCallbacks } from './raft-host.ts'
 import { LeaderSessionExpirer } from './session-keeper.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
@@ -72,6 +78,7 @@ export class CoordinatorMember {
   readonly #forwarder: CommandForwarder
   readonly #queue: RequestQueue
   readonly #raftHost: RaftHost
+  readonly #admission: AdmissionGuard
   readonly #duties: LeaderBackgroundTasks
   readonly #snapshots: SnapshotTaker
   readonly #overload: LeaderOverloadDetector
@@ -134,9 +141,12 @@ export class CoordinatorMember {
       logger: ports.logger,
       services: this.#listenerServices,
     })
+    const founders = settings.joins ? [] : settings.members.map(initialRaftMember)
     this.#raftHost = new RaftHost({
       self: this.#self,
-      voters: settings.joins ? [] : settings.members.map(({ id }) => asRaftMemberId(id)),
+      voters: founders.map(({ id }) => id),
+      directory: ports.identity.dataId,
+      founders,
       membership: this.#machine.membership,
       limits: settings.raftLimits ?? {},
       ...recovered.stored,
@@ -145,6 +155,7 @@ export class CoordinatorMember {
       rng: ports.rng,
       user: this.#raftUser,
     })
+    this.#admission = new AdmissionGuard(this.raft, ports.logger)
     this.#duties = new LeaderBackgroundTasks({
       settings,
       ports,
@@ -196,8 +207,9 @@ export class CoordinatorMember {
   // Inputs.
 
   /** @throws {FrameError} if the payload is malformed, or its sender is not a member of this ensemble. */
-  onPayload(from: RaftMemberId, { ensembleId, messages }: CoordinatorMessageBatch): void {
+  onPayload(from: RaftMemberId, batch: CoordinatorMessageBatch): void {
     if (this.#stopped) return
+    const { ensembleId } = batch
     const isMember = this.#knows(from)
     // Reject members of another ensemble: one of them could win an election here, with its foreign log.
     const own = this.#ports.identity.clusterId ?? ''
@@ -206,19 +218,35 @@ export class CoordinatorMember {
     // Accept an unknown sender from our own ensemble, because it may have been added by a log entry that we
     // have not received yet. A coordinator that is joining has no ensemble id yet, so it accepts any sender.
     const mayKnowMore = own === '' ? this.#settings.joins === true : ensembleId === own
-    if (!isMember && !mayKnowMore) throw new FrameError('it is not a member of this ensemble')
-    for (const message of messages)
+    // A founder that was removed and emptied is told of this ensemble, so that it founds no other.
+    const isFormerMember = own !== '' && this.#settings.members.some(({ id }) => id === from)
+    if (!isMember && !mayKnowMore && !isFormerMember)
+      throw new FrameError('it is not a member of this ensemble')
+    const screened = this.#admission.screen(from, batch, {
+      ensembleId: own,
+      tree: this.tree,
+      isSenderMember: isMember,
+    })
+    for (const message of screened.messages)
       if (isMember || message.type === 'raft' || message.type === 'address')
-        this.#onPeerMessage(from, message)
+        this.#onPeerMessage(from, message, screened.isRefraining)
+    if (screened.needsGreeting) this.#ports.peers.send(from, GREETING)
     if (from === this.#leader) this.#redials = 0
     this.#touched()
+  }
+
+  /** Returns the header for a payload that is sent to this peer now. */
+  headerFor(peer: RaftMemberId): CoordinatorPayloadHeader {
+    const { clusterId, dataId } = this.#ports.identity
+    const directories = { sender: dataId, receiver: admittedDirectory(this.raft, peer) }
+    return { ensembleId: clusterId ?? '', directories }
   }
 
   #knows(peer: RaftMemberId): boolean {
     return newestMembership(this.raft.memberships).members.some(({ id }) => id === peer)
   }
 
-  #onPeerMessage(from: RaftMemberId, message: CoordinatorMessage): void {
+  #onPeerMessage(from: RaftMemberId, message: CoordinatorMessage, isRefraining: boolean): void {
     switch (message.type) {
       case 'raft':
         this.#raftHost.step({ type: 'message', from, message: message.message })
@@ -233,8 +261,9 @@ export class CoordinatorMember {
         for (const session of message.sessions) this.#sessions.heard(session, this.#nowMs)
         break
       case 'address':
-        // Only a leader is believed. A clone of a member cannot become one, because no vote reaches its address.
-        if (from === this.raft.leader)
+        // Only a leader is believed. A clone cannot become one, because no vote reaches its address.
+        // Until we are admitted, we follow no leader, but must be able to tell it our directory.
+        if (from === this.raft.leader || (isRefraining && this.raft.log.last === 0))
           this.#ports.peers.learn?.([{ id: from, voter: true, address: message.address }])
         break
       default:
@@ -255,8 +284,8 @@ export class CoordinatorMember {
     if (isRefused) this.#raftHost.step({ type: 'member-gone', member: peer })
     else if (this.#redials < REDIALS_MAX) {
       this.#redials += 1
-      // A transport dials only when it has something to send. This message has no other effect.
-      this.#ports.peers.send(peer, { type: 'heard', sessions: [] })
+      // A transport dials only when it has something to send.
+      this.#ports.peers.send(peer, GREETING)
       this.#touched()
     }
   }
@@ -274,6 +303,9 @@ export class CoordinatorMember {
     if (nowMs - this.#saidHeardMs >= HEARD_MS) {
       this.#saidHeardMs = nowMs
       this.#sayHeard(nowMs)
+      // A member of an existing ensemble answers, so that two emptied members do not found a second one.
+      if (this.#admission.mayFound)
+        for (const peer of otherVoters(this.raft)) this.#ports.peers.send(peer, GREETING)
     }
     this.#sendClientsAway(nowMs)
     this.#duties.onTick(nowMs)
@@ -558,6 +590,7 @@ export class CoordinatorMember {
       elections: this.#elections,
       upMs: this.#nowMs - this.#startedMs,
       serving: this.isServing,
+      admission: this.#admission.problem,
       failure: this.#failure,
     }
   }

@@ -28,7 +28,7 @@ export const createCoordinatorMetricsPage = (
 ): PrometheusMetricsPage<CoordinatorMetricsSource> =>
   new PrometheusMetricsPage([...MEMBER, ...CERTIFICATE_METRICS, ...RAFT, ...MANAGER_METRICS], look)
 
-type NumberIn<Status> = { [Name in keyof Status]: Status[Name] extends number ? Name : never }[keyof Status]
+type NumberIn<Status> = { [Name in keyof Status]-?: Status[Name] extends number ? Name : never }[keyof Status]
 
 /** Returns a function that reads one numeric field of the coordinator's status. */
 const the =

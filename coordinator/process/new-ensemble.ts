@@ -9,6 +9,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
+import { namesDirectories } from '../raft/directories.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../raft/ids.ts'
 import { encodeMembership, type RaftMember } from '../raft/membership.ts'
 import { encodeZnodeCommand, type ZnodeCommandOp } from '../znodes/command.ts'
@@ -76,7 +77,12 @@ export async function createEnsembleFromDataDirectory(options: {
       if (own === undefined || state.machine.ensemble === null)
         throw new Error(`${dataPath} has never belonged to an ensemble: name the directory of another member`)
       await state.edit(revise)
-      const member: RaftMember = { ...own, id: asRaftMemberId(id), voter: true }
+      const member: RaftMember = {
+        ...own,
+        id: asRaftMemberId(id),
+        voter: true,
+        ...(namesDirectories(before) && { directory: data.dataId }),
+      }
       state.append(encodeMembership([member]))
       const ensemble = NODEJS_ENSEMBLE_CRYPTO.newEnsemble()
       state.machine.refound(ensemble)

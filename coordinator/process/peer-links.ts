@@ -9,6 +9,7 @@ import type { RaftMemberId } from '../raft/ids.ts'
 import { asRaftMemberId } from '../raft/ids.ts'
 import {
   type CoordinatorMessage,
+  type CoordinatorPayloadHeader,
   coordinatorMessageToArray,
   encodeCoordinatorMessageBatch,
 } from './peer-messages.ts'
@@ -26,14 +27,14 @@ interface Batch {
 
 export class CoordinatorPeerLinks {
   readonly #transport: Transport
-  readonly #ensembleId: () => string
+  readonly #headerFor: (to: RaftMemberId) => CoordinatorPayloadHeader
   readonly #batches = new Map<RaftMemberId, Batch>()
   /** Peers whose link was down when we sent to them, so that the transport dropped the payload. */
   readonly #refused = new Set<RaftMemberId>()
 
-  constructor(transport: Transport, ensembleId: () => string) {
+  constructor(transport: Transport, headerFor: (to: RaftMemberId) => CoordinatorPayloadHeader) {
     this.#transport = transport
-    this.#ensembleId = ensembleId
+    this.#headerFor = headerFor
   }
 
   send(to: RaftMemberId, message: CoordinatorMessage): void {
@@ -60,7 +61,8 @@ export class CoordinatorPeerLinks {
   }
 
   #sendBatch(to: RaftMemberId, batch: Batch): void {
-    if (!this.#transport.send(to, encodeCoordinatorMessageBatch(this.#ensembleId(), batch.arrays)))
+    const { ensembleId, directories } = this.#headerFor(to)
+    if (!this.#transport.send(to, encodeCoordinatorMessageBatch(ensembleId, batch.arrays, directories)))
       this.#refused.add(asRaftMemberId(to))
     batch.arrays = []
     batch.bytes = 0

@@ -24,6 +24,8 @@ export type CoordinatorMessage =
 /** Message codes. Raft's own messages have lower codes. */
 const CODES = { forward: 100, rejected: 101, heard: 102, address: 103 } as const
 
+const NO_SESSIONS = new Uint8Array(0)
+
 const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
 /** Encodes a message as an array: its type code, then its fields in a fixed order. */
@@ -42,20 +44,39 @@ export function coordinatorMessageToArray(message: CoordinatorMessage): unknown[
   }
 }
 
-/** A batch of messages from one coordinator to another. */
-export interface CoordinatorMessageBatch {
+/** The ids of the data directories at both ends of a payload (admission.ts). */
+export interface PayloadDirectories {
+  readonly sender: string
+  /** The receiver's directory in the sender's log, as `admittedDirectory` returns it. */
+  readonly receiver: string | null
+}
+
+/** The part of a payload that says who sends it. */
+export interface CoordinatorPayloadHeader {
   /**
    * The sender's ensemble id, or empty if it does not know it yet. Payloads from another ensemble must be
    * ignored.
    */
   readonly ensembleId: string
+  /** Absent if the sender runs release 0.3.0. */
+  readonly directories?: PayloadDirectories
+}
+
+/** A batch of messages from one coordinator to another. */
+export interface CoordinatorMessageBatch extends CoordinatorPayloadHeader {
   readonly messages: readonly CoordinatorMessage[]
 }
 
-export const encodeCoordinatorMessageBatch = (
+/** The directories are further items of a leading, empty `heard`, where an older release skips them. */
+export function encodeCoordinatorMessageBatch(
   ensembleId: string,
   arrays: readonly (readonly unknown[])[],
-): Uint8Array => packr.pack([ensembleId, ...arrays])
+  directories?: PayloadDirectories,
+): Uint8Array {
+  if (directories === undefined) return packr.pack([ensembleId, ...arrays])
+  const header = [CODES.heard, NO_SESSIONS, directories.sender, directories.receiver]
+  return packr.pack([ensembleId, header, ...arrays])
+}
 
 /** @throws {FrameError} not a payload of a coordinator. */
 export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorMessageBatch {
@@ -72,7 +93,16 @@ export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorM
   const [ensembleId, ...rest] = Array.isArray(arrays) ? arrays : []
   if (typeof ensembleId !== 'string')
     throw new FrameError('a payload must be an array that begins with a name')
-  return { ensembleId, messages: rest.map(fromWireArray) }
+  const directories = directoriesIn(rest[0])
+  if (directories === null) return { ensembleId, messages: rest.map(fromWireArray) }
+  return { ensembleId, directories, messages: rest.slice(1).map(fromWireArray) }
+}
+
+function directoriesIn(array: unknown): PayloadDirectories | null {
+  const [code, sessions, sender, receiver] = Array.isArray(array) ? array : []
+  const isGreeting = code === CODES.heard && sessions instanceof Uint8Array && sessions.length === 0
+  if (!isGreeting || typeof sender !== 'string' || sender === '') return null
+  return receiver === null || typeof receiver === 'string' ? { sender, receiver } : null
 }
 
 /** Ignores further items of the array, which are fields of a later release. */

@@ -82,6 +82,9 @@ export interface RaftHostCallbacks {
 interface RaftHostOptions {
   readonly self: RaftMemberId
   readonly voters: readonly RaftMemberId[]
+  /** The id of our data directory, and `voters` with their addresses. Default: none is admitted. */
+  readonly directory?: string
+  readonly founders?: readonly RaftMember[]
   /** The list of coordinators that was stored with the snapshot, or null if there is none. */
   readonly membership: Membership | null
   readonly limits: Partial<RaftLimits>
@@ -126,6 +129,8 @@ export class RaftHost implements RaftOutbox {
     this.raft = createRaftNodeState({
       self: options.self,
       voters: options.voters,
+      directory: options.directory,
+      founders: options.founders,
       membership: options.membership,
       hardState: options.hardState,
       entries: options.entries,

@@ -51,7 +51,7 @@ export class EnsembleReconfigurer {
       this.#wanted = null
       this.#retires = null
       this.#rounds.clear()
-      return role.type === 'leader' && isSteady(raft, role) ? this.#correction(current) : null
+      return role.type === 'leader' && mayChangeMembers(raft, role) ? this.#correction(current) : null
     }
     if (this.#wanted !== wanted) {
       this.#wanted = wanted
@@ -59,7 +59,7 @@ export class EnsembleReconfigurer {
       this.#abandoned = false
     }
     if (this.#abandoned) return null
-    if (!isSteady(raft, role)) return null
+    if (!mayChangeMembers(raft, role)) return null
     const goal = (parseEnsembleConfigLines(wanted) ?? []).map((row) =>
       configLineToRaftMember(row, current.members),
     )
@@ -132,8 +132,10 @@ export class EnsembleReconfigurer {
 }
 
 /** Whether the last change is committed, so that the next one may begin. */
-const isSteady = ({ commit, memberships }: RaftNodeState, { noopIndex, transfer }: LeaderState): boolean =>
-  newestMembership(memberships).index <= commit && noopIndex <= commit && transfer === null
+export const mayChangeMembers = (
+  { commit, memberships }: RaftNodeState,
+  { noopIndex, transfer }: LeaderState,
+): boolean => newestMembership(memberships).index <= commit && noopIndex <= commit && transfer === null
 
 /**
  * Returns the first step from the members `now` towards `goal`. It adds new members as learners (non-voting

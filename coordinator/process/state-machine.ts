@@ -13,12 +13,14 @@ import {
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 import { ZXID_FLOOR_MIN } from '../../runtime/cluster-znodes.ts'
+import { namesDirectories } from '../raft/directories.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import { asLogIndex } from '../raft/ids.ts'
 import { decodeMembership, encodeMembership, type Membership } from '../raft/membership.ts'
 import { EMPTY_SNAPSHOT_META } from '../raft/state.ts'
 import { applyCommandToTree, type ZnodeCommandResult } from '../znodes/apply.ts'
 import { decodeZnodeCommand, type ZnodeCommand } from '../znodes/command.ts'
+import { formatEnsembleConfigLines } from '../znodes/ensemble-rows.ts'
 import { IncrementalSnapshot } from '../znodes/incremental-snapshot.ts'
 import { applyEnsembleMembership } from '../znodes/reconfig.ts'
 import { decodeTreeSnapshot } from '../znodes/snapshot.ts'
@@ -115,9 +117,13 @@ export class CoordinatorStateMachine {
     const zxid = command.op.type === 'raise-zxid' ? Math.max(next, command.op.floor) : next
     let result = applyCommandToTree(this.#tree, zxid, command)
     if (members !== null) {
-      this.#membership = { index, members }
+      const before = toEnsembleConfigLines(this.#membership?.members ?? [])
       const rows = toEnsembleConfigLines(members)
-      result = { ...result, ...applyEnsembleMembership(this.#tree, { rows, zxid }) }
+      this.#membership = { index, members }
+      // Clients do not see directories, so an admission must not outdate the version in their `reconfig`.
+      const isAdmission =
+        namesDirectories(members) && formatEnsembleConfigLines(rows) === formatEnsembleConfigLines(before)
+      if (!isAdmission) result = { ...result, ...applyEnsembleMembership(this.#tree, { rows, zxid }) }
     }
     this.#applied = { lastIndex: index, lastTerm: term }
     this.#entriesSince += 1

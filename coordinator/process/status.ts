@@ -10,12 +10,30 @@ import { managerStatusSchema } from '../manager-process/status.ts'
 const number = v.number()
 const text = v.string()
 
+/**
+ * Why a coordinator neither votes nor acknowledges. `waiting`: the ensemble has admitted no directory for it
+ * yet. `refused`: the ensemble has admitted another one.
+ */
+export const ADMISSION_PROBLEMS = ['waiting', 'refused'] as const
+export type AdmissionProblem = (typeof ADMISSION_PROBLEMS)[number]
+
+export const REPLACE_COORDINATOR_ADVICE =
+  'see `catenary coordinator replace --help`, or for a node `catenary node remove --help`'
+
+/** Says what is wrong and what to do. The text follows the name of the coordinator. */
+export const describeAdmissionProblem = (problem: AdmissionProblem): string =>
+  problem === 'waiting'
+    ? 'has a new data directory, and does not vote until a leader admits it. If this lasts, start the other coordinators, and check that `catenary coordinator list` has it'
+    : `has lost the data directory that the ensemble admitted, so it has forgotten its votes and takes no part. Put that directory back. If it is lost for good, ${REPLACE_COORDINATOR_ADVICE}`
+
 /** The part of a coordinator's status that covers Raft, the znodes and the clients. */
 export type CoordinatorMemberStatus = SchemaOutput<typeof memberStatusSchema>
 const memberStatusSchema = v.object({
   member: text,
   /** The error that has stopped this member, or `null` if it is running. */
   failure: v.nullable(text),
+  /** Why this member neither votes nor acknowledges. Absent if it does. */
+  admission: v.optional(v.picklist(ADMISSION_PROBLEMS)),
 
   // The state of Raft.
   role: v.picklist(['leader', 'follower', 'candidate', 'pre-candidate', 'learner']),
@@ -71,8 +89,15 @@ export const coordinatorStatusSchema = v.object({
 })
 
 /** @returns null if the coordinator is ready, else the reason that `/readyz` gives. */
-export const whyCoordinatorNotReady = ({ failure, leader }: CoordinatorMemberStatus): string | null =>
-  failure ?? (leader === null ? 'no leader of the coordinators is known' : null)
+export function whyCoordinatorNotReady({
+  failure,
+  admission,
+  leader,
+}: CoordinatorMemberStatus): string | null {
+  if (failure !== null) return failure
+  if (admission !== undefined) return `this coordinator ${describeAdmissionProblem(admission)}`
+  return leader === null ? 'no leader of the coordinators is known' : null
+}
 
 /** @returns null if the coordinator has caught up with its leader, else the reason that `/syncedz` gives. */
 export function whyCoordinatorNotSynced(status: CoordinatorMemberStatus): string | null {

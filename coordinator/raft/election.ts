@@ -4,12 +4,13 @@
  * not know how entries are replicated.
  */
 
+import { isSelfAdmitted, withKnownDirectories } from './directories.ts'
 import type { RaftOutbox } from './events.ts'
 import type { LogIndex, RaftMemberId, Term } from './ids.ts'
 import { asLogIndex, asTerm } from './ids.ts'
 import { checkRaftLimits, type RaftLimits } from './limits.ts'
 import type { RaftLog } from './log.ts'
-import { newestMembership, votersIn } from './membership.ts'
+import { encodeMembership, newestMembership, votersIn } from './membership.ts'
 import type { PreVoteReply, PreVoteRequest, VoteReply, VoteRequest } from './messages.ts'
 import { newFollowerProgress } from './progress.ts'
 import { refuseReadsOnStepDown } from './read-index.ts'
@@ -94,7 +95,8 @@ function standInTurn(raft: RaftNodeState, out: RaftOutbox): void {
   }
   if (vacancy.ticks % TURN_TICKS !== 0) return
   const line = raft.voters.filter((voter) => voter !== vacancy.leader)
-  if (line[(vacancy.ticks / TURN_TICKS) % line.length] === raft.self) startPreVote(raft, out)
+  if (line[(vacancy.ticks / TURN_TICKS) % line.length] === raft.self && mayStand(raft))
+    startPreVote(raft, out)
 }
 
 /**
@@ -103,6 +105,7 @@ function standInTurn(raft: RaftNodeState, out: RaftOutbox): void {
  * can be elected (thesis §4.2.2).
  */
 function mayStand(raft: RaftNodeState): boolean {
+  if (!isSelfAdmitted(raft)) return false
   if (isSelfVoter(raft)) return true
   const before = raft.memberships.at(-2)
   return (
@@ -268,8 +271,11 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
   raft.leader = raft.self
   raft.incoming = null
   // Append a no-op. A leader can commit entries of earlier terms only together with an entry of its own term
-  // (Raft §5.4.2, §8).
-  appendToLog(raft, [{ term: raft.term, index: noopIndex, command: null }], out)
+  // (Raft §5.4.2, §8). The first entry of a new ensemble also admits the directories of its founders.
+  const founders = noopIndex === 1 ? withKnownDirectories(raft, raft.founders) : null
+  const command = founders === null ? null : encodeMembership(founders)
+  appendToLog(raft, [{ term: raft.term, index: noopIndex, command }], out)
+  raft.peerDirectories.clear() // they may be old, and every member that runs will name its own again
   replicateToAll(raft, leader, out)
 }
 

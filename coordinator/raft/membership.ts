@@ -18,6 +18,8 @@ export interface RaftMember {
   readonly voter: boolean
   /** The member's network address. Raft only stores this text, and does not parse it. */
   readonly address: string
+  /** The id of the member's data directory. Absent until the ensemble has admitted one (directories.ts). */
+  readonly directory?: string
 }
 
 /**
@@ -48,9 +50,11 @@ const decoder = new TextDecoder()
 
 /** Encodes a configuration as the command of a log entry. No other command begins with `MAGIC`. */
 export function encodeMembership(members: readonly RaftMember[]): Uint8Array {
-  const rows = sorted(members).map(({ id, voter, address }) => [id, voter, address])
-  return encoder.encode(MAGIC + JSON.stringify(rows))
+  return encoder.encode(MAGIC + JSON.stringify(sorted(members).map(raftMemberToArray)))
 }
+
+export const raftMemberToArray = ({ id, voter, address, directory }: RaftMember): unknown[] =>
+  directory === undefined ? [id, voter, address] : [id, voter, address, directory]
 
 /** Returns the members in a configuration entry, or null for any other entry. */
 export function decodeMembership(command: Uint8Array | null): readonly RaftMember[] | null {
@@ -59,15 +63,20 @@ export function decodeMembership(command: Uint8Array | null): readonly RaftMembe
   return parseRaftMembers(JSON.parse(decoder.decode(command.subarray(MAGIC.length))))
 }
 
-const rowsSchema = v.array(v.tuple([v.string(), v.boolean(), v.string()]))
+const rowsSchema = v.array(v.tuple([v.string(), v.boolean(), v.string(), v.optional(v.string())]))
 
 /**
- * Parses members from `[id, voter, address]` arrays, the form sent with a snapshot. Returns null for invalid
- * input.
+ * Parses members from the arrays of `raftMemberToArray`, the form sent with a snapshot. Returns null for
+ * invalid input.
  */
 export function parseRaftMembers(raw: unknown): readonly RaftMember[] | null {
   if (!v.is(rowsSchema, raw)) return null
-  const members = raw.map(([id, voter, address]) => ({ id: asRaftMemberId(id), voter, address }))
+  const members = raw.map(([id, voter, address, directory]) => ({
+    id: asRaftMemberId(id),
+    voter,
+    address,
+    ...(directory !== undefined && { directory }),
+  }))
   return new Set(members.map(({ id }) => id)).size === members.length ? sorted(members) : null
 }
 

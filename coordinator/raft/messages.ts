@@ -7,7 +7,7 @@ import type { LogEntry, SnapshotMeta } from './entry.ts'
 import type { LogIndex, Term } from './ids.ts'
 import { asLogIndex, asTerm } from './ids.ts'
 import type { Membership } from './membership.ts'
-import { parseRaftMembers } from './membership.ts'
+import { parseRaftMembers, raftMemberToArray } from './membership.ts'
 
 /** "Would you vote for me in the term after `term`?" Changes nothing at the receiver (Raft thesis §9.6). */
 export interface PreVoteRequest {
@@ -227,7 +227,7 @@ const meta: Field<SnapshotMeta> = {
 }
 
 const membership: Field<Membership | null> = nullable({
-  pack: (value) => [value.index, value.members.map(({ id, voter, address }) => [id, voter, address])],
+  pack: (value) => [value.index, value.members.map(raftMemberToArray)],
   unpack(raw) {
     if (!Array.isArray(raw) || raw.length !== 2) return undefined
     const at = index.unpack(raw[0])

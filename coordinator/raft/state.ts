@@ -5,7 +5,7 @@ import { asDiskWriteId, asLogIndex, asTerm, NO_LOG_INDEX } from './ids.ts'
 import type { RaftLimits } from './limits.ts'
 import { checkRaftLimits } from './limits.ts'
 import { isLogReplacedBySnapshot, RaftLog } from './log.ts'
-import type { Membership } from './membership.ts'
+import type { Membership, RaftMember } from './membership.ts'
 import {
   extendMembershipHistory,
   initialMembership,
@@ -26,6 +26,10 @@ export interface RaftNodeState {
   /** Whether a follower asks for a read index without waiting for its disk (see `RaftOptions`). */
   readonly readsSkipDisk: boolean
   readonly rng: Rng
+  /** The id of our data directory, or null if this group does not admit directories (see `RaftOptions`). */
+  readonly directory: string | null
+  /** The members of a new ensemble, with their addresses (see `RaftOptions`). */
+  readonly founders: readonly RaftMember[]
   /** The voters of the newest configuration in the log, sorted. */
   voters: readonly RaftMemberId[]
   /** The recent configurations, from the snapshot and from the log, oldest first. */
@@ -38,6 +42,8 @@ export interface RaftNodeState {
 
   // The fields from here on are kept only in memory.
   readonly writes: PendingDiskWrites
+  /** The directory that each other member has named last, whether it is admitted or not. */
+  readonly peerDirectories: Map<RaftMemberId, string>
   /**
    * The first index of an obsolete log that is still on disk, or null. Such a log is left if the process
    * crashes after storing the leader's snapshot, but before deleting the old log. It is deleted when the next
@@ -164,6 +170,12 @@ interface RaftOptions {
    * or in the snapshot overrides this list.
    */
   readonly voters: readonly RaftMemberId[]
+  /**
+   * The id of our data directory, and `voters` with their addresses. If both are given, the first entry of a
+   * new ensemble is a configuration that admits directories (directories.ts).
+   */
+  readonly directory?: string | undefined
+  readonly founders?: readonly RaftMember[] | undefined
   /** The configuration stored with the snapshot. */
   readonly membership?: Membership | null
   readonly hardState: HardState
@@ -211,12 +223,15 @@ export function createRaftNodeState(options: RaftOptions): RaftNodeState {
     hasEagerFollowers: options.hasEagerFollowers ?? true,
     readsSkipDisk: options.readsSkipDisk ?? false,
     rng,
+    directory: options.directory ?? null,
+    founders: options.founders ?? [],
     voters: votersIn(newestMembership(memberships)),
     memberships,
     term: hardState.term,
     votedFor: hardState.votedFor,
     log,
     writes: new PendingDiskWrites(log.last),
+    peerDirectories: new Map(),
     staleLogFrom: isLogReplacedBySnapshot(snapshot, options.entries)
       ? (options.entries[0]?.index ?? null)
       : null,
@@ -309,6 +324,9 @@ export function setMembershipHistory(raft: RaftNodeState, memberships: readonly 
   if (memberships === raft.memberships) return
   raft.memberships = memberships
   raft.voters = votersIn(newestMembership(memberships))
+  // A removed member may be added again with another directory.
+  for (const id of raft.peerDirectories.keys())
+    if (!replicationTargets(raft).includes(id)) raft.peerDirectories.delete(id)
   if (raft.role.type !== 'leader') return
   for (const id of replicationTargets(raft)) {
     if (!raft.role.progress.has(id)) raft.role.progress.set(id, newFollowerProgress(raft.log.last))

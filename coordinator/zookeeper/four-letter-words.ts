@@ -47,8 +47,14 @@ export const DEFAULT_TRACE_MASK = 306n
 const ANYTIME: Readonly<Record<string, Answer>> = {
   ruok: () => 'imok',
   isro: ({ facts }) => (facts.serving ? 'rw' : 'null'),
-  envi: ({ processFacts }) =>
-    `Environment:\n${formatNameValueLines([['zookeeper.version', ZOOKEEPER_VERSION_TEXT], ...processFacts.environment()])}`,
+  envi: ({ facts: { admission }, processFacts }) => {
+    const lines = formatNameValueLines([
+      ['zookeeper.version', ZOOKEEPER_VERSION_TEXT],
+      ...(admission === undefined ? [] : [['catenary.admission', admission] as const]),
+      ...processFacts.environment(),
+    ])
+    return `Environment:\n${lines}`
+  },
   gtmk: (_, effects) => String(effects.traceMask),
   stmk: (_, effects, argument) => {
     effects.traceMask = new DataView(argument.buffer, argument.byteOffset).getBigInt64(0)

@@ -9,6 +9,8 @@ export type NameValuePairs = readonly (readonly [name: string, value: string | n
 /** A coordinator's role and counters, for ZooKeeper's admin commands such as `srvr`. */
 export interface ZookeeperServerStats {
   readonly serving: boolean
+  /** Why the ensemble does not count this coordinator's data directory. Absent if it does. */
+  readonly admission?: string
   readonly mode: 'leader' | 'follower' | 'observer' | 'standalone'
   readonly zxid: number
   readonly nodeCount: number

@@ -46,6 +46,22 @@ export const BREAKABLE_RAFT_RULES = {
     rule: 'a leader confirms that it still leads before it answers a sync (Raft §8)',
     mutant: { change: 'remove', noticed: { seed: 19 } },
   },
+  'emptied-member-answers': {
+    rule: 'a coordinator answers no request of a member that has not admitted its directory',
+    mutant: { change: () => false, noticed: { story: 'an emptied coordinator elects nobody' } },
+  },
+  'emptied-member-counts': {
+    rule: 'a coordinator counts no vote and no acknowledgement from a directory that is not admitted',
+    mutant: { change: () => true, noticed: { story: 'the peers refuse an emptied coordinator' } },
+  },
+  'empty-log-votes': {
+    rule: 'a coordinator without a log founds no ensemble beside one that it has met',
+    mutant: { change: () => false, noticed: { story: 'two emptied coordinators' } },
+  },
+  'stands-for-lost-directory': {
+    rule: 'a coordinator stands for election only if its own log admits its directory',
+    mutant: { change: () => true, noticed: { story: 'a coordinator that was added again' } },
+  },
   'votes-under-promise': {
     rule: 'a follower keeps its promise not to vote, even if the leader seems dead (Raft thesis §6.4.1)',
     mutant: { change: () => false, noticed: { story: 'wrong evidence of the leader’s death' } },

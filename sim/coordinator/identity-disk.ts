@@ -9,9 +9,16 @@ export class SimCoordinatorIdentityFile {
   readonly #disk: SimDisk
   #clusterId: string | null = null
   #incarnation = 0
+  /** Counts the directories that this disk has had, and says which of them it has now. */
+  #directories = 1
+  #directory = 1
 
   constructor(disk: SimDisk) {
     this.#disk = disk
+  }
+
+  get dataId(): string {
+    return `${this.#disk.process.name}/${this.#directory}`
   }
 
   get clusterId(): string | null {
@@ -39,15 +46,17 @@ export class SimCoordinatorIdentityFile {
   }
 
   copy(): () => void {
-    const [clusterId, incarnation] = [this.#clusterId, this.#incarnation]
+    const [clusterId, incarnation, directory] = [this.#clusterId, this.#incarnation, this.#directory]
     return () => {
       this.#clusterId = clusterId
       this.#incarnation = incarnation
+      this.#directory = directory
     }
   }
 
   wipe(): void {
     this.#clusterId = null
     this.#incarnation = 0
+    this.#directory = ++this.#directories
   }
 }

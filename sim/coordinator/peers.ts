@@ -4,7 +4,11 @@
  */
 
 import type { CoordinatorMessageSender } from '../../coordinator/process/member-environment.ts'
-import type { CoordinatorMessage, CoordinatorMessageBatch } from '../../coordinator/process/peer-messages.ts'
+import type {
+  CoordinatorMessage,
+  CoordinatorMessageBatch,
+  CoordinatorPayloadHeader,
+} from '../../coordinator/process/peer-messages.ts'
 import type { RaftMemberId } from '../../coordinator/raft/ids.ts'
 import type { SimTransport } from '../kernel/transport.ts'
 
@@ -20,13 +24,17 @@ export interface RaftPeerMessageCodec {
 /** Sends messages by reference, which is cheap, or as bytes. */
 export class SimRaftPeerTransport implements CoordinatorMessageSender {
   readonly #transport: SimTransport
-  readonly #ensembleId: () => string
+  readonly #headerFor: (to: RaftMemberId) => CoordinatorPayloadHeader
   readonly #codec: RaftPeerMessageCodec | null
   readonly #batches = new Map<RaftMemberId, CoordinatorMessage[]>()
 
-  constructor(transport: SimTransport, ensembleId: () => string, codec: RaftPeerMessageCodec | null) {
+  constructor(
+    transport: SimTransport,
+    headerFor: (to: RaftMemberId) => CoordinatorPayloadHeader,
+    codec: RaftPeerMessageCodec | null,
+  ) {
     this.#transport = transport
-    this.#ensembleId = ensembleId
+    this.#headerFor = headerFor
     this.#codec = codec
   }
 
@@ -38,7 +46,7 @@ export class SimRaftPeerTransport implements CoordinatorMessageSender {
 
   flush(): readonly RaftMemberId[] {
     for (const [to, messages] of this.#batches) {
-      const payload: CoordinatorMessageBatch = { ensembleId: this.#ensembleId(), messages }
+      const payload: CoordinatorMessageBatch = { messages, ...this.#headerFor(to) }
       this.#transport.send(to, this.#codec === null ? payload : this.#codec.encode(payload))
     }
     this.#batches.clear()
@@ -57,11 +65,11 @@ export function unpackRaftPeerMessages(
   codec: RaftPeerMessageCodec | null,
 ): CoordinatorMessageBatch {
   if (codec !== null) return codec.decode(payload as Uint8Array)
-  const { ensembleId, messages } = payload as CoordinatorMessageBatch
+  const { messages, ...header } = payload as CoordinatorMessageBatch
   return {
-    ensembleId,
     messages: messages.map((message) =>
       message.type === 'forward' ? { ...message, command: message.command.slice() } : message,
     ),
+    ...header,
   }
 }

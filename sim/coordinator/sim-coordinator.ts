@@ -87,6 +87,11 @@ export class SimCoordinator implements ObservedCoordinator {
     return this.#member
   }
 
+  /** Whether its directory is bound to an ensemble. This is also known while the process is down. */
+  get knowsEnsemble(): boolean {
+    return this.#identity.clusterId !== null
+  }
+
   get raft(): RaftNodeState | null {
     return this.#member?.raft ?? null
   }
@@ -165,8 +170,13 @@ export class SimCoordinator implements ObservedCoordinator {
       onDurable: (write) => this.#member?.onDurable(write),
       onFailure: (error) => this.#member?.fail(error),
     })
-    const peers = new SimRaftPeerTransport(transport, () => this.#identity.clusterId ?? '', codec)
-    return new CoordinatorMember(this.#settings, this.#ports(peers), { storage, stored, snapshot })
+    const peers = new SimRaftPeerTransport(transport, (to) => member.headerFor(to), codec)
+    const member: CoordinatorMember = new CoordinatorMember(this.#settings, this.#ports(peers), {
+      storage,
+      stored,
+      snapshot,
+    })
+    return member
   }
 
   #ports(peers: SimRaftPeerTransport): CoordinatorMemberEnvironment {
@@ -248,10 +258,7 @@ export class SimCoordinator implements ObservedCoordinator {
     }
   }
 
-  /**
-   * Empties the data directory of a stopped process, as an operator would. The member also forgets its votes,
-   * so all other members must stay up until it has caught up.
-   */
+  /** Empties the data directory of a stopped process, as an operator would. The directory gets a new id. */
   wipe(): void {
     if (this.#options.process.alive) throw new Error(`${this.name} still uses its disk`)
     this.#log.wipe()

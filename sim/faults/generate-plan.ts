@@ -419,7 +419,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   }),
   'bit-rot': (context) => ({
     type: 'bit-rot',
-    target: context.rng.chance(0.8) ? anyServer(context) : inEnsemble(context),
+    target: context.rng.chance(0.6) ? anyServer(context) : inEnsemble(context),
     // The server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
     // may still need its disk, so the corruption would be skipped.
     downMs: forMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),

@@ -31,7 +31,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
     'the disk of one data server, or of all, fills gradually into its reserve, and is freed later',
   'full-disk': 'there is no room on a disk, until it is freed and its process restarted',
   'bit-rot':
-    'a log does not hold what was written; a member of a chain is rebuilt by itself, and an operator empties any other disk',
+    'a log does not hold what was written; a member of a chain is rebuilt by itself, and an operator empties any other disk, and later replaces an emptied coordinator',
   'lost-files':
     'the log or the stores of one data server are cut short, deleted or set back, often while all servers are down',
   'damaged-row':

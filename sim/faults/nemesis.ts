@@ -19,13 +19,12 @@ import {
 } from './plan.ts'
 import {
   findChainHeadsOfSlotMove,
-  haveOthersCaughtUp,
   isDiskLossTolerable,
   mayRestoreStaleBackup,
   resolveFaultTarget,
 } from './targets.ts'
 
-/** Interval at which the simulated operator checks whether a disk may be wiped. */
+/** Interval at which the simulated operator checks whether an old copy may be restored. */
 const OPERATOR_MS = 200
 /**
  * Some faults target a replica that is waiting for the tail's reply to a version query. The wait is brief, so
@@ -80,6 +79,8 @@ export class NemesisFaultInjector {
   /** Old copies of the files of each data server. One from a crash may have entries that never committed. */
   readonly #copies = new Map<string, CopyOfFiles[]>()
   #play: OldTermLeaderScenario | null = null
+  /** The coordinator that has lost its disk. `isReplaced` is null until its replacement begins. */
+  #emptied: { readonly name: string; isReplaced: (() => boolean) | null } | null = null
   #hasLostCoordinators = false
   #hasOldCopy = false
   /** The time until which coordinators stay down after they have got an old copy of their disks. */
@@ -129,13 +130,14 @@ export class NemesisFaultInjector {
 
   /** True once all repairs that `heal` has started are complete. */
   get healed(): boolean {
-    return this.#healing && this.#rotten.size === 0 && this.#downUntilUs.size === 0 && this.#rows.areRepaired
+    const isEnsembleWhole = this.#emptied === null || this.#emptied.isReplaced?.() === true
+    return this.#healing && isEnsembleWhole && this.#downUntilUs.size === 0 && this.#rows.areRepaired
   }
 
   /**
    * Ends all faults: links work, disks have space and normal speed, processes run, and no server is drained.
-   * A clock that drifts more than leases tolerate is reset to the rate 1. Corrupt disks are wiped as soon as
-   * that is safe (see `healed`). From now on the cluster must make progress.
+   * A clock that drifts more than leases tolerate is reset to the rate 1. Corrupt disks are wiped, and an
+   * emptied coordinator is replaced (see `healed`). From now on the cluster must make progress.
    */
   heal(): void {
     if (this.#healing) return
@@ -173,7 +175,8 @@ export class NemesisFaultInjector {
       if (process?.alive === false && !this.#rotten.has(name)) this.#cluster.start(name)
     }
     this.#downUntilUs.clear()
-    this.#emptyRottenDisks()
+    for (const name of [...this.#rotten]) this.#empty(name)
+    this.#replaceEmptied()
   }
 
   /** The names of all processes, in a fixed order that does not depend on the events of the run. */
@@ -417,10 +420,11 @@ export class NemesisFaultInjector {
 
   /**
    * Replaces the disks of all coordinators with an old backup, or empties them. This happens only once in a
-   * run, because a backup from before an earlier loss must not be restored.
+   * run, because a backup from before an earlier loss must not be restored. The loss of a single
+   * coordinator's disk counts as such a loss.
    */
   #loseCoordinators(copied: 'disks' | 'nothing', copyAgeMs: number, downMs: number): void {
-    if (this.#hasLostCoordinators) return
+    if (this.#hasLostCoordinators || this.#emptied !== null) return
     this.#hasLostCoordinators = true
     const putBack = this.#cluster.copyCoordinators(copied)
     const [chain] = this.#cluster.chains
@@ -436,9 +440,6 @@ export class NemesisFaultInjector {
       this.#leasesEndUs = this.#cluster.scheduler.nowUs + leaseMs * 1000
       this.#coordinatorOutage(Math.max(downMs, leaseMs))
       putBack()
-      // The coordinators' disks were replaced, so none is corrupt any more. Unmark them: a marked disk would
-      // be wiped later, which would lose data that the other coordinators rely on.
-      for (const { name } of this.#cluster.view.coordinators) this.#rotten.delete(name)
     }
     this.#after(copyAgeMs, lose)
   }
@@ -692,8 +693,8 @@ export class NemesisFaultInjector {
 
   /**
    * Corrupts a log on a disk. A member of a chain finds that when it restarts, and is rebuilt. A member of
-   * another protocol is replaced, and an operator empties its disk. A coordinator stays down until all faults
-   * are over.
+   * another protocol is replaced, and an operator empties its disk. A coordinator is emptied at any moment,
+   * runs under its old id for `downMs`, and is then replaced under a new one.
    */
   #bitRot(name: string, downMs: number): void {
     if (this.#cluster.disk(name) === null) return
@@ -709,10 +710,15 @@ export class NemesisFaultInjector {
       })
     }
     if (!this.#isServer(name)) {
-      if (!isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
-      this.#crash(name, downMs)
+      const isFirstLoss = this.#emptied === null && !this.#hasLostCoordinators
+      if (!isFirstLoss || !isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
+      const emptyAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
+      this.#crash(name, emptyAfterMs / 2)
+      this.#emptied = { name, isReplaced: null }
       this.#rotten.add(name)
-      return this.#cluster.rot(name)
+      this.#cluster.rot(name)
+      this.#after(emptyAfterMs, () => this.#empty(name))
+      return this.#after(emptyAfterMs + downMs, () => this.#replaceEmptied())
     }
     this.#crash(name, downMs + 1)
     this.#after(downMs, () => {
@@ -736,15 +742,12 @@ export class NemesisFaultInjector {
     this.#cluster.start(name)
   }
 
-  /**
-   * Wipes corrupt disks after the faults have ended. A data server's disk is wiped immediately. A
-   * coordinator's disk is wiped when all others have caught up (see `isDiskLossTolerable`).
-   */
-  #emptyRottenDisks(): void {
-    for (const name of [...this.#rotten])
-      if (this.#isServer(name) || haveOthersCaughtUp(this.#cluster.view, name)) this.#empty(name)
-    if (this.#rotten.size > 0)
-      this.#cluster.scheduler.after(OPERATOR_MS * 1000, () => this.#emptyRottenDisks())
+  /** Replaces the emptied coordinator under a new id, unless that has begun. */
+  #replaceEmptied(): void {
+    const emptied = this.#emptied
+    if (emptied === null || emptied.isReplaced !== null) return
+    this.#cluster.note(`the operator replaces ${emptied.name}`)
+    emptied.isReplaced = this.#cluster.replaceCoordinator(emptied.name)
   }
 
   #isServer(name: string): boolean {

@@ -125,10 +125,8 @@ function hasMissedItsDrop(
  * - A stopped server's disk may be lost once no configuration lists the server. The serving members then hold
  *   all committed entries. Before that, the server's session may still be valid, so it could become the last
  *   serving member although its disk is gone. Only one server's disk may be lost at a time.
- * - A coordinator's disk may be lost while no other coordinator's disk is corrupt. The coordinator stays down
- *   until the faults are over, and its disk is wiped only when all others have caught up with a leader.
- *   The reason: with an empty disk it has forgotten the entries that it acknowledged, and might elect a
- *   leader that lacks them (docs/OPERATIONS.md, Losing coordinators).
+ * - A coordinator's disk may be lost at any moment after all coordinators were admitted, if the others are a
+ *   majority. The fault injector lets that happen once in a run.
  */
 export function isDiskLossTolerable(
   cluster: FaultInjectorClusterAccess,
@@ -137,25 +135,10 @@ export function isDiskLossTolerable(
 ): boolean {
   const { coordinators, servers } = cluster.view
   if (coordinators.some((one) => one.name === name))
-    return coordinators.length > 2 && !coordinators.some((one) => rotten.has(one.name))
+    return coordinators.length > 2 && cluster.areCoordinatorsAdmitted()
   if (servers.some((one) => rotten.has(one.name)) || cluster.process(name)?.alive !== false) return false
   return cluster.chains.every((chain) => {
     const config = cluster.config(chain)
     return config !== null && !config.members.some(({ server }) => server === name)
   })
-}
-
-/**
- * Whether all other coordinators run, and have on their disks every entry that is committed, or that could be
- * committed with an acknowledgement from `lost`. It is not enough that they have a leader (seed 520202238).
- */
-export function haveOthersCaughtUp(view: ObservedCluster, lost: string): boolean {
-  const others = view.coordinators.filter(({ name }) => name !== lost)
-  const leaderName = findRaftLeader(view)
-  const leader = others.find(({ name }) => name === leaderName)?.raft
-  if (leader?.role.type !== 'leader' || leader.commit < leader.role.noopIndex) return false
-  const matches = new Map<string, number>([...leader.role.progress].map(([id, { match }]) => [id, match]))
-  const needed = Math.max(leader.commit, matches.get(lost) ?? 0)
-  // A coordinator without progress is the leader itself, or is no member.
-  return others.every(({ name, raft }) => raft !== null && (matches.get(name) ?? needed) >= needed)
 }

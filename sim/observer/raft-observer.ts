@@ -1,6 +1,7 @@
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import type { Term } from '../../coordinator/raft/ids.ts'
 import { asLogIndex } from '../../coordinator/raft/ids.ts'
+import { decodeMembership, type RaftMember } from '../../coordinator/raft/membership.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import {
   checkDurableOnMajority,
@@ -44,8 +45,11 @@ export class RaftInvariantObserver {
   readonly #known = new Map<number, Map<number, EntryWithPreviousTerm>>()
   /** `#committed[i]` has index i + 1. */
   readonly #committed: RaftEntryWithCommitTerm[]
-  /** Members whose disk was lost since they were seen last. */
-  readonly #wiped = new Set<string>()
+  /** Members whose disk was emptied, each with its last state before that. */
+  readonly #wiped = new Map<string, RaftNodeState | undefined>()
+  /** The directories that a configuration in some member's log has admitted. */
+  readonly #admitted = new Set<string>()
+  #members: readonly RaftMember[] = []
   readonly #onCommitted: (entry: LogEntry, who: string) => void
 
   /** `onCommitted` is called once for each entry, in order, when the first member commits it. */
@@ -57,6 +61,7 @@ export class RaftInvariantObserver {
   ) {
     this.#committed = committed.map((entry) => ({ entry, inTerm: entry.term }))
     this.#view = view
+    for (const { command } of committed) this.#members = decodeMembership(command) ?? this.#members
     this.#onCommitted = onCommitted
   }
 
@@ -64,10 +69,15 @@ export class RaftInvariantObserver {
     return this.#committed.map(({ entry }) => entry)
   }
 
+  /** The members of the newest committed configuration. */
+  get members(): readonly RaftMember[] {
+    return this.#members
+  }
+
   /** An operator has wiped a member's disk, so the member has forgotten its term, vote and log. */
   wiped(name: string): void {
+    this.#wiped.set(name, this.#seen.get(name)?.raft)
     this.#seen.delete(name)
-    this.#wiped.add(name)
   }
 
   /** Called after a step of this member. */
@@ -76,6 +86,7 @@ export class RaftInvariantObserver {
     if (raft === null) return
     const seen = this.#seenOf(name, raft)
     if (isUnchanged(seen, raft)) return
+    if (this.#wiped.has(name)) this.#checkAbstains(name, raft)
     if (seen.raft === raft) this.#checkPromises(name, seen, raft)
     this.#checkRole(name, seen, raft)
     this.#checkLog(name, seen, raft)
@@ -126,6 +137,17 @@ export class RaftInvariantObserver {
       keeps,
       name,
       () => `voted for ${seen.votedFor} and then for ${raft.votedFor} in term ${raft.term}`,
+    )
+  }
+
+  #checkAbstains(name: string, { directory, votedFor, log }: RaftNodeState): void {
+    if (directory === null || this.#admitted.size === 0 || this.#admitted.has(directory)) return
+    assertInvariant(
+      'EmptiedAbstains',
+      votedFor === null && log.last === 0,
+      name,
+      () =>
+        `has ${log.last} entries and has voted for ${votedFor ?? 'nobody'}, but ${directory} is not admitted`,
     )
   }
 
@@ -182,8 +204,10 @@ export class RaftInvariantObserver {
       this.#known.set(index, ofIndex)
     }
     const known = ofIndex.get(term)
-    if (known === undefined) ofIndex.set(term, held)
-    else checkLogMatching(name, held, known)
+    if (known !== undefined) return checkLogMatching(name, held, known)
+    ofIndex.set(term, held)
+    for (const { directory } of decodeMembership(entry.command) ?? [])
+      if (directory !== undefined) this.#admitted.add(directory)
   }
 
   #checkCommit(name: string, seen: Seen, raft: RaftNodeState): void {
@@ -215,16 +239,18 @@ export class RaftInvariantObserver {
       if (leader?.role.type === 'leader')
         checkLeaderCompleteness(other, leader.term, [committed], () => holds(leader, entry))
     this.#committed.push(committed)
+    this.#members = decodeMembership(entry.command) ?? this.#members
     // The entry is final, so report it as committed. A lagging member may still hold an entry of another term
     // at this index, but no member can append one any more.
     this.#onCommitted(entry, name)
   }
 
   #isDurableAt(voter: string, entry: LogEntry): boolean {
-    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // the wiped disk may have held it
     const view = this.#view.coordinators.find((one) => one.name === voter)
-    const member = view?.raft ?? this.#seen.get(voter)?.raft
-    return member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry)
+    // An acknowledgement may arrive after its sender's disk was emptied.
+    return [view?.raft ?? this.#seen.get(voter)?.raft, this.#wiped.get(voter)].some(
+      (member) => member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry),
+    )
   }
 
   /** Checks every log as a whole, which is slow. */

@@ -1,5 +1,5 @@
 /** Tests wrong directories, corrupt logs and failing disks (docs/ARCHITECTURE.md). */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import {
   mkdirSync,
   mkdtempSync,
@@ -129,7 +129,7 @@ describe('logs', () => {
     await checkAll()
   })
 
-  test('a flipped byte in the middle of a coordinator’s log: it refuses to start, and returns with an empty directory', async () => {
+  test('a flipped byte in the middle of a coordinator’s log: it refuses to start; emptied, it takes no part until it is added again', async () => {
     const name = await follower()
     const coordinator = cluster.process(name)
     expect(await coordinator.stop()).toBe(0)
@@ -139,8 +139,30 @@ describe('logs', () => {
     expect(refusal).toContain(segment)
     expect(refusal).toMatch(/corrupt at byte \d+: .*Keep its directory/)
     await client.put('meanwhile', `without ${name}`)
-    rmSync(join(cluster.options.directory, name), { recursive: true })
+    const directory = join(cluster.options.directory, name)
+    for (const file of ['wal', 'wal-extent']) rmSync(join(directory, file), { recursive: true })
+    expect(await refusalOf(coordinator)).toMatch(/has lost its log.*coordinator replace/)
+    rmSync(directory, { recursive: true })
     coordinator.start()
+    await until(
+      `${name} is refused`,
+      async () => (await cluster.coordinatorStatus(name))?.admission === 'refused',
+    )
+    expect(coordinator.output).toContain('has forgotten its votes and takes no part')
+    const addresses = cluster.coordinatorAddresses.join()
+    const run = (...words: string[]) =>
+      spawnSync(process.execPath, [builtEntry(), ...words, '--coordinator', addresses], { encoding: 'utf8' })
+    const health = run('health', '--timeout', '2s')
+    expect(health.status).toBe(1)
+    expect(health.stdout + health.stderr).toMatch(
+      /coordinator \S+ has lost the data directory.*coordinator replace/s,
+    )
+    const list = JSON.parse(run('coordinator', 'list', '--json').stdout)
+    const { peer, client: address } = list.members.find(({ state }: { state: string }) =>
+      /not admitted/.test(state),
+    )
+    expect(run('coordinator', 'remove', name).status).toBe(0)
+    expect(run('coordinator', 'add', `${name}=${peer}:${address.split(':').at(-1)}`).status).toBe(0)
     await until(`${name} has what the leader has`, async () => {
       const leader = await cluster.leader()
       const [own, others] = await Promise.all(

@@ -340,3 +340,18 @@ test.runIf(process.platform === 'linux')('a node whose own name is a loopback ad
   // The resolver reads this name as 127.0.0.1, and needs no entry in /etc/hosts for it.
   await (await found('a', { host: '127.1' })).says('The name 127.1 is a loopback address here')
 })
+
+test('the founder’s emptied coordinator takes no part, and health says what to do', async () => {
+  const a = await found('a')
+  await joined('b', 'a')
+  await (await joined('c', 'a')).says(REDUNDANT)
+  await a.end('SIGTERM')
+  const { coordinatorPath } = directory('a')
+  rmSync(coordinatorPath, { recursive: true })
+  mkdirSync(coordinatorPath)
+  await node('a').says('has forgotten its votes and takes no part')
+  await expect
+    .poll(() => problemsAt('b'))
+    .toEqual([expect.stringMatching(/^! coordinator n1 has lost the data directory.*node remove/)])
+  expect((await command('node remove n1', ['b'])).status).toBe(0)
+})

@@ -11,6 +11,7 @@ import { ABD_STORIES } from '../replication/abd/abd-stories.ts'
 import { HERMES_STORIES } from '../replication/hermes/hermes-stories.ts'
 import { PRIMARY_BACKUP_STORIES } from '../replication/primary-backup/stories.ts'
 import { QUORUM_STORIES } from '../replication/quorum/lease-stories.ts'
+import { ADMISSION_STORIES } from '../sim/admission-stories.ts'
 import { LEASE_STORIES } from '../sim/control/lease-stories.ts'
 import { CARRIER_STORIES } from '../sim/failures/carrier-stories.ts'
 import { HEALTH_STORIES, PROBATION_STORIES } from '../sim/failures/health-stories.ts'
@@ -30,6 +31,7 @@ const SCENARIOS = Object.fromEntries(
 
 const title = process.argv[2] ?? ''
 const stories = [
+  ADMISSION_STORIES,
   LEASE_STORIES,
   CARRIER_STORIES,
   PROBATION_STORIES,

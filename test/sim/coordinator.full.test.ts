@@ -9,8 +9,8 @@ import { chaos } from './coordinator-chaos.ts'
 import { Ensemble, type Session } from './ensemble.ts'
 
 const CODEC: RaftPeerMessageCodec = {
-  encode: ({ ensembleId, messages }) =>
-    encodeCoordinatorMessageBatch(ensembleId, messages.map(coordinatorMessageToArray)),
+  encode: ({ ensembleId, directories, messages }) =>
+    encodeCoordinatorMessageBatch(ensembleId, messages.map(coordinatorMessageToArray), directories),
   decode: decodeCoordinatorMessageBatch,
 }
 
@@ -182,7 +182,7 @@ describe('disks', () => {
   })
 
   test.each(['log', 'snapshot'] as const)(
-    'a rotten %s: the member does not start until it is wiped',
+    'a rotten %s: the member does not start until it is wiped, and returns when it is removed and added',
     async (where) => {
       const world = new Ensemble(9, { settings: { snapshotEntries: 20 } })
       const rotten = await follower(world)
@@ -196,6 +196,12 @@ describe('disks', () => {
       expect(world.processOf(rotten).alive).toBe(false)
       world.at(rotten).wipe()
       expect(world.at(rotten).start()).toBe(true)
+      const operator = world.session('127.0.0.1')
+      const number = rotten.slice(-1)
+      await operator.ask((client) => client.reconfig({ leaving: number }))
+      await operator.ask((client) =>
+        client.reconfig({ joining: `server.${number}=${rotten}:1:1001;${rotten}:1` }),
+      )
       expect(await agreed(world)).toContain('/a99')
     },
   )

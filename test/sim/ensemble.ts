@@ -13,6 +13,8 @@ interface EnsembleOptions extends Partial<SimCoordinatorOptions> {
   readonly size?: number
   /** Further coordinators that run, and wait until they are added. */
   readonly spares?: number
+  /** Coordinators that are not started. */
+  readonly absent?: readonly string[]
   /** Whether to record the trace in `lines`. Default: false. */
   readonly verbose?: boolean
 }
@@ -32,7 +34,7 @@ export class Ensemble extends SimWorld {
   readonly #observer: RaftInvariantObserver
 
   constructor(seed: number, options: EnsembleOptions = {}) {
-    const { size = 3, spares = 0, verbose = false, ...own } = options
+    const { size = 3, spares = 0, absent = [], verbose = false, ...own } = options
     const lines: string[] = []
     const trace = new HashedEventTrace(
       verbose ? (atUs, who, what) => lines.push(`${atUs} ${who} ${what}`) : null,
@@ -53,7 +55,7 @@ export class Ensemble extends SimWorld {
       this.coordinators.set(name, coordinator)
     }
     this.#observer = new RaftInvariantObserver({ coordinators: [...this.coordinators.values()], servers: [] })
-    for (const coordinator of this.coordinators.values()) coordinator.start()
+    for (const name of this.members) if (!absent.includes(name)) this.at(name).start()
   }
 
   protected override onRan(process: SimProcess): void {
@@ -70,6 +72,14 @@ export class Ensemble extends SimWorld {
     const coordinator = this.coordinators.get(name)
     if (coordinator === undefined) throw new RangeError(name)
     return coordinator
+  }
+
+  /** Stops a coordinator, and starts it with an empty directory. */
+  empty(name: string): void {
+    this.processOf(name).crash()
+    this.at(name).wipe()
+    this.#observer.wiped(name)
+    this.at(name).start()
   }
 
   processOf(name: string): SimProcess {

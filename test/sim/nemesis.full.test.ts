@@ -106,7 +106,7 @@ describe('faults that overlap', () => {
     expect(SERVERS.filter((name) => !cluster.process(name)?.alive)).toEqual([head])
   })
 
-  test('a corrupt coordinator is emptied only when the others have caught up', async () => {
+  test('a corrupt coordinator is emptied while another is down, and then replaced under a new id', async () => {
     const follower = { role: 'follower' } as const
     const plan = withFaults(
       planOf('bit-rot'),
@@ -115,11 +115,13 @@ describe('faults that overlap', () => {
     )
     const { cluster, nemesis, faults } = await struck(plan)
     const hasLine = (text: string) => faults.some((line) => line.includes(text))
-    expect(await cluster.until(() => hasLine('bit-rot'))).toBe(true)
+    expect(await cluster.until(() => hasLine('the operator replaces'))).toBe(true)
+    expect(
+      cluster.coordinators.filter(({ member }) => member?.status().admission === 'refused'),
+    ).toHaveLength(1)
     nemesis.heal()
-    expect(hasLine('the operator empties')).toBe(false)
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
-    expect(hasLine('the operator empties')).toBe(true)
+    expect(cluster.observer.raft.members.map(({ id }) => id).slice(2)).toEqual(['coordinator-4'])
     cluster.observer.check()
   })
 

@@ -1,0 +1,143 @@
+/**
+ * Keeps a coordinator whose data directory is not admitted (raft/directories.ts) out of Raft. Each payload
+ * names the sender's directory, and the one that the sender's log admits for the receiver. Both ends check:
+ * - A member answers no request of a sender that has not admitted its directory.
+ * - A member counts no reply from a directory that its own log has not admitted.
+ *
+ * A request from such a directory is still handled. Our log may be old, and the sender only stands or leads
+ * if its own log admits it.
+ */
+import type { Logger } from '../../runtime/logger.ts'
+import { admittedDirectory, NO_DIRECTORY, notePeerDirectory } from '../raft/directories.ts'
+import type { RaftMemberId } from '../raft/ids.ts'
+import type { RaftMessageType } from '../raft/messages.ts'
+import type { RaftNodeState } from '../raft/state.ts'
+import type { ZnodeTree } from '../znodes/tree.ts'
+import type { CoordinatorMessage, CoordinatorMessageBatch } from './peer-messages.ts'
+import { countsAsRelease03Member } from './release-0-3.ts'
+import { type AdmissionProblem, describeAdmissionProblem } from './status.ts'
+
+/** A message without effect. It is sent for the sake of its payload's header, or to make a transport dial. */
+export const GREETING: CoordinatorMessage = { type: 'heard', sessions: [] }
+
+/** What each message of Raft asks for or promises. */
+const KINDS = {
+  'pre-vote-request': 'election',
+  'vote-request': 'election',
+  'timeout-now': 'election',
+  'append-entries': 'replication',
+  'snapshot-chunk': 'replication',
+  'pre-vote-reply': 'vote',
+  'vote-reply': 'vote',
+  'append-reply': 'ack',
+  'snapshot-reply': 'ack',
+  'read-index-request': 'read',
+  'read-index-reply': 'read',
+} as const satisfies Record<RaftMessageType, string>
+
+const kindOf = (message: CoordinatorMessage) => (message.type === 'raft' ? KINDS[message.message.type] : null)
+
+interface ScreenedBatch {
+  /** The messages that may be handled. */
+  readonly messages: readonly CoordinatorMessage[]
+  /** Whether the sender has not admitted our directory. */
+  readonly isRefraining: boolean
+  /** Whether the sender needs a payload from us, to learn our directory or that the ensemble exists. */
+  readonly needsGreeting: boolean
+}
+
+export class AdmissionGuard {
+  readonly #raft: RaftNodeState
+  readonly #logger: Logger
+  #hasMetEnsemble = false
+  #problem: AdmissionProblem | null = null
+  readonly #loggedProblems = new Set<AdmissionProblem>()
+  /** For each member, the last wrong directory that was logged. */
+  readonly #loggedDirectories = new Map<RaftMemberId, string>()
+
+  constructor(raft: RaftNodeState, logger: Logger) {
+    this.#raft = raft
+    this.#logger = logger
+  }
+
+  /** Why this member takes no part, or null if it does. */
+  get problem(): AdmissionProblem | null {
+    return this.#raft.leader === null ? this.#problem : null
+  }
+
+  /** Whether this member has no log, and knows of no ensemble. Only then does it help to found one. */
+  get mayFound(): boolean {
+    return this.#raft.log.last === 0 && !this.#hasMetEnsemble
+  }
+
+  /** @param own - our ensemble's id (empty if unknown), our tree, and whether our log lists the sender. */
+  screen(
+    from: RaftMemberId,
+    batch: CoordinatorMessageBatch,
+    own: { readonly ensembleId: string; readonly tree: ZnodeTree; readonly isSenderMember: boolean },
+  ): ScreenedBatch {
+    const raft = this.#raft
+    const { ensembleId, directories } = batch
+    if (directories !== undefined) notePeerDirectory(raft, from, directories.sender)
+    if (ensembleId !== '') this.#hasMetEnsemble = true
+    const isSenderAdmitted = this.#isAdmitted(from, batch, own.tree)
+    const isSenderNew = own.ensembleId !== '' && ensembleId === ''
+    // Emptied members may be founding another ensemble, whose entries must not get into our log.
+    if (isSenderNew && !(isSenderAdmitted && own.isSenderMember))
+      return { messages: [], isRefraining: false, needsGreeting: true }
+
+    const offered = directories?.receiver ?? null
+    // Mutant: emptied-member-answers
+    const isRefraining = offered !== null && offered !== raft.directory
+    // The sender admits no directories, so it cannot tell whether this is our first start.
+    // Mutant: empty-log-votes
+    const isAbstaining = offered === null && raft.log.last === 0 && !this.mayFound
+    if (isRefraining || isAbstaining) this.#noteProblem(batch, offered)
+    else this.#problem = null
+
+    const messages = batch.messages.filter((message) => {
+      const kind = kindOf(message)
+      if (isAbstaining && (kind === 'election' || kind === 'vote')) return false
+      if (kind === 'election' || kind === 'replication') return !isRefraining
+      return isSenderAdmitted || (kind !== 'vote' && kind !== 'ack')
+    })
+    return {
+      messages,
+      isRefraining,
+      needsGreeting: isSenderNew || (isRefraining && messages.length < batch.messages.length),
+    }
+  }
+
+  #isAdmitted(
+    from: RaftMemberId,
+    { ensembleId, directories }: CoordinatorMessageBatch,
+    tree: ZnodeTree,
+  ): boolean {
+    const admitted = admittedDirectory(this.#raft, from)
+    // Mutant: emptied-member-counts
+    if (admitted === null || admitted === directories?.sender) return true
+    if (directories === undefined) return countsAsRelease03Member(ensembleId, tree)
+    if (admitted !== NO_DIRECTORY && this.#loggedDirectories.get(from) !== directories.sender) {
+      this.#loggedDirectories.set(from, directories.sender)
+      this.#logger.warn(
+        { member: from },
+        'a member has another data directory than the one that our log admits, so its votes do not count. `catenary health` says what to do',
+      )
+    }
+    return false
+  }
+
+  #noteProblem({ ensembleId, messages }: CoordinatorMessageBatch, offered: string | null): void {
+    // Only a leader's word counts against a member that has a log, because any other sender may be behind.
+    const isFromLeader = messages.some((message) => kindOf(message) === 'replication')
+    if (!isFromLeader && (this.#raft.log.last > 0 || ensembleId === '')) return
+    const problem = offered === null || offered === NO_DIRECTORY ? 'waiting' : 'refused'
+    if (problem === 'waiting' && this.#problem === 'refused' && !isFromLeader) return
+    this.#problem = problem
+    if (this.#loggedProblems.has(problem)) return
+    this.#loggedProblems.add(problem)
+    const text = `this coordinator ${describeAdmissionProblem(problem)}`
+    if (problem === 'refused') this.#logger.error({}, text)
+    else this.#logger.info({}, text)
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Binds each member to one data directory. A configuration names the directory of each member that the
+ * ensemble has *admitted*, and only that directory counts towards a majority. Otherwise:
+ * 1. A and B commit an entry while C is down.
+ * 2. B starts again with an empty directory, and A stops.
+ * 3. B elects C, which lacks the entry.
+ *
+ * An admission is a change of one member (thesis §4.1): the old majorities remain majorities, so old and new
+ * ones overlap. An admitted directory is never exchanged; its member must be removed first. This file does
+ * not decide which messages are dropped (see process/admission.ts).
+ *
+ * Departs: Raft assumes that a member never loses its disk.
+ */
+import type { RaftMemberId } from './ids.ts'
+import { newestMembership, type RaftMember } from './membership.ts'
+import type { RaftNodeState } from './state.ts'
+
+/** Stands for the directory of a member that is not admitted. No directory has this id. */
+export const NO_DIRECTORY = ''
+
+/** Whether a configuration admits directories. If it does not, every member counts under its id alone. */
+export const namesDirectories = (members: readonly RaftMember[]): boolean =>
+  members.some(({ directory }) => directory !== undefined)
+
+/** Returns a member's admitted directory, or `NO_DIRECTORY`. Returns null if our log admits none at all. */
+export function admittedDirectory({ memberships }: RaftNodeState, id: RaftMemberId): string | null {
+  const { members } = newestMembership(memberships)
+  if (!namesDirectories(members)) return null
+  // A member that is being removed is only in the configuration before, and must still learn of its removal.
+  const member =
+    members.find((one) => one.id === id) ?? memberships.at(-2)?.members.find((one) => one.id === id)
+  return member?.directory ?? NO_DIRECTORY
+}
+
+/**
+ * Whether our own log admits our directory. A member that was added again replays old configurations, in
+ * which its id stands for the lost directory. It must not stand for election with those.
+ */
+// Mutant: stands-for-lost-directory
+export function isSelfAdmitted(raft: RaftNodeState): boolean {
+  const admitted = admittedDirectory(raft, raft.self)
+  return admitted === null || admitted === raft.directory
+}
+
+/** Remembers the directory that a member says it has, so that a leader can admit it. */
+export function notePeerDirectory(raft: RaftNodeState, peer: RaftMemberId, directory: string): void {
+  if (newestMembership(raft.memberships).members.some(({ id }) => id === peer))
+    raft.peerDirectories.set(peer, directory)
+}
+
+/**
+ * Returns the first configuration that admits directories: ours, and those that the others have named.
+ * Returns null if they are no majority, because that configuration could never be committed.
+ */
+export function withKnownDirectories(
+  raft: RaftNodeState,
+  members: readonly RaftMember[],
+): readonly RaftMember[] | null {
+  const admitted = members.map((member) => withKnownDirectory(raft, member))
+  const voters = admitted.filter(({ voter }) => voter)
+  const count = voters.filter(({ directory }) => directory !== undefined).length
+  return count * 2 > voters.length ? admitted : null
+}
+
+/** Returns the configuration that admits one more member at its first start, or null if none waits. */
+export function withNextDirectory(raft: RaftNodeState): readonly RaftMember[] | null {
+  const { members } = newestMembership(raft.memberships)
+  const next = members.find(({ id, directory }) => directory === undefined && raft.peerDirectories.has(id))
+  if (next === undefined) return null
+  return members.map((member) => (member === next ? withKnownDirectory(raft, member) : member))
+}
+
+function withKnownDirectory(raft: RaftNodeState, member: RaftMember): RaftMember {
+  const directory = member.id === raft.self ? raft.directory : raft.peerDirectories.get(member.id)
+  return directory === null || directory === undefined ? member : { ...member, directory }
+}
+
+/** Gives each of `members` the directory that it has in `current`, so that no change exchanges one. */
+export function keepingDirectories(
+  current: readonly RaftMember[],
+  members: readonly RaftMember[],
+): readonly RaftMember[] {
+  return members.map((member) => {
+    const directory = current.find(({ id }) => id === member.id)?.directory
+    return directory === undefined ? member : { ...member, directory }
+  })
+}
