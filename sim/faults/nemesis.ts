@@ -445,7 +445,7 @@ export class NemesisFaultInjector {
   }
 
   #setBackNode(fault: Extract<Fault, { type: 'node-set-back' }>): void {
-    if (this.#hasLostCoordinators) return
+    if (this.#hasLostCoordinators || this.#emptied !== null) return
     this.#hasLostCoordinators = true
     this.#hasOldCopy = true
     this.#cluster.setBackNode(
