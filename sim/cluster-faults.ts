@@ -159,7 +159,9 @@ function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing', except
     for (const one of coordinators) one.wipe()
     for (const putBack of copies) putBack()
     if (what === 'nothing') cluster.clusterId = 'founded-anew'
-    cluster.observer.coordinatorsSetBack(kept, (chain) => newestRemembered(cluster, chain))
+    // The coordinator that keeps its disk may have taken a snapshot since the copies were made.
+    const known = Math.max(kept, cluster.coordinators.find(({ name }) => name === except)?.snapshotIndex ?? 0)
+    cluster.observer.coordinatorsSetBack(known, (chain) => newestRemembered(cluster, chain))
     cluster.operator.recover(cluster.servers)
   }
 }

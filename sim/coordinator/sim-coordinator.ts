@@ -92,6 +92,11 @@ export class SimCoordinator implements ObservedCoordinator {
     return this.#identity.clusterId !== null
   }
 
+  /** The last index of the newest snapshot on its disk. */
+  get snapshotIndex(): number {
+    return this.#snapshots.newest.lastIndex
+  }
+
   get raft(): RaftNodeState | null {
     return this.#member?.raft ?? null
   }
