@@ -9,21 +9,15 @@
  * No ensemble commits a million entries a second. So the clock is above every zxid of the old ensemble, even
  * if that was raised in the same way.
  */
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
-import {
-  CLUSTER_ZNODE_PATHS,
-  clusterOptionsFromJson,
-  zxidFloorFromText,
-} from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, zxidFloorFromText } from '../../runtime/cluster-znodes.ts'
 import type { ZnodeTree } from '../znodes/tree.ts'
+import { isUpgradeFinished } from './release-0-3.ts'
 
 const TEXT = new TextDecoder()
 
 /** Returns the zxid to which the leader must raise this tree, or null. */
 export function dueZxidFloor(tree: ZnodeTree): number | null {
-  const textAt = (path: string) => TEXT.decode(tree.nodes.get(path)?.data ?? undefined)
-  const floor = zxidFloorFromText(textAt(CLUSTER_ZNODE_PATHS.zxidFloor))
-  if (floor === null || floor <= tree.zxid) return null
-  const options = clusterOptionsFromJson(textAt(CLUSTER_ZNODE_PATHS.cluster))
-  return options === null || mayGoBackToRelease03(options) ? null : floor
+  const data = tree.nodes.get(CLUSTER_ZNODE_PATHS.zxidFloor)?.data
+  const floor = zxidFloorFromText(TEXT.decode(data ?? undefined))
+  return floor !== null && floor > tree.zxid && isUpgradeFinished(tree) ? floor : null
 }
