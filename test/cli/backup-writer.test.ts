@@ -1,26 +1,30 @@
 /** Writes backups onto file systems that fill up, or have no hard links. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import fs, { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { openBackup, readAndVerifyBackup } from '../../cli/backup/backup-file.ts'
 import { BackupWriter } from '../../cli/backup/backup-writer.ts'
 
-const disk = vi.hoisted(() => ({ bytes: 0, hasLinks: true, mayRename: true }))
+const disk = { bytes: 0, hasLinks: true, mayRename: true }
 
-vi.mock('node:fs', async (original) => {
-  const fs = await original<typeof import('node:fs')>()
+function useFaultyDisk(): void {
+  const { writeSync, linkSync, renameSync } = fs
   const fail = (code: string): never => {
     throw Object.assign(new Error(code), { code })
   }
-  return {
-    ...fs,
-    writeSync: (fd: number, bytes: Uint8Array, from: number, count: number, at: number) =>
-      at < disk.bytes ? fs.writeSync(fd, bytes, from, Math.min(count, disk.bytes - at), at) : fail('ENOSPC'),
-    linkSync: (from: string, to: string) => (disk.hasLinks ? fs.linkSync(from, to) : fail('EIO')),
-    renameSync: (from: string, to: string) => (disk.mayRename ? fs.renameSync(from, to) : fail('ENOSYS')),
-  }
-})
+  const write = (fd: number, bytes: Uint8Array, from: number, count: number, at: number) =>
+    at < disk.bytes ? writeSync(fd, bytes, from, Math.min(count, disk.bytes - at), at) : fail('ENOSPC')
+  vi.spyOn(fs, 'writeSync').mockImplementation(write as typeof writeSync)
+  vi.spyOn(fs, 'linkSync').mockImplementation((from, to) =>
+    disk.hasLinks ? linkSync(from, to) : fail('EIO'),
+  )
+  vi.spyOn(fs, 'renameSync').mockImplementation((from, to) =>
+    disk.mayRename ? renameSync(from, to) : fail('ENOSYS'),
+  )
+  syncBuiltinESMExports()
+}
 
 let directory = ''
 let file = ''
@@ -28,8 +32,13 @@ beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'catenary-writer-'))
   file = join(directory, 'b')
   Object.assign(disk, { bytes: Number.POSITIVE_INFINITY, hasLinks: true, mayRename: true })
+  useFaultyDisk()
 })
-afterEach(() => rmSync(directory, { recursive: true }))
+afterEach(() => {
+  vi.restoreAllMocks()
+  syncBuiltinESMExports()
+  rmSync(directory, { recursive: true })
+})
 
 async function backUp(meanwhile = () => {}): Promise<number> {
   const writer = new BackupWriter(file)
