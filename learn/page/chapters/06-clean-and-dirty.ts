@@ -82,7 +82,7 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
         timedLinkSlowdownAction(900, 'n3', 'n2', 14),
         timedPutAction(1000, 'client-1', 'x', 'B'),
         timedGetAction(1070, 'client-2', 'y', 'n2'),
-        timedGetAction(1140, 'client-2', 'x', 'n2'),
+        timedGetAction(1180, 'client-2', 'x', 'n2'),
       ],
       untilMs: SCENARIO_START_MS + 3000,
       stops: [
