@@ -39,6 +39,8 @@ interface Chain {
   readonly log: CommittedLog
   /** Every configuration that the coordinators committed, by epoch. */
   readonly configs: Map<number, ChainConfig>
+  /** The configurations that coordinators committed in epochs which they had lost, in words. */
+  readonly inLostEpochs: Set<string>
   /** The newest configuration. */
   newest: ChainConfig | null
   /** Replicas by server, also those of servers that are down now. */
@@ -90,6 +92,11 @@ export class ChainInvariantObserver {
     else chain.newest = config
     if (!isRepeated) this.#checkMoved(before, config)
     if (!this.#sync && before !== null) this.#followRestorer(chain, before, config)
+  }
+
+  /** Coordinators that were set back have used an epoch again. The chain's history does not change. */
+  onConfigInLostEpoch(config: ChainConfig): void {
+    this.#chain(config.chain).inLostEpochs.add(describeChainConfig(config))
   }
 
   /** Without `sync`, the history goes on from what the member has kept that restores a chain. */
@@ -177,6 +184,7 @@ export class ChainInvariantObserver {
       chain = {
         log: new CommittedLog(name),
         configs: new Map(),
+        inLostEpochs: new Set(),
         newest: null,
         seen: new Map(),
         overridden: false,
@@ -226,12 +234,12 @@ export class ChainInvariantObserver {
       self,
       () => `${describeChainConfig(config)} after ${describeChainConfig(before)}`,
     )
-    const committed = chain.configs.get(config.epoch)
+    const [obeyed, committed] = [config, chain.configs.get(config.epoch) ?? null].map(describeChainConfig)
     assertInvariant(
       'EpochFence',
-      committed !== undefined && describeChainConfig(committed) === describeChainConfig(config),
+      obeyed === committed || chain.inLostEpochs.has(describeChainConfig(config)),
       self,
-      () => `obeys ${describeChainConfig(config)}; committed is ${describeChainConfig(committed ?? null)}`,
+      () => `obeys ${obeyed}; committed is ${committed}`,
     )
   }
 

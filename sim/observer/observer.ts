@@ -148,9 +148,7 @@ export class ClusterInvariantObserver {
         if (replays) return
         const known = [newest.get(config.chain) ?? null, remembered(config.chain)]
         const before = known.reduce((a, b) => ((a?.epoch ?? 0) >= (b?.epoch ?? 0) ? a : b))
-        // The coordinators were restored to an older state, so they may commit epochs that we have already
-        // seen. Skip those.
-        if (before !== null && config.epoch <= before.epoch) return
+        if (before !== null && config.epoch <= before.epoch) return this.chains.onConfigInLostEpoch(config)
         newest.set(config.chain, config)
         onConfig(before, config)
       },
