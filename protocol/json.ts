@@ -5,7 +5,9 @@
  * The message of a schema says what was expected, as a noun: "a whole number". `problemOf` makes a sentence
  * of it.
  */
+
 import * as v from 'valibot'
+import type { ChainId, Epoch, Incarnation, Seq, ServerId } from './ids.ts'
 import { asChainId, asEpoch, asIncarnation, asSeq, asServerId, isValidNodeId } from './ids.ts'
 import { SLOT_COUNT } from './slots.ts'
 
@@ -105,14 +107,14 @@ export const countSchema = v.message(
 )
 export const positiveCountSchema = v.pipe(countSchema, v.minValue(1, 'a whole number from 1 on'))
 export const portSchema = v.pipe(countSchema, v.maxValue(0xffff, 'a port'))
-export const epochSchema = v.pipe(countSchema, v.transform(asEpoch))
-export const seqSchema = v.pipe(countSchema, v.transform(asSeq))
-export const incarnationSchema = v.pipe(countSchema, v.transform(asIncarnation))
+export const epochSchema: Schema<Epoch> = v.pipe(countSchema, v.transform(asEpoch))
+export const seqSchema: Schema<Seq> = v.pipe(countSchema, v.transform(asSeq))
+export const incarnationSchema: Schema<Incarnation> = v.pipe(countSchema, v.transform(asIncarnation))
 
 /** Accepts only plain names, because they are used as names of directories and peers. */
 const plainName = v.pipe(v.string(), v.check(isValidNodeId, 'a name of letters, digits, - and _'))
-export const serverIdSchema = v.pipe(plainName, v.transform(asServerId))
-export const chainIdSchema = v.pipe(plainName, v.transform(asChainId))
+export const serverIdSchema: Schema<ServerId> = v.pipe(plainName, v.transform(asServerId))
+export const chainIdSchema: Schema<ChainId> = v.pipe(plainName, v.transform(asChainId))
 
 const slot = v.pipe(countSchema, v.ltValue(SLOT_COUNT, 'a slot'))
 export const slotRangesSchema = v.array(

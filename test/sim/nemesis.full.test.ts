@@ -44,9 +44,11 @@ function planOf(kind: FaultKind, seed = 4): FaultPlan {
     kinds: [kind],
     everyKind: true,
   })
-  const actions = plan.actions.slice(0, 3).map((action, i) => ({ ...action, atMs: 2_000 + 1_500 * i }))
+  // A node is set back only once in a run, and only after another node has been absent for a while.
+  const [count, durationMs] = kind === 'node-set-back' ? [1, 20_000] : [3, 7_000]
+  const actions = plan.actions.slice(0, count).map((action, i) => ({ ...action, atMs: 2_000 + 1_500 * i }))
   const environment = { ...plan.environment, latencyUs: [100, 500], fsyncUs: [100, 1_000] } as const
-  return { ...plan, durationMs: 7_000, actions, environment }
+  return { ...plan, durationMs, actions, environment }
 }
 
 const withFaults = (plan: FaultPlan, ...faults: [number, Fault][]): FaultPlan => ({

@@ -138,13 +138,15 @@ describe('one manager', () => {
     for (const { client } of servers) zk.expire(client.session.sessionId)
     await until(() => manager.status().waiting.map(({ chain: id }) => id), ['c0'])
     expect(chain()).toMatch(/n\d/)
-    const [last = '', second = ''] = chain().split(' ')
+    const [last = '', second = '', third = ''] = chain().split(' ')
     await serve(last) // its disk was wiped
     await expect
       .poll(() => manager.status().waiting[0]?.reason)
       .toContain(`${last} is back, but without the data`)
     await serve(second, servers.find(({ id }) => id === second)?.holds)
-    await until(() => chain(), `${second} ${last}`)
+    await expect.poll(() => manager.status().waiting[0]?.reason).toContain(`it waits for ${third}`)
+    await serve(third, servers.find(({ id }) => id === third)?.holds)
+    await until(() => chain(), `${second} ${third} ${last}`)
   })
 
   test('goes on after an outage of the coordinator, and after the loss of its own session', async () => {

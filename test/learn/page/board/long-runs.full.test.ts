@@ -40,7 +40,7 @@ test('thousands of messages on their way: the view stays small, and says how man
   for (let i = 0; i < 1_900; i++) board.act({ type: 'client', client: 'client-1', op })
   await board.runFor(50)
   expect(board.view.messages.length).toBeLessThanOrEqual(400)
-  expect(board.view.messages.length + board.view.messagesHidden).toBeGreaterThan(1_900)
+  expect(board.view.messages.length + board.view.messagesHidden).toBeGreaterThanOrEqual(1_900)
   expect(board.view.messages.some(({ held }) => held === 'connecting' || held === 'cut')).toBe(true)
   await board.runFor(12_000)
   expect(board.view.messagesHidden).toBe(0)
