@@ -151,8 +151,10 @@ export function evictMemberLowOnSpace(chain: ChainPlanningContext): ChainConfigC
   const { config, view } = chain
   const who = findMemberLowOnSpace(view, config)
   if (who === null || hasLeavingMember(chain) || isChainStalled(view, config)) return null
-  const why = convict(chain, { who, cause: 'full', why: 'has hardly any room on its disk', waitMs: 0 })
-  return { ...proposeGracefulLeave(chain, who, why), step: 'demote' }
+  const waitMs = chain.state.limits.spaceHearingMs
+  const charge = { who, cause: 'full', why: 'has hardly any room on its disk', waitMs } as const
+  if (!isHeard(chain, charge)) return null
+  return { ...proposeGracefulLeave(chain, who, convict(chain, charge)), step: 'demote' }
 }
 
 function slowCharge<Who extends ServerIncarnation>(

@@ -28,6 +28,11 @@ export interface PlannerLimits {
    * time of silence. It waits this much longer if the evidence is weak, or if only a spare can decide.
    */
   readonly longerHearingMs: number
+  /**
+   * A member that is low on space stays for this long, because the others may be just as low and not have
+   * said so yet. Servers state their room twice a second.
+   */
+  readonly spaceHearingMs: number
   /** A member drags if a write would be this much faster without it, and also `dragFactor` times as fast. */
   readonly dragMs: number
   readonly dragFactor: number
@@ -95,6 +100,7 @@ export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
   gatherMs: 10_000,
   quietMs: 2_000,
   longerHearingMs: 2_500,
+  spaceHearingMs: 750,
   dragMs: 50,
   dragFactor: 4,
   dragPatienceMaxMs: 8_000,

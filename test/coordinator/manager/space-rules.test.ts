@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import type { SpaceLevel } from '../../../protocol/space.ts'
-import { C0, config, next, server } from './sketch.ts'
+import { C0, config, first, next, server } from './sketch.ts'
 
 /** A server with a reserve of 100 bytes. One with `stored` bytes has been a member. */
 function withSpace(id: string, level: SpaceLevel, roomBytes: number, stored = 0): ServerRegistration {
@@ -20,11 +20,11 @@ const [JOINS, STAYS_OUT] = ['join: n1 n2 +n3', expect.stringContaining('there is
 test('a member that is low on space leaves only beside two with ample room', () => {
   const chain = config(5, 'n1 n2 n3')
   const low = withSpace('n2', 'low', 20, 1000)
-  expect(next({ servers: [ample('n1'), low, ample('n3')], chain })).toBe('demote: n1 n2- n3')
-  expect(next({ servers: [ample('n1'), low, withSpace('n3', 'enough', 90, 1000)], chain })).toMatch(
+  expect(first({ servers: [ample('n1'), low, ample('n3')], chain })).toBe('750 ms, demote: n1 n2- n3')
+  expect(first({ servers: [ample('n1'), low, withSpace('n3', 'enough', 90, 1000)], chain })).toMatch(
     /^nothing/,
   )
-  expect(next({ servers: [full('n1'), full('n2'), full('n3')], chain })).toMatch(/^nothing/)
+  expect(first({ servers: [full('n1'), full('n2'), full('n3')], chain })).toMatch(/^nothing/)
 })
 
 test('it returns only with clearly more room than it left with, after it has caught up', () => {
