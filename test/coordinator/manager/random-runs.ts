@@ -30,7 +30,8 @@ function checkWrite(world: World, chain: Chain, proposal: ChainConfigProposal): 
     expect(after.epoch).toBe(1)
     return
   }
-  if (step === 'reset') {
+  // A chain that gives up on its last members skips the epochs that those may know.
+  if (step === 'reset' || after.wentOnAlone?.epoch === after.epoch) {
     expect(after.epoch).toBeGreaterThan(before.epoch)
   } else {
     expect(after.epoch, `epochs grow by one: ${where}`).toBe(before.epoch + 1)
