@@ -32,11 +32,15 @@ test(
       await stopAllAndStartOldCopy()
       await untilHealthSays(/c0 is down: it waits for n1 or n3 .*; n2 goes on alone after a wait of 300 s/)
       cluster.process('n3').start()
-      await until('two serve', () => cluster.isWhole(2))
+      await untilHealthSays(
+        /c0 is down: it waits for n1, because n2 lacks writes of c0 that n3 has committed/,
+      )
+      cluster.process('n1').start()
+      await cluster.untilWhole()
       for (const key of KEYS) expect((await client.get(key))?.text()).toBe('acknowledged')
 
       await stopAllAndStartOldCopy()
-      await untilHealthSays(/c0 is down: it waits for n3 .*; n2 goes on alone/)
+      await untilHealthSays(/c0 is down: it waits for n\d or n\d .*; n2 goes on alone/)
       expect((await catenary(['chain', 'reset', 'c0', '--to', 'n2', '--yes', ...coordinator])).status).toBe(0)
       for (const name of ['n1', 'n3']) cluster.process(name).start()
       await cluster.untilWhole()
