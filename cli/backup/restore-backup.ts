@@ -9,16 +9,15 @@ import { LegacyBackupItemConverter } from './legacy-item-converter.ts'
 
 interface Restored {
   readonly stored: number
-  /**
-   * Number of keys that have expired according to this machine's clock. They are restored anyway, because
-   * only the cluster's clock decides about expiry.
-   */
+  /** Number of keys that have expired according to this machine's clock. */
   readonly expired: number
 }
 
 /**
  * Stores the keys of a backup, with their expiry times.
  * @param options.prefix - leaves out the keys that do not begin with it.
+ * @param options.overwrite - leaves out the keys that have expired, because each would delete a live key of its
+ * name. Otherwise they are written, so that only the cluster's clock decides about them.
  * @throws if a write fails or the file is corrupt. Earlier writes are not undone.
  */
 export async function restoreBackup(
@@ -26,22 +25,26 @@ export async function restoreBackup(
   client: Client,
   options: {
     readonly prefix?: string
+    readonly overwrite?: boolean
     readonly outstandingMax: number
     readonly progress?: ProgressIndicator
   },
 ): Promise<Restored> {
-  const { outstandingMax, progress } = options
+  const { overwrite = false, outstandingMax, progress } = options
   const prefix = Buffer.from(options.prefix ?? '')
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'record' })
   let [records, keys, expired] = [0, 0, 0]
+  // This is decided once for each key, because a collection may have several records.
+  let hasExpired = false
   const put = async (made: readonly ImportExportRecord[]) => {
     for (const record of made) {
       if (!record.key.subarray(0, prefix.length).equals(prefix)) continue
       if (!('more' in record && record.more)) {
         keys++
-        if (record.expiresAt !== null && Number(record.expiresAt) <= Date.now()) expired++
+        hasExpired = record.expiresAt !== null && Number(record.expiresAt) <= Date.now()
+        if (hasExpired) expired++
       }
-      await importer.put(++records, record)
+      if (!(hasExpired && overwrite)) await importer.put(++records, record)
     }
     if (importer.error !== null) throw importer.error
   }

@@ -156,6 +156,9 @@ export async function restoreUsers(
     })
     printToStderr(`removed the user ${name}, whom the backup does not have`)
   }
-  if (ticket !== null)
-    printToStderr(`the user ${ticket.user} runs this command, and so keeps the present password and grants`)
+  printToStderr(
+    ticket === null
+      ? 'every user now has the password that it had in the backup, also admin'
+      : `the user ${ticket.user} runs this command, and so keeps the present password and grants`,
+  )
 }

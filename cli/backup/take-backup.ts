@@ -35,8 +35,8 @@ const PAUSE_MS = 100
 const MOVES_MAX = 20
 
 class SlotsMovedError extends Error {}
-/** No server of the cluster can do what was asked, so another try is useless. */
-class UnsupportedError extends Error {}
+/** No server of the cluster can or may do what was asked, so another try is useless. */
+class RefusedError extends Error {}
 
 interface TakeOptions {
   /** The header `authorization` for data servers that ask for one. */
@@ -153,7 +153,7 @@ async function copyChain(writer: BackupWriter, copy: Copy): Promise<BackupChainH
       try {
         return await copyFrom(writer, server, copy)
       } catch (error) {
-        if (error instanceof UnsupportedError || error instanceof BackupWriteError) throw error
+        if (error instanceof RefusedError || error instanceof BackupWriteError) throw error
         problem = `${server.name}: ${(error as Error).message.trim()}`
         told.onTrouble?.(`${chain} from ${problem}`)
         writer.rewind()
@@ -230,5 +230,5 @@ export async function httpRequestToDataServer(
   if (response.statusCode === 200) return response
   let text = ''
   for await (const chunk of response.setEncoding('utf8')) text += chunk
-  throw response.statusCode === 501 ? new UnsupportedError(text.trim()) : new Error(text)
+  throw [403, 501].includes(response.statusCode ?? 0) ? new RefusedError(text.trim()) : new Error(text)
 }

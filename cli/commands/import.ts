@@ -47,7 +47,7 @@ export const importCommand = defineCommand({
     'One JSON object per line. Bytes that are not UTF-8: keyBase64, valueBase64. Optional: expiresAt, as 2030-01-31T12:00:00Z.',
     'A hash: {"key": ..., "type": "hash", "fields": {"name": "value"}}; lines with "more": true add fields to it. `export` shows the other types.',
     'Each line is acknowledged by its whole chain; if several lines have the same key, the last one wins.',
-    'If the cluster is slow, overloaded or down, the import slows down and waits.',
+    'Once the import has begun, it slows down and waits if the cluster is slow, overloaded or down.',
     'If the import ends early, it prints the line to continue from. Importing lines again stores the same values again',
     '(at least once), and overwrites anything that was written to those keys in the meantime.',
     'An RDB file is checked as a whole before anything is stored. Keys that cannot be stored here are named, and the exit status is 1.',

@@ -60,14 +60,19 @@ export const restoreCommand = defineCommand({
   epilogue: [
     'Keys, values and expiry times are restored unchanged; keys that have expired since are left out. Versions are new: they count the writes of a',
     'chain. Users, grants and settings become those of the backup, but the user who runs this command keeps the present login. Settings that',
-    'the cluster cannot meet are named. Fencing tokens are raised to the clock of this machine. If the cluster is slow or down, the command waits.',
+    'the cluster cannot meet are named. Fencing tokens are raised to the clock of this machine. Once the command has begun, it waits for a cluster that is slow or down.',
   ].join(' '),
   handler: async (args) => {
     if (args.tree) refuseOptionsIfGiven(['outstanding', 'prefix'], 'is for keys, and --tree restores znodes')
     if (args.prefix !== undefined) refuseOptionsIfGiven(['auth'], 'is for znodes, and --prefix restores keys')
     const outstandingMax = parseWholeNumber(args.outstanding, '--outstanding', 1)
     const target = resolveClusterTarget(args)
-    await announceAction(args, `restore ${args.file}`)
+    const flags = [
+      args.prefix !== undefined && `--prefix ${args.prefix}`,
+      args.tree && '--tree',
+      args.overwrite && '--overwrite',
+    ]
+    await announceAction(args, ['restore', ...flags.filter(Boolean), args.file].join(' '))
     const backup = await openBackup(args.file, { isReadTwice: !args.tree })
     const saved = await verify(backup)
     const restoreKeys = async (before = async () => {}) =>
@@ -123,10 +128,15 @@ async function checkEmpty(client: Client, prefix: string): Promise<void> {
 async function storeKeys(
   client: Client,
   backup: BackupInput,
-  { prefix = '', outstandingMax }: Arguments & { readonly outstandingMax: number },
+  { prefix = '', overwrite, outstandingMax }: Arguments & { readonly outstandingMax: number },
 ): Promise<void> {
   const progress = new ProgressIndicator('restoring', backup.bytes)
-  const { stored, expired } = await restoreBackup(backup, client, { prefix, outstandingMax, progress })
+  const { stored, expired } = await restoreBackup(backup, client, {
+    prefix,
+    overwrite,
+    outstandingMax,
+    progress,
+  })
     .catch((error: unknown) => {
       throw unfinished(error, '--overwrite')
     })

@@ -23,7 +23,7 @@ const finishUpgradeCommand = defineCommand({
     await withDiscoveredCoordinatorSession(args, async (client) => {
       if (findings.tree === undefined)
         throw new Error(
-          'the registered servers could not be read: nothing was changed. See `catenary health`',
+          'the registered servers could not be read: nothing was changed. This command needs an admin; if you are one, see `catenary health`',
         )
       const progress = assessUpgrade(findings)
       const target = Math.max(progress.newest, SUPPORTED_PROTOCOL_VERSIONS.newest)

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type Logger, pino } from 'pino'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { openBackup, readAndVerifyBackup } from '../../../cli/backup/backup-file.ts'
 import { resolveBackupPath } from '../../../cli/backup/backup-writer.ts'
 import { LegacyBackupItemConverter } from '../../../cli/backup/legacy-item-converter.ts'
@@ -404,6 +404,27 @@ test('collections come back as they were, in a cluster with other data, other se
   } finally {
     await source.close()
     await target.close()
+  }
+})
+
+test('a restore that overwrites keeps a live key whose copy has expired', async () => {
+  const { client, tree, close } = await start('renewed', 'cluster-6', 1)
+  try {
+    await client.put('lease', 'old', { expiresAt: LATER })
+    await client.put('plain', 'old')
+    const file = join(path, 'renewed.backup')
+    await takeBackup(file, async () => tree)
+    for (const key of ['lease', 'plain']) await client.put(key, 'new')
+    const backup = await openBackup(file)
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(Number(LATER))
+    const restored = await restoreBackup(backup, client, { overwrite: true, outstandingMax: 64 }).finally(
+      () => clock.mockRestore(),
+    )
+    expect(restored).toEqual({ stored: 1, expired: 1 })
+    expect((await client.get('lease'))?.text()).toBe('new')
+    expect((await client.get('plain'))?.text()).toBe('old')
+  } finally {
+    await close()
   }
 })
 
