@@ -1,7 +1,8 @@
 /** Finds the http listeners of all processes of a cluster, for the live page. */
+
+import { fetchCoordinatorEnvironment } from '../../launcher/coordinator-probe.ts'
 import { fetchStatusText } from '../../learn/live/fetch-status.ts'
 import { formatAddress } from '../../protocol/address.ts'
-import { fetchCoordinatorEnvironment } from '../coordinators/member-states.ts'
 import { fetchCoordinatorAddresses } from '../health/collect-findings.ts'
 import { type DiscoveredClusterTarget, toHttpCredentials } from '../target/discover-cluster.ts'
 import { statusesOfAnsweringServers } from './cluster-status.ts'

@@ -1,9 +1,9 @@
 /** Tells the members of an ensemble from other coordinators that listen at their addresses. */
 import type { EnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
+import type { CoordinatorProbeResult } from '../../launcher/coordinator-probe.ts'
 import { withCoordinatorSession } from '../target/connect-coordinators.ts'
 import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
 import { ensembleConfigToJson, readEnsembleConfig } from './ensemble-members.ts'
-import type { CoordinatorProbeResult } from './member-states.ts'
 
 const ANSWER_MS = 3000
 const rowsOf = (config: EnsembleConfig) => JSON.stringify(ensembleConfigToJson(config).members)

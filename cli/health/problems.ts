@@ -2,6 +2,7 @@
 
 import type { ServerStatus } from '../../client/index.ts'
 import { describeAdmissionProblem } from '../../coordinator/process/status.ts'
+import type { CoordinatorProbeResult } from '../../launcher/coordinator-probe.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
 import {
@@ -14,7 +15,6 @@ import {
 import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
 import { type ClusterNode, nodeNameOfCoordinator } from '../cluster/nodes.ts'
 import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
-import type { CoordinatorProbeResult } from '../coordinators/member-states.ts'
 import { describeDamageProblems } from './damage-findings.ts'
 
 export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {

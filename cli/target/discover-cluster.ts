@@ -2,12 +2,12 @@
 import { surveyServers } from '../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
 import { mapsOfOneCluster } from '../../client/survey.ts'
+import { probeCoordinators } from '../../launcher/coordinator-probe.ts'
 import { classifyHost } from '../../launcher/node/dial-back.ts'
 import { parseHostPort } from '../../protocol/address.ts'
 import type { AdminTicket } from '../../protocol/ticket.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
-import { probeCoordinators } from '../coordinators/member-states.ts'
 import {
   probeServers,
   refusalsAmong,

@@ -2,13 +2,16 @@
 
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { formatStoreUrl } from '../../client/url.ts'
-import { formatAddress } from '../../protocol/address.ts'
+import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
+import { formatAddress, unbracketedHost } from '../../protocol/address.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { quoteForShell } from '../../runtime/shell-word.ts'
 import { whyServerNotSynced } from '../../server/status/readiness.ts'
+import type { TlsSource } from '../../transport/tls-options.ts'
+import { probeCoordinators } from '../coordinator-probe.ts'
 import type { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { ENSEMBLE_SIZE, isCoordinatorInRoster } from './ensemble-step.ts'
 import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
@@ -20,6 +23,7 @@ interface ReporterParts {
   readonly client: CoordinatorClient
   readonly keeper: Pick<EnsembleReconciler, 'seen'>
   readonly directory: NodeDirectory
+  readonly tls: TlsSource | null
   readonly isLoopback: boolean
   /**
    * False for a service, whose output is kept in a log. A token is as good as the secret until it expires.
@@ -40,11 +44,12 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
   let registered: readonly string[] = []
   let isReady = false
   let said = ''
+  let isStopped = false
   const sayOnce = (line: string) => {
-    if (line !== said) say(line)
+    if (line !== said && !isStopped) say(line)
     said = line
   }
-  const look = () => {
+  const look = async () => {
     if (directory.state.isRemoved) return
     const status = parts.status()
     const reason = isReady ? null : waitsFor(status)
@@ -64,15 +69,35 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
     }
     const { seen } = parts.keeper
     if (isReady && !status.hearsCoordinators) sayOnce('Cluster: this node does not reach the coordinators.')
-    else if (isReady && seen !== null && registered.includes(status.server))
-      sayOnce(redundancyText(status, seen, registered))
-    timer = setTimeout(look, isReady ? RUNNING_MS : STARTING_MS)
+    else if (isReady && seen !== null && registered.includes(status.server)) {
+      const known = registered
+      if (redundancyText(status, seen, known) !== said)
+        sayOnce(redundancyText(status, seen, known, await findUnadmitted(seen.rows, known, parts.tls)))
+    }
+    if (!isStopped) timer = setTimeout(look, isReady ? RUNNING_MS : STARTING_MS)
   }
   client.watchChildren(CLUSTER_ZNODE_PATHS.servers, (servers) => {
     registered = servers ?? []
   })
   let timer = setTimeout(look)
-  return () => clearTimeout(timer)
+  return () => {
+    isStopped = true
+    clearTimeout(timer)
+  }
+}
+
+/** Returns the numbers of the coordinators that do not vote although their node runs, such as an emptied one. */
+async function findUnadmitted(
+  rows: readonly EnsembleConfigLine[],
+  registered: readonly string[],
+  tls: TlsSource | null,
+): Promise<number[]> {
+  const running = rows.filter(({ number }) => registered.includes(serverIdForNode(number)))
+  const probes = await probeCoordinators(
+    running.map((row) => ({ host: unbracketedHost(row.host), port: row.clientPort })),
+    tls,
+  )
+  return running.flatMap(({ number }, i) => (probes[i]?.admission === undefined ? [] : number))
 }
 
 const isMember = ({ server, configurations }: DataServerStatus): boolean =>
@@ -92,6 +117,7 @@ export function redundancyText(
   { configurations, cluster }: DataServerStatus,
   { rows, roster }: NonNullable<EnsembleReconciler['seen']>,
   registered: readonly string[],
+  unadmitted: readonly number[] = [],
 ): string {
   const counts = configurations.map(
     (chain) => servingMembers(chain).filter(({ server }) => registered.includes(server)).length,
@@ -99,9 +125,9 @@ export function redundancyText(
   const copies = counts.length === 0 ? 0 : Math.min(...counts)
   const wanted = cluster?.replicationFactor ?? copies
   const voters = rows.filter(({ role }) => role === 'participant')
-  const live = voters.filter(
-    (row) => !isCoordinatorInRoster(row, roster) || registered.includes(serverIdForNode(row.number)),
-  )
+  const live = voters
+    .filter(({ number }) => !unadmitted.includes(number))
+    .filter((row) => !isCoordinatorInRoster(row, roster) || registered.includes(serverIdForNode(row.number)))
   const size = Math.max(ENSEMBLE_SIZE, voters.length)
   if (copies >= Math.max(2, wanted) && live.length === size)
     return `Cluster: ${copies} copies of the data, ${size} voting coordinators. Any one node may fail.`

@@ -137,7 +137,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const { status } = server
   // systemd sets this variable if the output goes to its journal.
   const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
-  const node = { status, client, keeper, directory }
+  const node = { status, client, keeper, directory, tls: tls?.dial ?? null }
   const stopReports = startReadinessReporter({ isLoopback, showsToken, say, ...node })
   return {
     stop: async () => {

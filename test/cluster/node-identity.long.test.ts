@@ -349,7 +349,9 @@ test('the founder’s emptied coordinator takes no part, and health says what to
   const { coordinatorPath } = directory('a')
   rmSync(coordinatorPath, { recursive: true })
   mkdirSync(coordinatorPath)
-  await node('a').says('has forgotten its votes and takes no part')
+  const emptied = node('a')
+  await emptied.says('has forgotten its votes and takes no part')
+  await emptied.says('3 of 3 copies of the data, 2 of 3 voting coordinators')
   await expect
     .poll(() => problemsAt('b'))
     .toEqual([expect.stringMatching(/^! coordinator n1 has lost the data directory.*node remove/)])

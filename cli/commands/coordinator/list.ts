@@ -1,5 +1,6 @@
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
+import { type CoordinatorProbeResult, probeCoordinators } from '../../../launcher/coordinator-probe.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { type ClusterNode, nodeNameOfCoordinator, readClusterNodes } from '../../cluster/nodes.ts'
 import { defineCommand } from '../../command.ts'
@@ -11,7 +12,6 @@ import {
   readEnsembleConfig,
 } from '../../coordinators/ensemble-members.ts'
 import { findForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
-import { type CoordinatorProbeResult, probeCoordinators } from '../../coordinators/member-states.ts'
 import { formatTable, printErrorAndSetExitCode, printJson, printToStdout } from '../../output/print.ts'
 import { requireCoordinatorAddresses, withCoordinatorSession } from '../../target/connect-coordinators.ts'
 import { type DiscoveredClusterTarget, discoverCluster } from '../../target/discover-cluster.ts'

@@ -1,9 +1,9 @@
+import { type CoordinatorProbeResult, probeCoordinators } from '../../../launcher/coordinator-probe.ts'
 import { type ClusterMetadata, chainsWithServer, readClusterMetadata } from '../../cluster/cluster-tree.ts'
 import { readClusterNodes } from '../../cluster/nodes.ts'
 import { defineCommand } from '../../command.ts'
 import { ensembleClientAddresses, readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
 import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
-import { type CoordinatorProbeResult, probeCoordinators } from '../../coordinators/member-states.ts'
 import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,

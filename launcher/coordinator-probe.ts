@@ -3,12 +3,12 @@
  * neither a majority nor a session.
  */
 
-import { ADMISSION_PROBLEMS, type AdmissionProblem } from '../../coordinator/process/status.ts'
-import { formatAddress } from '../../protocol/address.ts'
-import type { Address } from '../../protocol/transport.ts'
-import { dialSocket } from '../../transport/dial-socket.ts'
-import { outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
-import type { TlsSource } from '../../transport/tls-options.ts'
+import { ADMISSION_PROBLEMS, type AdmissionProblem } from '../coordinator/process/status.ts'
+import { formatAddress } from '../protocol/address.ts'
+import type { Address } from '../protocol/transport.ts'
+import { dialSocket } from '../transport/dial-socket.ts'
+import { outboundTlsFailureText } from '../transport/tls-mistakes.ts'
+import type { TlsSource } from '../transport/tls-options.ts'
 
 const ANSWER_MS = 2000
 const ANSWER_BYTES_MAX = 4096
