@@ -43,6 +43,7 @@ const resultsSchema = looseObject({
       perSecond: number(),
       ...requests,
       isCapped: optional(boolean()),
+      isCold: optional(boolean()),
       dirtyShare: optional(number()),
       cpuUs: nullable(array(number())),
       clientCpuShare: nullable(number()),

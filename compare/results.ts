@@ -61,6 +61,8 @@ export interface TimeSliceResult {
   readonly writes: LatencySummary | null
   /** Set if the slice reached its longest time before it had enough reads and writes. */
   readonly isCapped?: boolean
+  /** Set if the contender was still getting faster when its longest warm-up at this point ended. */
+  readonly isCold?: boolean
   /**
    * The share of the strong reads for which a replica had to ask the tail, the primary or the leader. Absent
    * if the system does not count them, or the slice has faults.

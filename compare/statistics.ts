@@ -23,3 +23,13 @@ export function formatMedianAndRange(spread: MedianAndRange, text: (value: numbe
     ? text(spread.median)
     : `${text(spread.median)} (${text(spread.min)} … ${text(spread.max)})`
 }
+
+/** A rate that rises by less than this factor is level. */
+const CLIMB_MIN = 1.05
+
+/** Whether the later half of some rates, in the order of time, is clearly above the earlier half. */
+export function isClimbing(rates: readonly number[]): boolean {
+  const half = rates.length >> 1
+  const sum = (part: readonly number[]) => part.reduce((total, rate) => total + rate, 0)
+  return sum(rates.slice(rates.length - half)) > CLIMB_MIN * sum(rates.slice(0, half))
+}

@@ -73,7 +73,9 @@ const METHOD = inHelpGroup('Measurement:', {
     seconds: numberOption(
       'Minimum length of a time slice in seconds. Default: 0.4, and longer with delays or faults',
     ),
-    'warm-up': numberOption('Seconds for which each system works before it is measured. Default: 10'),
+    'warm-up': numberOption(
+      'Seconds of work before a system is measured, and more while it gets faster. Default: 10',
+    ),
     seed: numberOption('Seed of the workload and of the simulator. Default: 1'),
   }),
 })

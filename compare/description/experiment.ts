@@ -28,7 +28,12 @@ import {
   type ReplicaKillOrSlowdown,
 } from './faults.ts'
 import type { MetricName } from './metrics.ts'
-import { type NetworkConditions, parseNetworkConditions, valuesPerSecondOfReplica } from './network.ts'
+import {
+  hasNoDelaysOrLimits,
+  type NetworkConditions,
+  parseNetworkConditions,
+  valuesPerSecondOfReplica,
+} from './network.ts'
 import {
   parseSweepParameterValues,
   SWEEP_PARAMETER_NAMES,
@@ -315,3 +320,7 @@ function sliceMsOf(
     throw new ExperimentError(`seconds: the measurement ends before its fault at ${lastMs / 1000} s`)
   return seconds * 1000
 }
+
+/** Whether the speed of the programs decides the rate at a point, and not a fixed rate, a link or a fault. */
+export const isCpuBound = ({ loop, faults, network, cpuPercent }: MeasurementConditions): boolean =>
+  loop.type === 'closed' && faults.length === 0 && (cpuPercent !== null || hasNoDelaysOrLimits(network))

@@ -6,6 +6,7 @@ import type { Experiment, MeasurementConditions } from '../description/experimen
 import { loadSpecForConditions } from '../load/load-of-point.ts'
 import type { ResultsRecorder } from '../results.ts'
 import { type MeasurementStage, measurementRoundCount } from './plan.ts'
+import { levellingTurnsAt } from './warm-up.ts'
 
 export interface StepDurationEstimate {
   readonly kind: (typeof KINDS)[number]
@@ -42,7 +43,8 @@ function stepsOf(experiment: Experiment, stage: MeasurementStage): StepDurationE
     estimateWarmUpDuration(experiment.warmUpMs),
     ...points.map((point) => {
       const step = estimateTimeSliceDuration(point)
-      return { ...step, guessedMs: step.guessedMs * measurementRoundCount(experiment, point) }
+      const warming = 2 * (levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? 0)
+      return { ...step, guessedMs: step.guessedMs * (warming + measurementRoundCount(experiment, point)) }
     }),
   ])
   return [estimateStageStartupDuration(stage), ...ofSides]
@@ -92,7 +94,8 @@ export class ProgressEstimator {
     for (const { kind, guessedMs, tookMs, inStageMs } of this.#past) {
       const steps = this.#stages.flat().filter((step) => step.kind === kind)
       const factor = tookMs / guessedMs
-      leftMs += factor * (steps.reduce((sum, step) => sum + step.guessedMs, 0) - inStageMs)
+      // A warm-up can take more slices than were guessed.
+      leftMs += factor * Math.max(0, steps.reduce((sum, step) => sum + step.guessedMs, 0) - inStageMs)
       if (kind === current.kind) leftMs -= Math.min(currentMs, factor * current.guessedMs)
     }
     const passedMs = performance.now() - this.#beganMs

@@ -25,7 +25,7 @@ import {
   estimateWarmUpDuration,
   type ProgressEstimator,
 } from './progress.ts'
-import { buildWarmUpLoads } from './warm-up.ts'
+import { buildWarmUpLoads, levellingTurnsAt, warmUpUntilLevel } from './warm-up.ts'
 
 /** The settings and services that all stages of a run share. */
 export interface MeasurementContext {
@@ -197,6 +197,22 @@ class StageRun {
     await Promise.all(this.#sides.map(({ deployment }) => deployment.settle(AFTER_WARM_UP)))
   }
 
+  /** Warms the sides up under the load of a point. Returns those whose rate has not become level. */
+  async #levelAt(point: MeasurementConditions, sides: readonly LiveSide[]): Promise<LiveSide[]> {
+    const turns = levellingTurnsAt(point, this.#run.experiment.warmUpMs)
+    if (turns === null) return []
+    const load = loadSpecForConditions(point, 0)
+    return warmUpUntilLevel(sides, turns, async (side) => {
+      let perSecond = 0
+      await this.#attempt(side, async () => {
+        const slice = () => measureTimeSlice(side, point, load)
+        const doing = this.#doing(`warming ${side.contender.name} up until its rate is level`)
+        perSecond = (await this.#progress.during(estimateTimeSliceDuration(point), doing, slice)).perSecond
+      })
+      return perSecond
+    })
+  }
+
   async #measureAt(point: MeasurementConditions): Promise<void> {
     const { experiment, recorder } = this.#run
     const { start } = this.#stage
@@ -204,6 +220,7 @@ class StageRun {
     const sides = this.#sides.filter(({ points }) => points.includes(point))
     for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
     for (const side of sides) await this.#attempt(side, () => side.deployment.setConditions(point))
+    const cold = await this.#levelAt(point, sides)
     const rounds = measurementRoundCount(experiment, point)
     for (let round = 0; round < rounds; round++) {
       const usual = loadSpecForConditions(point, experiment.seed + start * rounds + round)
@@ -218,7 +235,8 @@ class StageRun {
             () => measureTimeSlice(side, point, load),
           )
           this.#run.signal.throwIfAborted()
-          recorder.slice({ contender: contender.name, isControl, point: index, start, round, ...measured })
+          const slice = { contender: contender.name, isControl, point: index, start, round, ...measured }
+          recorder.slice(cold.includes(side) ? { ...slice, isCold: true } : slice)
           if (measured.errors === 0 || point.faults.length > 0 || this.#erring.has(contender)) return
           this.#erring.add(contender)
           this.#report([side], 'had requests that failed', firstError)

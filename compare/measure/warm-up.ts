@@ -1,16 +1,20 @@
 /**
- * The loads that warm a system up, by the same rule for all systems. A JVM or a Node.js process compiles its
- * code while it runs. Until it has finished, a request needs several times as much CPU time.
+ * Warms systems up, by the same rule for all. A JVM or a Node.js process compiles its code while it runs, and
+ * again when the load changes. Until it has finished, a request needs several times as much CPU time.
  */
-import type { MeasurementConditions } from '../description/experiment.ts'
+import { isCpuBound, type MeasurementConditions } from '../description/experiment.ts'
 import type { LoadSpec, OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
 import type { LoadOperationType } from '../load/target.ts'
+import { isClimbing } from '../statistics.ts'
 
 /** The sides take turns of about this length, and each compiles in the background while the others work. */
 const TURN_MS = 500
 /** Many outstanding requests run the code for each request, and few run the code for each batch. */
 const OUTSTANDING = [64, 4]
 const BYTES_IN_FLIGHT_MAX = 4e6
+const LEVELLING_TURNS_MIN = 4
+/** A point's own warm-up lasts at most this many times as long as that of the system. */
+const LEVELLING_WARM_UPS_MAX = 6
 
 /** Returns the turns of one side. They hold all kinds of requests of the points in equal shares. */
 export function buildWarmUpLoads(points: readonly MeasurementConditions[], warmUpMs: number): LoadSpec[] {
@@ -42,4 +46,38 @@ export function buildWarmUpLoads(points: readonly MeasurementConditions[], warmU
     seed: turn,
     hasTimeline: false,
   }))
+}
+
+/**
+ * Lets the sides take turns until the rate of each has been level once. All get the same number of turns.
+ * Only the later half of the turns so far is judged, so a slow climb is seen over ever longer times.
+ *
+ * @param turn - puts load on a side for a short time, and returns its rate.
+ * @returns the sides that were still getting faster after `turnsMax` turns.
+ */
+export async function warmUpUntilLevel<Side>(
+  sides: readonly Side[],
+  { turnsMin, turnsMax }: { readonly turnsMin: number; readonly turnsMax: number },
+  turn: (side: Side) => Promise<number>,
+): Promise<Side[]> {
+  const all = sides.map((side) => ({ side, rates: [] as number[], isLevel: false }))
+  for (let turns = 1; turns <= turnsMax && all.some(({ isLevel }) => !isLevel); turns++)
+    for (const one of all) {
+      one.rates.push(await turn(one.side))
+      one.isLevel ||= turns >= turnsMin && !isClimbing(one.rates.slice(-Math.max(turnsMin, turns >> 1)))
+    }
+  return all.filter(({ isLevel }) => !isLevel).map(({ side }) => side)
+}
+
+/**
+ * Returns how many unrecorded slices a point gets under its own load and CPU limit, or null if its rate does
+ * not depend on the compiler.
+ */
+export function levellingTurnsAt(
+  point: MeasurementConditions,
+  warmUpMs: number,
+): { turnsMin: number; turnsMax: number } | null {
+  const turnsMax = Math.floor((LEVELLING_WARM_UPS_MAX * warmUpMs) / point.sliceMs)
+  if (!isCpuBound(point) || turnsMax < LEVELLING_TURNS_MIN) return null
+  return { turnsMin: LEVELLING_TURNS_MIN, turnsMax }
 }

@@ -9,11 +9,12 @@ import {
   buildExperiment,
   type Experiment,
   type ExperimentCase,
+  isCpuBound,
   type MeasurementConditions,
 } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
 import type { ExperimentResults, TimeSliceResult } from '../results.ts'
-import { type MedianAndRange, medianAndRange, medianOrZero } from '../statistics.ts'
+import { isClimbing, type MedianAndRange, medianAndRange, medianOrZero } from '../statistics.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
 /** The control holds at a point if its figure is, in the median, within this share of the first copy's. */
@@ -111,6 +112,22 @@ export class ResultsAnalysis {
   }
 
   /**
+   * Whether some contender was still getting faster at a point: at the end of its warm-up, or from slice to
+   * slice in each of three or more starts. Its figures then measure its compiler.
+   */
+  isClimbing(point: MeasurementConditions): boolean {
+    if (this.experiment.costs !== null || !isCpuBound(point)) return false
+    return this.contenders.some((contender) => {
+      const slices = this.slicesOf(point, contender)
+      const starts = [...new Set(slices.map(({ start }) => start))]
+      const ratesIn = (start: number) => slices.flatMap((one) => (one.start === start ? one.perSecond : []))
+      return (
+        slices.some(({ isCold }) => isCold) || (starts.length > 2 && starts.map(ratesIn).every(isClimbing))
+      )
+    })
+  }
+
+  /**
    * Returns the factor by which two figures must differ to name a winner, or null if the control has too few
    * samples to tell. It is the control's largest deviation at this point. A point can be quiet by luck, so
    * the factor is at least that of the typical point of its case.
@@ -127,7 +144,7 @@ export class ResultsAnalysis {
   /**
    * Finds the best contenders at a point.
    *
-   * @returns null if there is nobody to compare, the noise is unknown, or the control fails at this point.
+   * @returns null if there is nobody to compare, the noise is unknown, the control fails, or a rate climbs.
    */
   verdict(
     one: ExperimentCase,
@@ -135,6 +152,7 @@ export class ResultsAnalysis {
     metric: MetricName,
   ): BestSystemsAtDataPoint | null {
     if (this.noise(one, point, metric) === null || !this.controlHolds(point, metric)) return null
+    if (this.isClimbing(point)) return null
     const sign = signOf(metric)
     const isBehind = (contender: ComparedProtocolOrStore) =>
       isLatency(metric) && this.isOverloaded(point, contender)

@@ -120,6 +120,7 @@ function verdictText(
   metric: MetricName,
 ): string {
   if (analysis.controlHolds(point, metric) === false) return 'none: the control fails'
+  if (analysis.isClimbing(point)) return 'none: a rate still climbs'
   const verdict = analysis.verdict(one, point, metric)
   if (verdict === null) return 'too few samples'
   const { leaders, lead } = verdict

@@ -21,6 +21,7 @@ interface FakeCluster {
   isDelayed: boolean
   readonly filled: number[]
   isStopped: boolean
+  loads: number
 }
 
 interface Script {
@@ -28,6 +29,8 @@ interface Script {
   readonly failsToStart?: string
   /** Called for each load after the warm-up. */
   onLoad?(cluster: FakeCluster, stop: AbortController): void
+  /** The rate of a cluster's nth load. Default: 1. */
+  rateOf?(cluster: FakeCluster, n: number): number
 }
 
 const FIGURES = { perSecond: 1, errors: 0, all: null, reads: null, writes: null, timeline: null }
@@ -53,6 +56,7 @@ async function run(description: ExperimentDescription, script: Script = {}) {
         isDelayed: false,
         filled: [],
         isStopped: false,
+        loads: 0,
       }
       const bucket = String(clusters.push(cluster) - 1)
       return {
@@ -82,7 +86,14 @@ async function run(description: ExperimentDescription, script: Script = {}) {
       async run(clients, load) {
         loads.push({ load, isDelayed: clusterOf(clients).isDelayed })
         if (load.leadInMs > 0) script.onLoad?.(clusterOf(clients), stop)
-        return { figures: FIGURES, succeeded: 1, unanswered: 0, firstError: null, cpuShare: 0 }
+        const perSecond = script.rateOf?.(clusterOf(clients), clusterOf(clients).loads++) ?? 1
+        return {
+          figures: { ...FIGURES, perSecond },
+          succeeded: 1,
+          unanswered: 0,
+          firstError: null,
+          cpuShare: 0,
+        }
       },
       async end() {
         if (isRunning) generators--
@@ -155,6 +166,18 @@ test('the warm-up has all kinds of requests, and no delayed links', async () => 
   expect(warming).toHaveLength(6)
   expect(warming[0]?.load.workload.shares).toEqual({ update: 0.5, read: 0.5 })
   expect(loads.filter(({ isDelayed }) => !isDelayed)).toEqual(warming)
+})
+
+test('all sides warm up until each rate is level, and a side that never is level is marked', async () => {
+  const climbing = (loads: number) =>
+    run({ warmUp: 5 }, { rateOf: ({ name }, n) => (name === 'raft' ? 1.1 ** Math.min(n, loads) : 1) })
+  const { slices, clusters } = await climbing(25)
+  const rates = slices.filter(({ contender }) => contender === 'raft').map(({ perSecond }) => perSecond)
+  expect(rates).toEqual([1.1 ** 25, 1.1 ** 25])
+  expect(slices.filter(({ isCold }) => isCold)).toEqual([])
+  expect(new Set(clusters.map(({ loads }) => loads)).size).toBe(1)
+  const cold = (await climbing(1000)).slices.filter(({ isCold }) => isCold)
+  expect(cold.map(sideOf)).toEqual(['raft', 'raft'])
 })
 
 test('records are written once for each size, and not at all for mere writes', async () => {

@@ -85,6 +85,21 @@ describe('the winner', () => {
     expect(winnerOf(rates)).toBe('none: within the noise')
   })
 
+  test('is not named while a rate climbs in every start, or climbed at the end of its warm-up', () => {
+    const level = resultsOf({}, { craq: [100, 100, 100], control: [100, 100, 100], raft: [200, 200, 200] })
+    const winnerWith = (change: Parameters<typeof changed>[1]) => {
+      const later = changed(level, (slice) => ({ ...change(slice), round: 1 })).slices
+      return rowsOf({ ...level, slices: [...level.slices, ...later] }, '→ winner')[0]?.[0]
+    }
+    const faster = (starts: number) => (slice: TimeSliceResult) =>
+      slice.contender === 'craq' && slice.start < starts ? { perSecond: 120 } : {}
+    expect(winnerWith(faster(2))).toMatch(/^Raft/)
+    expect(winnerWith(faster(3))).toBe('none: a rate still climbs')
+    expect(winnerWith(({ contender }) => ({ isCold: contender === 'craq' }))).toBe(
+      'none: a rate still climbs',
+    )
+  })
+
   test('is not named after a single slice', () => {
     expect(winnerOf({ craq: [100], control: [100], raft: [10] })).toBe('too few samples')
   })
