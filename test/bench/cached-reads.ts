@@ -13,7 +13,7 @@ import { medianOrZero } from '../../compare/statistics.ts'
 import { buildOutputPath } from '../../compare/systems/built-files.ts'
 import { startLocalCluster } from '../../launcher/local-cluster.ts'
 import { formatFactor, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
-import { WARM_UP_MS } from './slices.ts'
+import { inSlices, warmUp } from './slices.ts'
 
 const HOT_KEYS = 1000
 const COLD_KEYS = 100_000
@@ -53,13 +53,9 @@ async function measure(client: Client, other: Other, outstanding: number): Promi
 }
 
 async function compare(clients: readonly [Client, Client], other: Other, outstanding: number) {
-  const rates: [number[], number[]] = [[], []]
-  for (let round = -Math.ceil(WARM_UP_MS / ROUND_MS); round < rounds; round++) {
-    for (const [i, client] of clients.entries()) {
-      const rate = await measure(client, other, outstanding)
-      if (round >= 0) rates[i]?.push(rate) // the earlier rounds warm up
-    }
-  }
+  const rateOf = (client: Client) => measure(client, other, outstanding)
+  await warmUp(clients, ROUND_MS, rateOf)
+  const rates = await inSlices(clients, rounds, rateOf)
   return rates.map(medianOrZero) as [number, number]
 }
 

@@ -4,10 +4,26 @@
  * their rates.
  */
 import { readdirSync } from 'node:fs'
+import { warmUpUntilLevel } from '../../compare/measure/warm-up.ts'
 import { readFileOrEmpty } from '../../compare/process-cpu.ts'
 
-/** A chain needs about this much load until its code is compiled. A shorter warm-up measures the compiler. */
-export const WARM_UP_MS = 10_000
+/** A chain needs at least this much load until its code is compiled, and often several times as much. */
+const WARM_UP_MS = { min: 10_000, max: 120_000 }
+
+/**
+ * Lets the sides take turns of `turnMs` until their rates are level, and warns if one never is.
+ *
+ * @param turn - returns the rate of the side.
+ */
+export async function warmUp<Side>(
+  sides: readonly Side[],
+  turnMs: number,
+  turn: (side: Side) => Promise<number>,
+): Promise<void> {
+  const turns = { turnsMin: Math.ceil(WARM_UP_MS.min / turnMs), turnsMax: Math.ceil(WARM_UP_MS.max / turnMs) }
+  const cold = await warmUpUntilLevel(sides, turns, turn)
+  if (cold.length > 0) console.log('A side was still getting faster after its warm-up. Trust no ratio.')
+}
 
 /**
  * Measures one slice of each side in every round. Every second round goes backwards, so that no side always
@@ -26,10 +42,6 @@ export async function inSlices<Side, Slice>(
       slices.push(await measure(side))
   return all.map(({ slices }) => slices)
 }
-
-/** Divides each figure by that of the same round in `base`. */
-export const ratiosOf = (figures: readonly number[], base: readonly number[]): number[] =>
-  figures.map((figure, round) => figure / (base[round] ?? Number.NaN))
 
 /** Returns the CPU time that all threads of a process have used, in microseconds. */
 export const cpuUsOf = (pid: number): number =>

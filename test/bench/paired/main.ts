@@ -10,13 +10,13 @@
 import { parseArgs } from 'node:util'
 import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
 import { formatMedianAndRange, medianAndRange, medianOrZero } from '../../../compare/statistics.ts'
-import { inSlices, ratiosOf, WARM_UP_MS } from '../slices.ts'
+import { inSlices, warmUp } from '../slices.ts'
 import { BASE_COMMIT } from './base.ts'
-import { type Figures, parseCount, parseSide, RunningSide, type Side } from './side.ts'
+import { type Figures, type Order, parseCount, parseSide, RunningSide, type Side } from './side.ts'
 import { WORKLOADS, type Workload } from './workloads.ts'
 
-/** The slices of one workload after one start: for each side, those of all rounds. */
-type Slices = readonly (readonly Figures[])[]
+/** The figures of one workload after one start: for each side, the totals of all its slices. */
+type Totals = readonly Figures[]
 
 interface Plan {
   readonly sides: readonly Side[]
@@ -41,8 +41,6 @@ Each side is compared with the first one. The folder \`base\` stands for a build
 const DEFAULTS = { workloads: 'writes,reads,mix,one-write,one-read', starts: '6', rounds: '16', ms: '300' }
 /** Servers under a CPU limit need longer slices, or the end of the last operations would weigh too much. */
 const SCALING_DEFAULTS = { workloads: 'limited-reads,limited-mix', starts: '1', rounds: '8', ms: '1000' }
-/** Loads warm up in turns. One after the other, the first side was a fifth slower than its twin. */
-const WARM_UP_TURN_MS = 300
 
 function parsePlan(): Plan {
   const { values, positionals } = parseArgs({
@@ -76,40 +74,39 @@ function parsePlan(): Plan {
   }
 }
 
-/** Starts all sides once, and returns the slices of each workload. */
-async function measureStart(plan: Plan): Promise<Map<string, Slices>> {
-  const sides = plan.sides.map((side) => ({ side, running: new RunningSide(side) }))
-  const measured = new Map<string, Slices>()
+/** Starts all sides once, and returns the totals of each workload. */
+async function measureStart({ sides: all, workloads, rounds, sliceMs }: Plan): Promise<Map<string, Totals>> {
+  const sides = all.map((side) => new RunningSide(side))
+  const measured = new Map<string, Totals>()
   try {
-    await Promise.all(sides.map(({ running }) => running.answer()))
-    for (const [name, workload] of plan.workloads) {
-      const isLimited = workload.cpuPercent !== undefined
-      for (const { side, running } of sides) {
-        const ms = isLimited ? WARM_UP_MS * Math.max(1, side.replicas / 3) : WARM_UP_TURN_MS
-        await running.run({ type: 'prepare', workload, ms })
+    await Promise.all(sides.map((side) => side.answer()))
+    for (const [name, workload] of workloads) {
+      const tell = (side: RunningSide, type: Order['type']) => side.run({ type, workload, ms: sliceMs })
+      const tellAll = (type: Order['type']) => Promise.all(sides.map((side) => tell(side, type)))
+      const rateOf = async (side: RunningSide) => (await tell(side, 'slice'))['rate'] ?? 0
+      await tellAll('prepare')
+      await warmUp(sides, sliceMs, rateOf)
+      // The limit comes second, because under it the compiler alone would need minutes.
+      if (workload.cpuPercent !== undefined) {
+        await tellAll('limit')
+        await warmUp(sides, sliceMs, rateOf)
       }
-      const warmUp = { type: 'measure', workload, ms: WARM_UP_TURN_MS } as const
-      const turns = Math.ceil(WARM_UP_MS / WARM_UP_TURN_MS)
-      if (!isLimited) await inSlices(sides, turns, ({ running }) => running.run(warmUp))
-      const order = { type: 'measure', workload, ms: plan.sliceMs } as const
-      measured.set(name, await inSlices(sides, plan.rounds, ({ running }) => running.run(order)))
+      await tellAll('total')
+      await inSlices(sides, rounds, rateOf)
+      measured.set(name, await tellAll('total'))
     }
     return measured
   } finally {
-    await Promise.all(sides.map(({ running }) => running.stop()))
+    await Promise.all(sides.map((side) => side.stop()))
   }
 }
 
 /** Returns a side's median of a figure and, after the first side, its ratio to that one. */
-function cell(starts: readonly Slices[], figure: string, side: number): string {
-  const valuesOf = (slices: Slices, index: number) =>
-    (slices[index] ?? []).map((figures) => figures[figure] ?? Number.NaN)
-  const median = (values: readonly number[]) => medianOrZero(values.filter(Number.isFinite))
-  const own = median(starts.flatMap((slices) => valuesOf(slices, side)))
+function cell(starts: readonly Totals[], figure: string, side: number): string {
+  const figureOf = (totals: Totals, index: number) => totals[index]?.[figure] ?? Number.NaN
+  const own = medianOrZero(starts.map((totals) => figureOf(totals, side)))
   const value = Number(own.toPrecision(3)).toLocaleString('en')
-  const ratio = medianAndRange(
-    starts.map((slices) => median(ratiosOf(valuesOf(slices, side), valuesOf(slices, 0)))),
-  )
+  const ratio = medianAndRange(starts.map((totals) => figureOf(totals, side) / figureOf(totals, 0)))
   return side === 0 || ratio === null
     ? value
     : `${value}: ${formatMedianAndRange(ratio, (each) => each.toFixed(2))}`
@@ -122,15 +119,15 @@ try {
   console.error(`${error instanceof Error ? error.message : error}\n\n${USAGE}`)
   process.exit(2)
 }
-const starts: Map<string, Slices>[] = []
+const starts: Map<string, Totals>[] = []
 while (starts.length < plan.starts) {
   console.error(`start ${starts.length + 1} of ${plan.starts}`)
   starts.push(await measureStart(plan))
 }
 const rows = [...plan.workloads.keys()].flatMap((name) => {
   const own = starts.map((start) => start.get(name) ?? [])
-  const figures = new Set(own.flat(2).flatMap(Object.keys))
+  const figures = new Set(own.flat().flatMap(Object.keys))
   return [...figures].map((figure) => [name, figure, ...plan.sides.map((_, i) => cell(own, figure, i))])
 })
-console.log('Each cell has the median, and its ratio to the first side with the range over the starts.\n')
+console.log('Each cell has the median of the starts, and its ratio to the first side with their range.\n')
 console.log(formatMarkdownTable(['', '', ...plan.sides.map(({ name }) => name)], rows))

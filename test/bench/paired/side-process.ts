@@ -15,7 +15,7 @@ import type { Workload } from './workloads.ts'
 
 /** A prime. Steps of this size visit every key, in an order that is not the order of the store. */
 const KEY_STEP = 7919
-const FILLING_OUTSTANDING = 64
+const FILLING_OUTSTANDING = 1024
 
 const side: Side = JSON.parse(process.argv[2] ?? '')
 const built = (path: string) => join(side.folder, 'dist', path)
@@ -45,9 +45,10 @@ const options = { servers: cluster.clientServers, timeoutMs: 30_000, connectTime
 let clients: Client[] = []
 let filled = ''
 let step = 0
+let tally = newTally()
 
 process.on('message', async (order: Order) => {
-  process.send?.(await (order.type === 'prepare' ? prepare(order) : measure(order)))
+  process.send?.(await { prepare, limit, slice, total }[order.type](order))
 })
 process.send?.({})
 
@@ -62,8 +63,10 @@ async function prepare(order: Order): Promise<Figures> {
       : cluster.servers.map(({ name }) => connect({ zone: name, readPolicy: 'nearest', ...options })),
   )
   await fill(order.workload)
-  // Under the limit, the compiler alone would need minutes.
-  await measure(order)
+  return {}
+}
+
+function limit({ workload: { cpuPercent } }: Order): Figures {
   if (cpuPercent === undefined) return {}
   quota = openCpuQuotaGroups()
   for (const { name, pid } of cluster.servers) if (pid !== null) quota.limit(name, pid, cpuPercent)
@@ -87,11 +90,16 @@ function nextKey(keys: number): string {
   return `key${step}`
 }
 
-async function measure({ workload, ms }: Order): Promise<Figures> {
-  const { outstanding, writeShare, keys } = workload
-  const value = Buffer.alloc(workload.valueBytes, 'x')
+function newTally() {
   const [reads, writes] = [new LatencyHistogram(), new LatencyHistogram()]
-  const [cpuBeforeUs, beganMs] = [serversCpuUs(), performance.now()]
+  return { reads, writes, done: 0, loadedMs: 0, beganMs: performance.now(), cpuBeforeUs: serversCpuUs() }
+}
+
+async function slice({ workload, ms }: Order): Promise<Figures> {
+  const { outstanding, writeShare, keys } = workload
+  const { reads, writes } = tally
+  const value = Buffer.alloc(workload.valueBytes, 'x')
+  const beganMs = performance.now()
   let done = 0
   const loop = async (client: Client) => {
     for (let nowMs = performance.now(); nowMs < beganMs + ms; done++) {
@@ -104,10 +112,20 @@ async function measure({ workload, ms }: Order): Promise<Figures> {
   }
   const loops = clients.flatMap((client) => Array.from({ length: outstanding }, () => loop(client)))
   await Promise.all([sleep(ms), ...loops])
-  const [tookMs, cpuUs] = [performance.now() - beganMs, serversCpuUs() - cpuBeforeUs]
-  if (outstanding === 0) return { "a server's CPU time, ms a second": cpuUs / tookMs / side.replicas }
+  const tookMs = performance.now() - beganMs
+  tally.done += done
+  tally.loadedMs += tookMs
+  return { rate: done / tookMs }
+}
+
+/** The CPU time includes the pauses between the slices, because a flush to LMDB may fall into one. */
+function total({ workload }: Order): Figures {
+  const { reads, writes, done, loadedMs, beganMs, cpuBeforeUs } = tally
+  tally = newTally()
+  const [cpuUs, passedMs] = [tally.cpuBeforeUs - cpuBeforeUs, tally.beganMs - beganMs]
+  if (done === 0) return { "a server's CPU time, ms a second": cpuUs / passedMs / side.replicas }
   return {
-    'operations a second': (1000 * done) / tookMs,
+    'operations a second': (1000 * done) / loadedMs,
     "servers' CPU time for one, us": cpuUs / done,
     ...latencyFigures('read', reads),
     ...latencyFigures('write', writes),

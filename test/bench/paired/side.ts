@@ -21,15 +21,20 @@ export interface Side {
   readonly env: Readonly<Record<string, string>>
 }
 
-/** What a side is asked to do. It answers with `Figures`, which are empty for `prepare`. */
+/**
+ * What a side is asked to do. It answers with `Figures`.
+ * - `prepare` writes the keys, and connects the clients.
+ * - `limit` sets the CPU limit of the workload.
+ * - `slice` carries the load for `ms`, and answers with its `rate`.
+ * - `total` answers with the figures of all slices since the last `total`.
+ */
 export interface Order {
-  /** `prepare` writes the keys, warms the processes up for `ms`, and then sets the CPU limit. */
-  readonly type: 'prepare' | 'measure'
+  readonly type: 'prepare' | 'limit' | 'slice' | 'total'
   readonly workload: Workload
   readonly ms: number
 }
 
-/** What one slice has measured, by the name of the figure. */
+/** What a side has measured, by the name of the figure. */
 export type Figures = Readonly<Record<string, number>>
 
 /** Parses `FOLDER[,NAME=VALUE]...`. A name in capitals is an environment variable. */

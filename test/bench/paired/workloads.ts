@@ -17,6 +17,8 @@ export interface Workload {
 }
 
 const SMALL = { outstanding: 64, keys: 10_000, valueBytes: 100 }
+/** With 5 % of a core, a server spends much of its share on its timers. */
+const LIMITED_PERCENT = 15
 
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
   writes: { ...SMALL, writeShare: 1 },
@@ -24,11 +26,13 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   mix: { ...SMALL, writeShare: 0.05 },
   'one-write': { ...SMALL, outstanding: 1, writeShare: 1 },
   'one-read': { ...SMALL, outstanding: 1, writeShare: 0 },
-  'deep-writes': { ...SMALL, outstanding: 256, writeShare: 1 },
+  'deep-writes': { ...SMALL, outstanding: 1024, writeShare: 1 },
+  // The 10,000 keys of the other workloads never leave the overlay in front of LMDB.
+  'many-keys': { ...SMALL, outstanding: 1024, writeShare: 1, keys: 500_000 },
   'deep-reads': { ...SMALL, outstanding: 256, writeShare: 0 },
   'large-writes': { outstanding: 1, writeShare: 1, keys: 20, valueBytes: 1_000_000 },
   idle: { ...SMALL, outstanding: 0, writeShare: 0 },
-  'limited-reads': { ...SMALL, writeShare: 0, cpuPercent: 5 },
-  'limited-mix': { ...SMALL, writeShare: 0.05, cpuPercent: 5 },
+  'limited-reads': { ...SMALL, writeShare: 0, cpuPercent: LIMITED_PERCENT },
+  'limited-mix': { ...SMALL, writeShare: 0.05, cpuPercent: LIMITED_PERCENT },
   '100-mb': { outstanding: 64, writeShare: 1, keys: 100_000, valueBytes: 1000, showsMemory: true },
 }

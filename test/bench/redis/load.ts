@@ -8,12 +8,13 @@ import type { Server } from './servers.ts'
 const run = promisify(execFile)
 
 export interface Slice {
-  readonly perSecond: number
-  /** The server's CPU time for one request. */
+  readonly requests: number
+  readonly seconds: number
+  /** The server's CPU time for all requests. */
   readonly cpuUs: number
 }
 
-const SLICE_MS = 200
+export const SLICE_MS = 200
 const CONNECTIONS = 16
 const PIPELINED = 16
 /**
@@ -44,13 +45,14 @@ export class Load {
     this.#row = row
   }
 
-  async warmUp(ms: number): Promise<void> {
+  /** Finds out whether the server is too slow for pipelines. */
+  async probe(): Promise<void> {
     // The first requests meet code that is not compiled yet, so one slow slice does not decide.
     for (let i = 0; i < PROBES && this.isSlow; i++) {
       this.#count = PROBE_REQUESTS
-      this.isSlow = (await this.slice()).cpuUs > SLOW_US
+      const { cpuUs, requests } = await this.slice()
+      this.isSlow = cpuUs / requests > SLOW_US
     }
-    for (const endMs = performance.now() + ms; !this.isSlow && performance.now() < endMs; ) await this.slice()
   }
 
   /** @throws if the server answers a request with an error. */
@@ -68,8 +70,7 @@ export class Load {
       seconds += each / Number(stdout.trim().split('\n').at(-1)?.split('","')[1]) || 0.001
     }
     const count = each * requests.length
-    const perSecond = count / seconds
-    this.#count = (perSecond * SLICE_MS) / 1000
-    return { perSecond, cpuUs: (cpuUsOf(this.#server.pid) - cpuBeforeUs) / count }
+    this.#count = ((count / seconds) * SLICE_MS) / 1000
+    return { requests: count, seconds, cpuUs: cpuUsOf(this.#server.pid) - cpuBeforeUs }
   }
 }

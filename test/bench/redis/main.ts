@@ -10,9 +10,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { medianOrZero } from '../../../compare/statistics.ts'
-import { inSlices, ratiosOf, WARM_UP_MS } from '../slices.ts'
-import { fill, Load, type Slice } from './load.ts'
+import { inSlices, warmUp } from '../slices.ts'
+import { fill, Load, SLICE_MS, type Slice } from './load.ts'
 import { ROWS, type Row } from './rows.ts'
 import { type Server, startBuild, startRedis } from './servers.ts'
 
@@ -40,23 +39,27 @@ function refuse(message: string): never {
 const printLine = (cells: readonly string[]): void => console.log(`| ${cells.join(' | ')} |`)
 const rounded = (number: number): string =>
   number.toLocaleString('en', { maximumSignificantDigits: number < 1 ? 2 : 3 })
-const ratesOf = (slices: readonly Slice[]): number[] => slices.map(({ perSecond }) => perSecond)
+const total = (slices: readonly Slice[], figure: keyof Slice): number =>
+  slices.reduce((sum, slice) => sum + slice[figure], 0)
+const rateOf = (slices: readonly Slice[]): number => total(slices, 'requests') / total(slices, 'seconds')
 const cpuText = (slices: readonly Slice[]): string =>
-  `${rounded(medianOrZero(slices.map(({ cpuUs }) => cpuUs)))} us`
+  `${rounded(total(slices, 'cpuUs') / total(slices, 'requests'))} us`
 
 async function measure(row: Row, redis: Server, builds: readonly Server[], rounds: number): Promise<void> {
   const loads = builds.map((server) => new Load(server, row))
   const ofRedis = new Load(redis, row)
-  await ofRedis.warmUp(WARM_UP_MS / 10) // Redis compiles nothing
-  for (const load of loads) await load.warmUp(WARM_UP_MS)
+  for (const load of [ofRedis, ...loads]) await load.probe()
+  await ofRedis.slice() // Redis compiles nothing, but the length of its slices must be found
+  const pipelined = loads.filter(({ isSlow }) => !isSlow)
+  await warmUp(pipelined, SLICE_MS, async (load) => rateOf([await load.slice()]))
   const [base = [], ...others] = await inSlices([ofRedis, ...loads, ofRedis], rounds, (load) => load.slice())
   const cells = others.map((slices, i) => {
-    const ratio = rounded(medianOrZero(ratiosOf(ratesOf(slices), ratesOf(base))))
+    const ratio = rounded(rateOf(slices) / rateOf(base))
     if (i === loads.length) return ratio
-    const slow = loads[i]?.isSlow ? `; ${rounded(medianOrZero(ratesOf(slices)))}/s, one at a time` : ''
+    const slow = loads[i]?.isSlow ? `; ${rounded(rateOf(slices))}/s, one at a time` : ''
     return `${ratio} (${cpuText(slices)}${slow})`
   })
-  const rate = `${rounded(medianOrZero(ratesOf(base)))}/s (${cpuText(base)})`
+  const rate = `${rounded(rateOf(base))}/s (${cpuText(base)})`
   printLine([row.title, String(row.target ?? ''), rate, ...cells])
 }
 
@@ -75,7 +78,7 @@ try {
     await Promise.all(servers.map((server) => fill(server, commands)))
   }
   await sleep(SETTLE_MS)
-  console.log("Medians of the rate against redis-server's, and of the server's CPU time for a request.\n")
+  console.log("The rate against redis-server's, and the server's CPU time for a request, over all slices.\n")
   const head = ['Command', 'Target', ...servers.map(({ name }) => name), 'redis-server again']
   printLine(head)
   printLine(head.map(() => '---'))
