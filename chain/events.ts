@@ -93,6 +93,7 @@ export type ReplicaEvent =
       readonly epoch: Epoch
       /** Whether the tail has reported its commit point after the read began. Default: false. */
       readonly isAsked?: boolean
+      readonly met?: WaitingRead['met']
       /**
        * Used only for keys that are moving to another chain. True if that chain has confirmed that it has not
        * written them yet, so that this replica's values are still current (`slots/slot-reads.ts`).
@@ -194,6 +195,7 @@ export type CleanStoreRead = ClientRead & {
    * query.
    */
   readonly isAsked?: boolean
+  readonly met?: WaitingRead['met']
   /**
    * Used only for keys that are moving to another chain. True if that chain has confirmed that it has not
    * written them yet, so that this replica's values are still current (`slots/slot-reads.ts`).

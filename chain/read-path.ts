@@ -7,7 +7,7 @@
  * replicas also need a lease. Reads without a lease are in `barrier.ts`.
  */
 
-import { tailOf } from '../protocol/chain-config.ts'
+import { headOf, tailOf } from '../protocol/chain-config.ts'
 import type { Failure, ReadCommand, VersionedValue } from '../protocol/commands.ts'
 import { asSeq, type Key, type Millis, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
@@ -143,8 +143,14 @@ function readAndReply(
   const values = readValuesWithinLimit(replica, command.keys, (key) => store.get(key))
   if (values === null) return out.reply(request, replyTooLargeFailure(replica))
   const answer = hooks.admitAnswer(replica, read, { type: 'values', values, committed: true, at }, holder)
-  if (answer !== null) out.reply(request, answer)
+  if (answer === null) return
+  const cleanAt = read.met && command.keys.length === 1 ? committerOf(replica) : undefined
+  out.reply(request, cleanAt === undefined ? answer : { cleanAt, ...answer })
 }
+
+/** Returns the member that commits first, and so has no dirty keys. A client reads hot keys there. */
+const committerOf = ({ config, hasPrimary }: Replica): ServerId | undefined =>
+  (config && (hasPrimary ? headOf(config) : tailOf(config)))?.server
 
 /** Looks up the values of `keys`. Stops and returns null if they exceed the size limit of a reply. */
 export function readValuesWithinLimit(
@@ -315,13 +321,13 @@ export function answerReadsAwaitingQuery(
  * each later commit point was the chain's newest at some moment after the read began.
  */
 export function scheduleReadAnswer(replica: Replica, read: CleanStoreRead, out: ReplicaOutbox): void {
-  const { request, command, options, isAsked = false, isConfirmed = false, verdictAtWallMs } = read
+  const { request, command, options, isAsked = false, isConfirmed = false, verdictAtWallMs, met } = read
   // Skip the read if its client has disconnected, or does not read its replies.
   if (out.isWanted?.(request) === false) return
   if (out.defer === undefined || replica.config === null) return answerFromCleanStore(replica, read, out)
   const { epoch } = replica.config
   const type = 'cleared-read'
-  out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs })
+  out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs, met })
 }
 
 export function onReadClearedToAnswer(

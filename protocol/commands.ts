@@ -1,4 +1,5 @@
 import type { ErrorCode } from './errors.ts'
+import type { ServerId } from './ids.ts'
 import { type ChainId, type Epoch, type Key, type LogPosition, type Millis, NO_SEQ, type Seq } from './ids.ts'
 
 /** A committed or dirty version of a key, as a read returns it. */
@@ -299,6 +300,8 @@ export type ReadResult =
       readonly at: Seq
       /** Set if the client may cache this value. */
       readonly delegation?: CacheDelegation
+      /** Set if the read had to wait because a key was dirty. It names the replica at which no read waits. */
+      readonly cleanAt?: ServerId
     }
   | {
       readonly type: 'page'

@@ -11,7 +11,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { chooseMemberForWrite } from './any-writer.ts'
 import type { ChainWriteSession } from './chain-session.ts'
-import { seekDelegation } from './delegated-reads.ts'
+import { keyOfStrongGet, seekDelegation } from './delegated-reads.ts'
 import { describeOperationForError } from './describe.ts'
 import type { ClientOutbox, OperationResult, ReadOperation, WriteOperation } from './events.ts'
 import { requestClusterMapIfDue } from './map-refresh.ts'
@@ -142,7 +142,9 @@ function dispatchRead(
   const route = request.chain === null ? null : state.routing.route(request.chain)
   const avoid = request.lastFailure === null ? null : request.server
   state.routing.nextRead(state)
-  const server = route === null ? null : state.routing.reader(route, operation.policy, state.health, avoid)
+  const key = avoid === null ? keyOfStrongGet(operation) : null
+  const tail = route && key !== null ? state.hotKeys.redirect(key, route, operation.policy) : null
+  const server = route && (tail ?? state.routing.reader(route, operation.policy, state.health, avoid))
   if (route === null || server === null) return backOffBeforeRetry(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
   const head = avoid === null ? seekDelegation(state, operation, { route, server }, out) : null

@@ -86,7 +86,9 @@ export class FastReads<Caller> {
     if (chain === null || route === null) return false
     state.outstandingCount++
     routing.nextRead(state)
-    const server = routing.reader(route, options.policy, state.health, null)
+    const { policy } = options
+    const server =
+      state.hotKeys.redirect(key, route, policy) ?? routing.reader(route, policy, state.health, null)
     if (server === null) {
       state.outstandingCount--
       return false
@@ -132,8 +134,8 @@ export class FastReads<Caller> {
       this.#handOver(() => true)
     const read = this.#ring[message.call % RING_SIZE] ?? null
     if (read === null || read.call !== message.call) return false
-    const result = message.type === 'read-reply' ? message.result : null
-    const found = result?.type === 'values' && result.committed ? result.values[0] : undefined
+    const result = message.type === 'read-reply' && message.result.type === 'values' ? message.result : null
+    const found = result?.committed ? result.values[0] : undefined
     if (result === null || found === undefined || (found !== null && isCollectionRoot(found.value))) {
       this.#adopt(read)
       return false
@@ -143,7 +145,9 @@ export class FastReads<Caller> {
     this.setNow(nowMs)
     state.outstandingCount--
     state.outstandingBytes -= read.key.length
-    state.health.answered(read.server, nowMs - read.departure.atMs, read.call)
+    const latencyMs = nowMs - read.departure.atMs
+    state.health.answered(read.server, latencyMs, read.call)
+    if (state.cache === null) state.hotKeys.answered(read.key, read.server, latencyMs, result.cleanAt)
     if (state.inOtherCluster.size > 0) state.inOtherCluster.delete(read.server)
     // Mutant: fast-read-forgets-version
     if (!state.routing.isLeaderless)

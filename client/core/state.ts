@@ -14,6 +14,7 @@ import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { ChainWriteSession } from './chain-session.ts'
 import type { ClientRng, SubmittedOperation } from './events.ts'
 import { ServerHealthTracker } from './health.ts'
+import { HotKeys } from './hot-keys.ts'
 import { type WriteOrderQueueNode, WriteOrderQueues } from './lanes.ts'
 import { type ClientLimits, checkClientLimits } from './limits.ts'
 import type { RequestPhase } from './phases.ts'
@@ -114,6 +115,7 @@ export interface ClientState {
   readonly bootstrap: readonly string[]
   readonly routing: RequestRouter
   readonly health: ServerHealthTracker
+  readonly hotKeys: HotKeys
   /** Servers that have answered that they belong to another cluster. */
   readonly inOtherCluster: Set<string>
   readonly sessions: Map<ChainId, ChainWriteSession<PendingRequest>>
@@ -188,6 +190,7 @@ interface ClientOptions {
 export function createClientState(options: ClientOptions): ClientState {
   const { rng, zone, site, exactlyOnce, bootstrap } = options
   const limits = checkClientLimits(options.limits)
+  const health = new ServerHealthTracker(limits.suspectMs)
   return {
     limits,
     rng,
@@ -195,7 +198,8 @@ export function createClientState(options: ClientOptions): ClientState {
     mayLoseMessages: options.mayLoseMessages ?? true,
     bootstrap,
     routing: new RequestRouter({ zone, site, rng, clusterId: options.clusterId ?? null }),
-    health: new ServerHealthTracker(limits.suspectMs),
+    health,
+    hotKeys: new HotKeys(health),
     inOtherCluster: new Set(),
     sessions: new Map(),
     calls: new ShortLivedEntryMap(),

@@ -32,6 +32,7 @@ import {
 } from './attempts.ts'
 import {
   cacheDelegatedRead,
+  keyOfStrongGet,
   onCacheFilled,
   onDelegationRecall,
   returnAllDelegations,
@@ -242,6 +243,10 @@ function onResult(
   const timed = kind === 'read' && result.type !== 'changes' && call === request.call
   if (timed) state.health.answered(from, state.nowMs - request.sentAtMs, call)
   else state.health.heard(from, call)
+  // A client with a cache notes no hot keys, because only the head grants delegations.
+  const key = timed && state.cache === null ? keyOfStrongGet(operation) : null
+  if (key !== null && result.type === 'values')
+    state.hotKeys.answered(key, from, state.nowMs - request.sentAtMs, result.cleanAt)
   if (kind === 'write') noteWriteProgress(state, request, call)
   if (request.hedged.length > 0) recordHedgedReadWinner(state, request, call)
   if (result.type === 'refused' && result.code === 'WRONG_CHAIN')

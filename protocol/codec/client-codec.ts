@@ -10,11 +10,13 @@ import { isErrorCode } from '../errors.ts'
 import {
   asChainId,
   asSeq,
+  asServerId,
   asSessionId,
   asSessionRequestNumber,
   type ChainId,
   type Key,
   NO_SEQ,
+  type ServerId,
   type SessionRequestNumber,
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
@@ -25,7 +27,7 @@ import {
   REPLIES_PER_PAYLOAD_MAX,
 } from '../limits.ts'
 import { SLOT_COUNT } from '../slots.ts'
-import { skipUnknownFields } from './added-fields.ts'
+import { type AddedMessageField, readAddedField, skipUnknownFields, writeAddedField } from './added-fields.ts'
 import {
   readChangefeedCommand,
   readChangefeedPage,
@@ -99,6 +101,14 @@ const SERVER = {
   recall: 11,
   held: 12,
 } as const
+
+/** Follows the value of a read of one key. A client of 0.3.0 skips it. */
+const CLEAN_AT: AddedMessageField<ServerId> = {
+  tag: 0,
+  isRequired: false,
+  write: (to, server) => to.name(server),
+  read: (reader) => asServerId(reader.name()),
+}
 
 const STRONG = { type: 'strong' } as const
 const STRONG_OPTIONS = { consistency: STRONG, atLeast: NO_SEQ } as const
@@ -422,7 +432,9 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
       if (delegation.keyMs !== undefined) to.count(delegation.keyMs)
     }
     to.count(result.at)
-    return writeVersionedValue(to, only)
+    writeVersionedValue(to, only)
+    if (result.cleanAt !== undefined) writeAddedField(to, CLEAN_AT, result.cleanAt)
+    return
   }
   writeHead(to, SERVER.values, call)
   to.count(result.at)
@@ -437,7 +449,9 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
     case SERVER.value: {
       const at = asSeq(reader.count())
       const values = [readVersionedValue(reader)]
-      return { type: 'read-reply', call, result: { type: 'values', values, committed: true, at } }
+      const result = { type: 'values', values, committed: true, at } as const
+      const cleanAt = readAddedField(reader, CLEAN_AT)
+      return { type: 'read-reply', call, result: cleanAt === undefined ? result : { cleanAt, ...result } }
     }
     case SERVER['delegated-value']: {
       const [ms, recalls] = [reader.count(), reader.count()]

@@ -68,10 +68,12 @@ test('a slow disk delays a chain, but not Raft, even at its leader', async () =>
   expect(of('raft-lease').writes?.p50Us).toBeLessThan(2000)
 })
 
-test('reads of a key that is written all the time are dirty, except at the tail', async () => {
-  const load = { protocols: ['craq'], reads: 50, rate: 1000, delay: 5, route: 'own' }
+test('reads of a key that is written all the time go to the tail, so few of them are dirty', async () => {
+  const load = { protocols: ['craq'], reads: 50, rate: 1000, delay: 5, route: 'own', seconds: 1 }
   const { of } = await simulatedSlices({ ...load, records: [1, 1000] })
-  expect(of('craq', 0).dirtyShare).toBeCloseTo(2 / 3, 1)
+  // Two of three clients would meet the key dirty every time. They still do in one read of 16, and at first.
+  expect(of('craq', 0).dirtyShare).toBeGreaterThan(2 / 3 / 16)
+  expect(of('craq', 0).dirtyShare).toBeLessThan(0.2)
   expect(of('craq', 1).dirtyShare).toBeLessThan(0.03)
 })
 

@@ -8,7 +8,7 @@ import type { ClientToServerMessage, ServerToClientMessage } from '../../../prot
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import type { CacheDelegation, Consistency, ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
 import type { ErrorCode, StoreError } from '../../../protocol/errors.ts'
-import { asKey, asMillis, asRequestId, asSeq, asServerId } from '../../../protocol/ids.ts'
+import { asKey, asMillis, asRequestId, asSeq, asServerId, type ServerId } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 
 export type Sent = { readonly to: string; readonly message: ClientToServerMessage }
@@ -183,7 +183,7 @@ export class Driver implements ClientOutbox {
   /** @param options.delegation - without it, the client may not cache the answer. */
   answerRead(
     sent: Sent,
-    options: { at?: number; committed?: boolean; delegation?: CacheDelegation } = {},
+    options: { at?: number; committed?: boolean; delegation?: CacheDelegation; cleanAt?: ServerId } = {},
   ): void {
     const { at = 1, committed = true, ...delegated } = options
     const result = { type: 'values', values: [null], committed, at: asSeq(at), ...delegated } as const

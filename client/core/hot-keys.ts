@@ -1,0 +1,73 @@
+/**
+ * Sends the reads of hot keys to the tail (docs/architecture/chain.md). Another replica must ask the tail about
+ * a dirty key, which doubles the time of the read. But reads at the tail do not spread, and they split the
+ * client's batches. So a key goes there only while most of its reads meet it dirty, and the tail is sooner.
+ *
+ * Under primary/backup, the primary takes the place of the tail.
+ */
+import type { Key, ServerId } from '../../protocol/ids.ts'
+import type { ServerHealthTracker } from './health.ts'
+import type { ReadPolicy } from './read-policy.ts'
+import type { ChainRoute } from './routing.ts'
+
+/** What the reads of one key have met at the replicas other than the tail. */
+interface HotKey {
+  tail: ServerId
+  /** The share of those reads that met the key dirty, and their latency, as moving averages. */
+  dirtyShare: number
+  latencyMs: number
+  /** Counts the reads that could have been redirected. */
+  reads: number
+}
+
+/** The weight of the newest read in the moving averages. */
+const WEIGHT = 1 / 8
+const KEYS_MAX = 256
+/** The tail must save this share of a read's time, and at least this much time. */
+const SAVED_SHARE_MIN = 0.25
+const SAVED_MS_MIN = 2
+/** One read in this many takes the other way. No key is dirty at the tail, so only that shows it has cooled. */
+const PROBE_EVERY = 16
+
+export class HotKeys {
+  readonly #keys = new Map<Key, HotKey>()
+  readonly #health: ServerHealthTracker
+
+  constructor(health: ServerHealthTracker) {
+    this.#health = health
+  }
+
+  /** Returns the tail if this strong read is to go there, and null if the policy is to choose. */
+  redirect(key: Key, route: ChainRoute, policy: ReadPolicy): ServerId | null {
+    const hot = this.#keys.size === 0 ? undefined : this.#keys.get(key)
+    if (hot === undefined || hot.dirtyShare <= 0.5 || (policy !== 'spread' && policy !== 'nearest'))
+      return null
+    const { tail, latencyMs } = hot
+    if (latencyMs < SAVED_MS_MIN || !route.allReaders.includes(tail) || this.#health.isAvoided(tail))
+      return null
+    const savedMs = latencyMs - this.#health.latencyMs(tail)
+    const isSooner = savedMs >= Math.max(SAVED_MS_MIN, SAVED_SHARE_MIN * latencyMs)
+    const isProbe = ++hot.reads % PROBE_EVERY === 0
+    return isSooner === isProbe ? null : tail
+  }
+
+  /** Notes the answer to a strong read. `cleanAt` is the field of that name in the answer. */
+  answered(key: Key, server: string, latencyMs: number, cleanAt: ServerId | undefined): void {
+    const hot = this.#keys.size === 0 ? undefined : this.#keys.get(key)
+    if (hot === undefined) {
+      if (cleanAt !== undefined) this.#add(key, { tail: cleanAt, dirtyShare: WEIGHT, latencyMs, reads: 0 })
+      return
+    }
+    if (cleanAt === undefined && server === hot.tail) return
+    hot.tail = cleanAt ?? hot.tail
+    hot.dirtyShare += WEIGHT * ((cleanAt === undefined ? 0 : 1) - hot.dirtyShare)
+    hot.latencyMs += WEIGHT * (latencyMs - hot.latencyMs)
+    if (hot.dirtyShare < WEIGHT / 2) this.#keys.delete(key)
+  }
+
+  /** A full table forgets its oldest key. If that is still hot, it is back after a few reads. */
+  #add(key: Key, hot: HotKey): void {
+    if (this.#keys.size >= KEYS_MAX) this.#keys.delete(this.#keys.keys().next().value ?? key)
+    this.#keys.set(key, hot)
+  }
+}
