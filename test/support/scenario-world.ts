@@ -531,7 +531,7 @@ function describeResult(result: WriteResult | ReadResult | Failure): string {
     case 'read-back':
       return `${result.applied ? 'applied' : 'not applied'} reads=[${result.reads.map(showVersion).join(' ')}]`
     case 'values':
-      return `[${result.values.map(showVersion).join(' ')}] at=${result.at}${result.committed ? '' : ' uncommitted'}${result.delegation === undefined ? '' : ` delegated=${result.delegation.ms} recalls=${result.delegation.recalls}${result.delegation.keyMs === undefined ? '' : ` key=${result.delegation.keyMs}`}`}`
+      return `[${result.values.map(showVersion).join(' ')}] at=${result.at}${result.committed ? '' : ' uncommitted'}${result.cleanAt === undefined ? '' : ` cleanAt=${result.cleanAt}`}${result.delegation === undefined ? '' : ` delegated=${result.delegation.ms} recalls=${result.delegation.recalls}${result.delegation.keyMs === undefined ? '' : ` key=${result.delegation.keyMs}`}`}`
     case 'page':
       return `[${result.keys.map((key, i) => `${key}=${showVersion(result.values[i] ?? null)}`).join(' ')}]${result.more ? ' and more' : ''} at=${result.at}${result.committed ? '' : ' uncommitted'}`
   }
