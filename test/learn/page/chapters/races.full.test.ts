@@ -302,9 +302,10 @@ test('the address holds all changes of the conditions, and nonsense in it change
 })
 
 function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly ProtocolRunSimulator[]): string {
-  // The page shows shares as percentages, and times to a tenth of a millisecond at best.
-  const short = (_: string, value: unknown) =>
-    typeof value === 'number' ? Number(value.toFixed(value < 1 ? 3 : 2)) : value
+  // The page shows shares as percentages, and latencies in whole milliseconds.
+  const digitsOf = (name: string, value: number) => (/^(median|p99)/.test(name) ? 0 : value < 1 ? 4 : 1)
+  const short = (name: string, value: unknown) =>
+    typeof value === 'number' ? Number(value.toFixed(digitsOf(name, value))) : value
   // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
   const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
   const lines = lanes.map((lane): PrecomputedProtocolPanelViews => {
