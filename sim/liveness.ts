@@ -117,8 +117,12 @@ function carrierOf(cluster: SimCluster, { chain, members }: ChainConfig): string
     size === 0 || names.some((name, i) => hasClique(reachedBy(name, names.slice(i + 1)), size - 1))
   const reachedBy = (name: string, names: readonly string[]) =>
     names.filter((other) => network.isHealthy(name, other) && network.standIn(name, other) === other)
-  const healthy = coordinators.filter(isHealthy).map(({ name }) => name)
-  const majority = Math.floor(coordinators.length / 2) + 1
+  const voters = cluster.observer.raft.members.filter(({ voter }) => voter)
+  // A coordinator that was emptied, or is not admitted yet, is no part of a majority.
+  const votes = ({ name, dataId }: (typeof coordinators)[number]) =>
+    voters.length === 0 || voters.some(({ id, directory }) => id === name && directory === dataId)
+  const healthy = coordinators.filter((one) => isHealthy(one) && votes(one)).map(({ name }) => name)
+  const majority = Math.floor((voters.length || coordinators.length) / 2) + 1
   const carrier = members.find(
     (member) =>
       member.serving &&

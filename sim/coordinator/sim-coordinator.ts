@@ -92,6 +92,10 @@ export class SimCoordinator implements ObservedCoordinator {
     return this.#identity.clusterId !== null
   }
 
+  get dataId(): string {
+    return this.#identity.dataId
+  }
+
   /** The last index of the newest snapshot on its disk. */
   get snapshotIndex(): number {
     return this.#snapshots.newest.lastIndex
