@@ -101,6 +101,8 @@ const SCENES: Readonly<Record<string, Scene>> = {
   '## A disk was stolen': {
     before: (reader) => reader.type('cp data/ca.pem former.pem'),
     after: (reader) => reader.type('test -s former.pem && ! cmp data/ca.pem former.pem'),
+    // The profile refuses the new CA until the next example logs in.
+    isUnfinished: true,
   },
   '**The secret.**': { isUnfinished: true },
   '**The coordinators.**': { isUnfinished: true },
