@@ -10,7 +10,7 @@ import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-
 import { encodeClientBatch, encodeServerToClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
-import { asChainId, asEpoch, asIncarnation, asMillis, asServerId } from '../../../protocol/ids.ts'
+import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
 
 const text = (tag: number, isRequired = false): AddedMessageField<string> => ({
   tag,
@@ -96,4 +96,12 @@ test('a work sign says whether its sender is responsive', () => {
     message,
   }))
   expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
+})
+
+test('the reply to a read names the replica at which its key is clean, if it was dirty', () => {
+  const clean = { type: 'values', values: [null], committed: true, at: asSeq(7) } as const
+  const messages = [{ ...clean, cleanAt: asServerId('n3') }, clean].map(
+    (result, call) => ({ type: 'read-reply', call, result }) as const,
+  )
+  expect(decodeMessageBatch(encodeServerToClientBatch(messages))).toEqual({ type: 'server', messages })
 })

@@ -244,14 +244,6 @@ const delegatedValue = fc.record({
   delegation: fc.record({ ms: count, recalls: count, keyMs: count }, { requiredKeys: ['ms', 'recalls'] }),
 })
 
-const valueOfDirtyKey = fc.record({
-  type: kind('values'),
-  values: fc.tuple(orNull(versioned)),
-  committed: fc.constant(true),
-  at: seq,
-  cleanAt: server,
-})
-
 export const serverMessage: Arbitrary<ServerToClientMessage> = one<ServerToClientMessage>(
   fc.record({ type: kind('write-reply'), call, result: writeResult }),
   fc.record({ type: kind('read-reply'), call, result: readResult }),
@@ -274,7 +266,6 @@ export const serverMessage: Arbitrary<ServerToClientMessage> = one<ServerToClien
   fc.record({ type: kind('recall'), call, chain, key }),
   fc.record({ type: kind('held'), call }),
   fc.record({ type: kind('read-reply'), call, result: delegatedValue }),
-  fc.record({ type: kind('read-reply'), call, result: valueOfDirtyKey }),
 )
 
 const origin: Arbitrary<EntryOriginRequest> = fc.record({
