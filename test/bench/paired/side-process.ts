@@ -8,6 +8,7 @@ import type { Client } from '../../../client/index.ts'
 import { type CpuQuotaGroups, openCpuQuotaGroups } from '../../../compare/cpu-quota.ts'
 import { LatencyHistogram } from '../../../compare/load/latencies.ts'
 import { readFileOrEmpty } from '../../../compare/process-cpu.ts'
+import { ZipfianGenerator } from '../../../compare/workload/zipfian.ts'
 import { localClusterOf } from '../local-cluster-of.ts'
 import { cpuUsOf } from '../slices.ts'
 import type { Figures, Order, Side } from './side.ts'
@@ -99,12 +100,14 @@ async function slice({ workload, ms }: Order): Promise<Figures> {
   const { outstanding, writeShare, keys } = workload
   const { reads, writes } = tally
   const value = Buffer.alloc(workload.valueBytes, 'x')
+  const zipfian = workload.isZipfian && new ZipfianGenerator(keys)
+  const key = () => (zipfian ? `key${zipfian.next({ fraction: Math.random })}` : nextKey(keys))
   const beganMs = performance.now()
   let done = 0
   const loop = async (client: Client) => {
     for (let nowMs = performance.now(); nowMs < beganMs + ms; done++) {
       const [sentMs, isWrite] = [nowMs, Math.random() < writeShare]
-      await (isWrite ? client.put(nextKey(keys), value) : client.get(nextKey(keys)))
+      await (isWrite ? client.put(key(), value) : client.get(key()))
       nowMs = performance.now()
       const latencies = isWrite ? writes : reads
       latencies.record(nowMs - sentMs)

@@ -7,6 +7,8 @@ export interface Workload {
   /** The number of keys. Each is written once before the measurement. */
   readonly keys: number
   readonly valueBytes: number
+  /** Makes a few keys far more popular than the others, as in YCSB. Default: all are used in turn. */
+  readonly isZipfian?: true
   /**
    * Limits each server to this share of one core, and gives it a client of its own, as the experiment
    * `read-scaling` of `catenary compare` does. Default: no limit, and one client for all servers.
@@ -24,6 +26,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   writes: { ...SMALL, writeShare: 1 },
   reads: { ...SMALL, writeShare: 0 },
   mix: { ...SMALL, writeShare: 0.05 },
+  'zipfian-mix': { ...SMALL, outstanding: 256, writeShare: 0.05, isZipfian: true },
   'one-write': { ...SMALL, outstanding: 1, writeShare: 1 },
   'one-read': { ...SMALL, outstanding: 1, writeShare: 0 },
   'deep-writes': { ...SMALL, outstanding: 1024, writeShare: 1 },
