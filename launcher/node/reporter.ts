@@ -2,8 +2,9 @@
 
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { formatStoreUrl } from '../../client/url.ts'
+import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
 import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
-import { formatAddress, unbracketedHost } from '../../protocol/address.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
@@ -72,7 +73,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
     else if (isReady && seen !== null && registered.includes(status.server)) {
       const known = registered
       if (redundancyText(status, seen, known) !== said)
-        sayOnce(redundancyText(status, seen, known, await findUnadmitted(seen.rows, known, parts.tls)))
+        sayOnce(redundancyText(status, seen, known, await findIdleCoordinators(seen.rows, known, parts.tls)))
     }
     if (!isStopped) timer = setTimeout(look, isReady ? RUNNING_MS : STARTING_MS)
   }
@@ -86,18 +87,21 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
   }
 }
 
-/** Returns the numbers of the coordinators that do not vote although their node runs, such as an emptied one. */
-async function findUnadmitted(
+/**
+ * Returns the numbers of the coordinators that follow no leader although their node runs. An emptied one is
+ * among them from its start, when it does not know yet that the others refuse it.
+ */
+async function findIdleCoordinators(
   rows: readonly EnsembleConfigLine[],
   registered: readonly string[],
   tls: TlsSource | null,
 ): Promise<number[]> {
   const running = rows.filter(({ number }) => registered.includes(serverIdForNode(number)))
   const probes = await probeCoordinators(
-    running.map((row) => ({ host: unbracketedHost(row.host), port: row.clientPort })),
+    running.map(configLineToEnsembleMember).map(({ host, clientPort }) => ({ host, port: clientPort })),
     tls,
   )
-  return running.flatMap(({ number }, i) => (probes[i]?.admission === undefined ? [] : number))
+  return running.flatMap(({ number }, i) => (probes[i]?.serves ? [] : number))
 }
 
 const isMember = ({ server, configurations }: DataServerStatus): boolean =>
@@ -117,7 +121,7 @@ export function redundancyText(
   { configurations, cluster }: DataServerStatus,
   { rows, roster }: NonNullable<EnsembleReconciler['seen']>,
   registered: readonly string[],
-  unadmitted: readonly number[] = [],
+  idle: readonly number[] = [],
 ): string {
   const counts = configurations.map(
     (chain) => servingMembers(chain).filter(({ server }) => registered.includes(server)).length,
@@ -126,7 +130,7 @@ export function redundancyText(
   const wanted = cluster?.replicationFactor ?? copies
   const voters = rows.filter(({ role }) => role === 'participant')
   const live = voters
-    .filter(({ number }) => !unadmitted.includes(number))
+    .filter(({ number }) => !idle.includes(number))
     .filter((row) => !isCoordinatorInRoster(row, roster) || registered.includes(serverIdForNode(row.number)))
   const size = Math.max(ENSEMBLE_SIZE, voters.length)
   if (copies >= Math.max(2, wanted) && live.length === size)
