@@ -50,7 +50,8 @@ export default defineConfig(({ mode }) => ({
     cssCodeSplit: false,
     reportCompressedSize: false,
     rolldownOptions: {
-      output: { format: 'iife', codeSplitting: false },
+      // The minifier inlines a `const` that is used once, but not a `var`.
+      output: { format: 'iife', codeSplitting: false, topLevelVar: false },
       optimization: { inlineConst: { mode: 'all', pass: 3 } },
     },
   },
