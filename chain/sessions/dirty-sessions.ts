@@ -1,5 +1,5 @@
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
-import { bytesOfWriteResult, type Entry } from '../../protocol/entry.ts'
+import type { Entry } from '../../protocol/entry.ts'
 import {
   asSeq,
   asSessionId,
@@ -9,6 +9,9 @@ import {
 } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import type { InMemoryChainLog } from '../log.ts'
+import { ResultRanges } from '../store/result-ranges.ts'
+
+const NO_RESULTS = new ResultRanges()
 
 /**
  * An index of what uncommitted entries do to client sessions: which sessions they open or expire, and which
@@ -17,20 +20,19 @@ import type { InMemoryChainLog } from '../log.ts'
 export class UncommittedSessionIndex {
   /** The dirty entries up to this seq are in the index. */
   #upTo = 0
-  readonly #requests = new ShortLivedEntryMap<SessionId, ShortLivedEntryMap<SessionRequestNumber, Seq>>()
-  readonly #resultBytes = new ShortLivedEntryMap<SessionId, number>()
+  readonly #requests = new ShortLivedEntryMap<SessionId, ResultRanges>()
   readonly #openers = new Map<SessionId, string>()
   readonly #openingCounts = new Map<string, number>()
   readonly #expiring = new Set<SessionId>()
 
   /** Returns the seq of the dirty entry that answers this request, or null. */
   seqOf(session: SessionId, requestNumber: SessionRequestNumber): Seq | null {
-    return this.#requests.get(session)?.get(requestNumber) ?? null
+    return this.#requests.get(session)?.seqOf(requestNumber) ?? null
   }
 
   /** Counts the results of a session's dirty entries, and the bytes of the values in them. */
   resultsOf(session: SessionId): { readonly count: number; readonly bytes: number } {
-    return { count: this.#requests.get(session)?.size ?? 0, bytes: this.#resultBytes.get(session) ?? 0 }
+    return this.#requests.get(session) ?? NO_RESULTS
   }
 
   isExpiring(session: SessionId): boolean {
@@ -69,10 +71,9 @@ export class UncommittedSessionIndex {
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.add(session)
     if (origin === null) return
-    const requests = this.#requests.get(origin.session) ?? new ShortLivedEntryMap()
-    if (requests.size === 0) this.#requests.set(origin.session, requests)
-    requests.set(origin.requestNumber, seq)
-    addTo(this.#resultBytes, origin.session, bytesOfWriteResult(origin.result))
+    const requests = this.#requests.get(origin.session) ?? new ResultRanges()
+    if (requests.count === 0) this.#requests.set(origin.session, requests)
+    requests.add(seq, origin)
   }
 
   /** Removes an entry from this index, because the entry has committed. */
@@ -86,14 +87,12 @@ export class UncommittedSessionIndex {
     if (origin === null) return
     const requests = this.#requests.get(origin.session)
     requests?.delete(origin.requestNumber)
-    if (requests?.size === 0) this.#requests.delete(origin.session)
-    addTo(this.#resultBytes, origin.session, -bytesOfWriteResult(origin.result))
+    if (requests?.count === 0) this.#requests.delete(origin.session)
   }
 
   clear(): void {
     this.#upTo = 0
     this.#requests.clear()
-    this.#resultBytes.clear()
     this.#openers.clear()
     this.#openingCounts.clear()
     this.#expiring.clear()
@@ -101,12 +100,7 @@ export class UncommittedSessionIndex {
 }
 
 /** Adds `amount` to a sum in a map, and deletes the sum if it becomes zero. */
-function addTo<Name>(
-  sums: Map<Name, number> | ShortLivedEntryMap<Name, number>,
-  name: Name,
-  amount: number,
-): void {
-  if (amount === 0) return
+function addTo(sums: Map<string, number>, name: string, amount: number): void {
   const sum = (sums.get(name) ?? 0) + amount
   if (sum === 0) sums.delete(name)
   else sums.set(name, sum)

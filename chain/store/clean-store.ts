@@ -24,7 +24,7 @@ export interface ClientSessionRecord {
   readonly origins: readonly { readonly seq: Seq; readonly origin: EntryOriginRequest }[]
 }
 
-/** The write results stored for one client session. A lookup takes constant time. */
+/** The write results stored for one client session. */
 export interface SessionWriteResults {
   readonly owner: string
   readonly count: number
