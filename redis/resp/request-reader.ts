@@ -3,8 +3,10 @@
  * linear in the number of bytes, no matter how they are split into packets. Only the current incomplete
  * request is kept.
  */
+
 import { latin1 } from '../../protocol/codec/fields.ts'
 import type { Key } from '../../protocol/ids.ts'
+import { allocateValue } from '../../protocol/slab.ts'
 import { RespProtocolError } from './reply-error.ts'
 import { parseShortIntegerOrNull } from './short-integer.ts'
 
@@ -93,7 +95,7 @@ export class RespRequestArguments {
   bytes(index: number): Uint8Array {
     const start = this.starts[index] ?? 0
     const length = (this.ends[index] ?? 0) - start
-    const bytes = new Uint8Array(length)
+    const bytes = allocateValue(length)
     // For a few bytes, a loop is faster than a native call.
     if (length <= 48) for (let i = 0; i < length; i++) bytes[i] = this.buffer[start + i] ?? 0
     else bytes.set(this.buffer.subarray(start, start + length))

@@ -2,6 +2,7 @@ import type { ExpiryIndexEntry, StoredItem } from '../../../chain/store/clean-st
 import { KEYS_ONLY_EMPTY_VALUE } from '../../../chain/store/memory-store.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
+import { allocateValue } from '../../../protocol/slab.ts'
 import { checkPayload, type LmdbTransaction, type StoredRow } from './checked-database.ts'
 import { OrderedTable } from './ordered-table.ts'
 import { decodeOrderedNumber, encodeOrderedNumber, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
@@ -107,29 +108,12 @@ const versionIn = (bytes: Buffer) => asSeq(bytes.readDoubleLE(PAYLOAD_OFFSET))
 const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(PAYLOAD_OFFSET + 8))
 const valueIn = (bytes: Buffer) => copyOf(bytes, PAYLOAD_OFFSET + STAMP_BYTES)
 
-const SLAB_BYTES = 8192
 const SHORT_BYTES = 32
-let slab = Buffer.allocUnsafeSlow(SLAB_BYTES)
-let slabUsed = 0
 
-/**
- * Copies a value. The copies of small values share one buffer, because allocating an ArrayBuffer for each
- * would cost more than all other work of a read.
- */
 function copyOf(bytes: Buffer, from: number): Uint8Array {
-  const length = bytes.length - from
-  if (length > SLAB_BYTES / 8) {
-    const copy = new Uint8Array(length)
-    bytes.copy(copy, 0, from, bytes.length)
-    return copy
-  }
-  if (slabUsed + length > SLAB_BYTES) {
-    slab = Buffer.allocUnsafeSlow(SLAB_BYTES)
-    slabUsed = 0
-  }
+  const copy = allocateValue(bytes.length - from)
   // For a short value, a loop is faster than the native `copy`.
-  if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) slab[slabUsed + i] = bytes[from + i] ?? 0
-  else bytes.copy(slab, slabUsed, from, bytes.length)
-  slabUsed += length
-  return new Uint8Array(slab.buffer, slabUsed - length, length)
+  if (copy.length <= SHORT_BYTES) for (let i = 0; i < copy.length; i++) copy[i] = bytes[from + i] ?? 0
+  else bytes.copy(copy, 0, from, bytes.length)
+  return copy
 }
