@@ -18,8 +18,8 @@ import { durableSeqFromHeadToHere, isHead, isTail, type Replica } from './state.
 /**
  * Appends the next entry to the log, and starts writing it to the disk. The entry is dirty until it commits.
  */
-export function appendAndPersistEntry(replica: Replica, entry: Entry, out: ReplicaOutbox): void {
-  replica.log.push(entry, replica.nowMs)
+export function appendAndPersistEntry(replica: Replica, next: Entry, out: ReplicaOutbox): void {
+  const entry = replica.log.push(next, replica.nowMs)
   out.persist({ type: 'entry', entry })
   replica.hooks.onEntry(replica, entry, out)
 }

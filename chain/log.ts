@@ -1,3 +1,5 @@
+import type { EncodedEntry } from '../protocol/codec/encoded-entry.ts'
+import { EntryEncoder } from '../protocol/codec/entry-codec.ts'
 import { isChangefeedHintKey } from '../protocol/collections.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
 import { type Entry, emptyEntry, entryBytes, type KeyWrite, versionOfWrite } from '../protocol/entry.ts'
@@ -32,7 +34,7 @@ const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
  * A placeholder that replaces a dropped entry in the array of entries, so that the garbage collector can free
  * the entry's values.
  */
-const GONE = emptyEntry(NO_EPOCH, NO_SEQ)
+const GONE = new EntryEncoder().encode(emptyEntry(NO_EPOCH, NO_SEQ))
 
 /**
  * The part of a chain's log that a replica keeps in memory: all dirty entries, which are those above
@@ -41,7 +43,7 @@ const GONE = emptyEntry(NO_EPOCH, NO_SEQ)
  */
 export class InMemoryChainLog {
   /**
-   * The oldest entries, which are all clean. To save memory, they are encoded as bytes in groups of
+   * The oldest entries, which are all clean. To save memory, only their bytes are kept, in groups of
    * `ENTRIES_PER_PACKED_BLOCK`.
    */
   #kept: RetainedCleanEntries[] = []
@@ -49,7 +51,8 @@ export class InMemoryChainLog {
    * The newer entries. `#entries[#skip + i]` has seq `#front.seq + 1 + i`. The first `#skip` elements are
    * placeholders, which `#cut` removes later.
    */
-  #entries: Entry[] = []
+  #entries: EncodedEntry[] = []
+  readonly #encoder = new EntryEncoder()
   /** When each of `#entries` reached this replica. */
   #receivedAt: Millis[] = []
   #skip = 0
@@ -132,14 +135,17 @@ export class InMemoryChainLog {
     return null
   }
 
-  push(entry: Entry, receivedAt: Millis): void {
-    if (entry.seq !== this.last + 1) throw new RangeError(`log: entry ${entry.seq} behind ${this.last}`)
+  /** Appends the next entry, and returns it encoded. Only the head has entries that are not encoded yet. */
+  push(next: Entry, receivedAt: Millis): Entry {
+    if (next.seq !== this.last + 1) throw new RangeError(`log: entry ${next.seq} behind ${this.last}`)
+    const entry = this.#encoder.encode(next)
     this.#entries.push(entry)
     this.#receivedAt.push(receivedAt)
     const bytes = entryBytes(entry)
     this.#bytes += bytes
     this.#dirtyBytes += bytes
     this.addedBytes += bytes
+    return entry
   }
 
   /** Returns the index in `#entries` of the first dirty entry above a seq. */

@@ -64,15 +64,19 @@ export interface Entry {
    * The keys that this entry writes get the version `seq + shift`. Absent means 0. The shift becomes positive
    * when keys move here from a chain with higher versions, because the version of a key must never decrease.
    */
-  readonly shift?: number
+  readonly shift?: number | undefined
   /**
    * Set if the entry belongs to a move of keys between chains, and not to a client's write. The entry then
    * copies keys from another chain, or deletes keys that another chain now owns. The list holds one version
    * for each item of `writes`. Watches do not report these entries.
    */
-  readonly copied?: readonly Seq[]
+  readonly copied?: readonly Seq[] | undefined
   /** The keyspace events that the writes alone do not show, encoded by `encodeKeyEvents`. */
-  readonly events?: Uint8Array
+  readonly events?: Uint8Array | undefined
+  /** The part of `entryBytes` that is for the writes. An `EncodedEntry` knows it without decoding them. */
+  readonly writtenBytes?: number
+  /** True only if each write stores a value for ever, under a key that is not reserved. */
+  readonly isPlain?: boolean
 }
 
 /** Returns the version that an entry gives to the keys that it writes. */
@@ -92,10 +96,28 @@ export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
 
 /** Returns the approximate size of an entry in memory, for memory limits. */
 export function entryBytes(entry: Entry): number {
-  let bytes = 120 + 8 * (entry.copied?.length ?? 0) + (entry.events?.length ?? 0)
-  for (const write of entry.writes) bytes += 60 + write.key.length + (write.value?.length ?? 0)
-  return entry.origin === null ? bytes : bytes + bytesOfWriteResult(entry.origin.result)
+  const { copied, events, origin, writtenBytes = bytesOfWrites(entry.writes) } = entry
+  const bytes = 120 + 8 * (copied?.length ?? 0) + (events?.length ?? 0) + writtenBytes
+  return origin === null ? bytes : bytes + bytesOfWriteResult(origin.result)
 }
+
+/** What `entryBytes` counts for a write besides its key and its value. */
+export const WRITE_OVERHEAD_BYTES = 60
+
+function bytesOfWrites(writes: readonly KeyWrite[]): number {
+  let bytes = 0
+  for (const { key, value } of writes) bytes += WRITE_OVERHEAD_BYTES + key.length + (value?.length ?? 0)
+  return bytes
+}
+
+const NO_WRITES: readonly KeyWrite[] = []
+
+/**
+ * Returns an entry's writes, or none if it is known to have only plain ones. A caller that looks for deletions,
+ * expiry times or reserved keys so leaves most entries encoded.
+ */
+export const writesUnlessPlain = (entry: Entry): readonly KeyWrite[] =>
+  entry.isPlain === true ? NO_WRITES : entry.writes
 
 /** Returns the size of the values in a result, which travel with the entry. */
 export function bytesOfWriteResult(result: WriteResult | Failure): number {

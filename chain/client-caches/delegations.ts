@@ -108,13 +108,10 @@ export function recallAllCacheDelegations(replica: Replica, out: ReplicaOutbox):
  * Recalls the keys of a new entry, if clients still cache any. The entry commits only after they have
  * stopped.
  */
-export function recallDelegationsForEntry(
-  replica: Replica,
-  { seq, writes }: Entry,
-  out: ReplicaOutbox,
-): void {
+export function recallDelegationsForEntry(replica: Replica, entry: Entry, out: ReplicaOutbox): void {
   const { delegations } = replica
   if (delegations.count === 0) return
+  const { seq, writes } = entry
   // An entry that hands slots over counts as a write of all their keys. The other chain does not know which
   // clients cache them, so its writes would not wait.
   const handover = writes.find(({ key }) => key === SLOT_HANDOVER_KEY)?.value ?? null

@@ -5,7 +5,7 @@
  */
 
 import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
-import type { Entry, KeyWrite } from '../../protocol/entry.ts'
+import { type Entry, type KeyWrite, writesUnlessPlain } from '../../protocol/entry.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ReplicaOutbox } from '../events.ts'
@@ -40,8 +40,9 @@ declare module '../state.ts' {
 
 export const newCollectionsState = (): Collections => ({ hasLoggedParts: false, partsFrom: null })
 
-export function flagIfEntryHasCollectionParts({ collections }: Replica, { writes }: Entry): void {
-  for (const { key } of writes) collections.hasLoggedParts ||= isReservedKey(key) && !isChangefeedHintKey(key)
+export function flagIfEntryHasCollectionParts({ collections }: Replica, entry: Entry): void {
+  for (const { key } of writesUnlessPlain(entry))
+    collections.hasLoggedParts ||= isReservedKey(key) && !isChangefeedHintKey(key)
 }
 
 export function flagIfLogHasDirtyCollectionParts({ collections, log }: Replica): void {

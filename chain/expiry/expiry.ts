@@ -5,7 +5,7 @@
  */
 
 import { isExpired, type WriteCommand } from '../../protocol/commands.ts'
-import type { Entry, KeyWrite } from '../../protocol/entry.ts'
+import { type Entry, type KeyWrite, writesUnlessPlain } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Millis } from '../../protocol/ids.ts'
 import type { KeyEvent } from '../../protocol/key-events.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
@@ -74,6 +74,7 @@ export function deletionsForExpiredKeys(
 
 /** Runs one step of background work. @returns whether expired keys are left. */
 export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boolean {
+  if (!mayHaveExpiringKeys(replica)) return false
   const { expiry, store, wallMs } = replica
   const budget = new BackgroundStepBudget(replica.limits)
   function* dueKeys() {
@@ -102,9 +103,9 @@ export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boo
  * miss that key. This happens if the commit took longer than the key's time to live, or if the clock was set
  * back.
  */
-export function rewindExpiryScan(expiry: KeyExpiry, { writes, copied }: Entry): void {
-  if (copied !== undefined) return // keys of a slot move: the next epoch restarts the search
-  for (const { value, expiresAtWallMs: at } of writes)
+export function rewindExpiryScan(expiry: KeyExpiry, entry: Entry): void {
+  if (entry.copied !== undefined) return // keys of a slot move: the next epoch restarts the search
+  for (const { value, expiresAtWallMs: at } of writesUnlessPlain(entry))
     if (at !== 0 && value !== null && at <= expiry.expiryFrom.at)
       expiry.expiryFrom = { key: EXPIRY_INDEX_START.key, at }
 }
@@ -136,8 +137,8 @@ export function isHeadWithKeyExpiringSoon(replica: Replica): boolean {
   )
 }
 
-export function flagIfEntryHasExpiringKeys({ expiry }: Replica, { writes }: Entry): void {
-  if (expiry.hasExpiringKeys !== true && writes.some(expires)) expiry.hasExpiringKeys = true
+export function flagIfEntryHasExpiringKeys({ expiry }: Replica, entry: Entry): void {
+  if (expiry.hasExpiringKeys !== true && writesUnlessPlain(entry).some(expires)) expiry.hasExpiringKeys = true
 }
 
 const expires = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== 0

@@ -9,7 +9,7 @@
  * Every member remembers the deletions in its log, so a new head knows them, too.
  */
 import { isReservedKey } from '../../protocol/collections.ts'
-import { type Entry, entryVersion, type KeyWrite } from '../../protocol/entry.ts'
+import { type Entry, entryVersion, writesUnlessPlain } from '../../protocol/entry.ts'
 import type { Key } from '../../protocol/ids.ts'
 
 /** The number of deleted keys in one generation. The current and the previous one are remembered. */
@@ -28,8 +28,7 @@ export class RecentDeletions {
   add(entry: Entry): void {
     const version = entryVersion(entry)
     this.#knownAfter ??= version - 1
-    if (!entry.writes.some(isDeletion)) return
-    for (const { key, value } of entry.writes) {
+    for (const { key, value } of writesUnlessPlain(entry)) {
       if (value !== null || isReservedKey(key)) continue
       this.#newer.set(hashOf(key), version)
       if (this.#newer.size < GENERATION_KEYS) continue
@@ -59,8 +58,6 @@ export class RecentDeletions {
     this.#knownAfter = null
   }
 }
-
-const isDeletion = ({ value }: KeyWrite): boolean => value === null
 
 /** FNV-1a, cut to 30 bits, which Node.js stores without an allocation. */
 function hashOf(key: Key): number {

@@ -1,5 +1,5 @@
 // A clean store that keeps everything in memory, for the simulator, the teaching page and clusters without a
-// disk. The LMDB store reuses its helper classes (ordered keys, expiry index, session table) for the changes
+// disk. The LMDB store reuses its helper classes (expiry index, session table) for the changes
 // that it has not written to the disk yet.
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
@@ -85,7 +85,7 @@ export class MemoryStore implements CleanStore {
       const version = versionOfWrite(entry, i++)
       if (isChangefeedHintKey(key) || (stored !== undefined && stored.version > version)) continue
       if (value === null) this.#delete(key)
-      else this.#put(key, { value, version, expiresAtWallMs })
+      else this.#put(key, { value: ownCopyOf(value), version, expiresAtWallMs })
     }
     this.#sessions.apply(entry)
     this.#meta = { ...this.#meta, applied: { epoch: entry.epoch, seq: entry.seq } }
@@ -173,6 +173,10 @@ export class MemoryStore implements CleanStore {
     this.#expiries.set(key, NEVER)
   }
 }
+
+/** Copies a value if it is a part of a batch, which would otherwise stay in memory for as long as the value. */
+const ownCopyOf = (value: Uint8Array): Uint8Array =>
+  value.buffer.byteLength > 2 * value.length ? new Uint8Array(value) : value
 
 /** Returns the least key at which a scan may find something. The scan must still skip `after` itself. */
 export function scanStartKey(options: { prefix: Key; after: Key | null }): Key {

@@ -1,5 +1,11 @@
 /** Encodes the entries of a chain's log. An entry has the same bytes in an `append` message and on disk. */
-import type { Entry, EntryOriginRequest, KeyWrite, SessionTableChange } from '../entry.ts'
+import {
+  type Entry,
+  type EntryOriginRequest,
+  type KeyWrite,
+  type SessionTableChange,
+  WRITE_OVERHEAD_BYTES,
+} from '../entry.ts'
 import {
   asEpoch,
   asSeq,
@@ -13,6 +19,7 @@ import {
   type SessionId,
 } from '../ids.ts'
 import { readWriteResult, writeWriteResult } from './command-fields.ts'
+import { EncodedEntry } from './encoded-entry.ts'
 import { beginPayload, FieldWriter } from './field-writer.ts'
 import { CodecError, FieldReader, throwUnknownKind, UndecodableMessageError } from './fields.ts'
 
@@ -45,76 +52,69 @@ export const addEntryLocationToError = (chain: ChainId, error: unknown): unknown
     ? new UndecodableMessageError(chain, begunSeq, error)
     : error
 
-interface EncodedEntries {
-  readonly entries: readonly Entry[]
-  readonly bytes: Uint8Array
-  /**
-   * Total number of list items, such as writes, in these entries. It counts against the receiver's limit on
-   * items in one payload.
-   */
-  readonly items: number
-}
-
 /**
- * Caches the bytes of the entries that were last decoded or encoded. A replica forwards and logs the same
- * entries that it has just received, so usually only the head encodes them, and only once.
+ * Returns the bytes of entries one after the other, as a log stores them. The caller must not modify the
+ * result.
  */
-let last: EncodedEntries = { entries: [], bytes: new Uint8Array(0), items: 0 }
-/**
- * A second writer, for entries. The shared writer cannot be used, because it is in the middle of an `append`
- * message when the entries are encoded.
- */
-const writer = new FieldWriter()
-
-function encoded(entries: readonly Entry[]): EncodedEntries {
-  const known = last.entries
-  if (entries.length === known.length && entries.every((entry, i) => entry === known[i])) return last
-  writer.begin()
-  for (const entry of entries) writeEntry(writer, entry)
-  last = { entries: entries.slice(), bytes: writer.end(), items: writer.items }
-  return last
+export function encodeEntries(entries: readonly Entry[]): Uint8Array {
+  const [first] = entries
+  if (first instanceof EncodedEntry && endOfRun(entries, 0) === entries.length)
+    return first.bytesThrough(entries.at(-1) as EncodedEntry)
+  const to = beginPayload()
+  copyEntries(to, entries)
+  return to.end()
 }
-
-/** Encodes entries one after the other, as a log stores them. The caller must not modify the result. */
-export const encodeEntries = (entries: readonly Entry[]): Uint8Array => encoded(entries).bytes
 
 /** Writes entries as a list. */
 export function writeEntries(to: FieldWriter, entries: readonly Entry[]): void {
   to.count(entries.length)
-  if (entries.length === 0) return
-  const { bytes, items } = encoded(entries)
-  to.items += entries.length + items
-  to.copy(bytes)
+  to.items += entries.length
+  copyEntries(to, entries)
 }
 
-/** Reads a list of entries. The caller must not modify the payload afterwards. */
-export function readEntries(reader: FieldReader): readonly Entry[] {
+/** Writes entries one after the other. Those that are encoded already are copied, neighbours together. */
+function copyEntries(to: FieldWriter, entries: readonly Entry[]): void {
+  for (let at = 0; at < entries.length; ) {
+    const first = entries[at] as Entry
+    if (first instanceof EncodedEntry) {
+      const end = endOfRun(entries, at)
+      to.copy(first.bytesThrough(entries[end - 1] as EncodedEntry))
+      while (at < end) to.items += (entries[at++] as EncodedEntry).items
+    } else {
+      writeEntry(to, first)
+      at++
+    }
+  }
+}
+
+/** Returns the index after the last entry whose bytes follow those of the encoded entry at `start`. */
+function endOfRun(entries: readonly Entry[], start: number): number {
+  let end = start + 1
+  while ((entries[end - 1] as EncodedEntry).isFollowedBy(entries[end])) end++
+  return end
+}
+
+/** Reads a list of entries. They keep a copy of their bytes, which they share. */
+export function readEntries(reader: FieldReader): readonly EncodedEntry[] {
   const length = reader.listLength()
-  const { at, items } = reader
-  const entries: Entry[] = []
+  const { at } = reader
+  const entries: EncodedEntry[] = []
   for (let i = 0; i < length; i++) entries.push(readEntry(reader))
-  if (length > 0) last = { entries, bytes: reader.since(at), items: reader.items - items }
+  return keepBytes(entries, reader, at)
+}
+
+/** Makes entries that were read since the offset `at` independent of the reader and its payload. */
+function keepBytes(entries: EncodedEntry[], reader: FieldReader, at: number): EncodedEntry[] {
+  if (entries.length === 0) return entries
+  const own = new FieldReader(reader.keepSince(at))
+  for (const entry of entries) entry.moveTo(own, -at)
   return entries
 }
 
-/**
- * Encodes entries like `encodeEntries` into a buffer of their own, and also returns the end offset of each
- * entry.
- */
-export function encodeEntriesWithOffsets(entries: readonly Entry[]): { bytes: Uint8Array; ends: number[] } {
-  const to = beginPayload()
-  const ends: number[] = []
-  for (const entry of entries) {
-    writeEntry(to, entry)
-    ends.push(to.length)
-  }
-  return { bytes: to.end().slice(), ends }
-}
-
-/** @throws {CodecError} the bytes were not made by `encodeEntries`. */
-export function decodeEntries(bytes: Uint8Array): Entry[] {
+/** @throws {CodecError} the bytes were not made by `encodeEntries`. The caller must not modify them later. */
+export function decodeEntries(bytes: Uint8Array): EncodedEntry[] {
   const reader = new FieldReader(bytes)
-  const entries: Entry[] = []
+  const entries: EncodedEntry[] = []
   while (!reader.done) entries.push(readEntry(reader))
   return entries
 }
@@ -124,19 +124,41 @@ export function decodeEntries(bytes: Uint8Array): Entry[] {
  * returns that entry's position. The entries after it cannot be found, because its length is unknown.
  */
 export function decodeEntriesUntilError(bytes: Uint8Array): {
-  readonly entries: readonly Entry[]
+  readonly entries: readonly EncodedEntry[]
   readonly unreadable: (LogPosition & { readonly reason: string }) | null
 } {
   const reader = new FieldReader(bytes)
-  const entries: Entry[] = []
+  const entries: EncodedEntry[] = []
+  let unreadable = null
   resetEntryErrorLocation()
   try {
     while (!reader.done) entries.push(readEntry(reader))
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
-    return { entries, unreadable: { epoch: begunEpoch, seq: begunSeq, reason: error.message } }
+    unreadable = { epoch: begunEpoch, seq: begunSeq, reason: error.message }
   }
-  return { entries, unreadable: null }
+  return { entries: keepBytes(entries, reader, 0), unreadable }
+}
+
+/** Encodes the new entries of one log, so that the bytes of each follow those of the one before. */
+export class EntryEncoder {
+  readonly #writer = new FieldWriter()
+  #reader: FieldReader | null = null
+
+  encode(entry: Entry): EncodedEntry {
+    if (entry instanceof EncodedEntry) return entry
+    const to = this.#writer
+    to.begin()
+    writeEntry(to, entry)
+    const { memory } = to
+    const from = to.endInPlace()
+    const reader = this.#reader?.payload === memory ? this.#reader : new FieldReader(memory)
+    const encoded = readEntry(reader.seek(from))
+    // A large entry gets a buffer of its own, with room to grow that it should not keep.
+    if (memory !== to.memory) keepBytes([encoded], reader, from)
+    else this.#reader = reader
+    return encoded
+  }
 }
 
 export const readSeq = (reader: FieldReader): Seq => asSeq(reader.count())
@@ -150,18 +172,31 @@ function writeEntry(to: FieldWriter, entry: Entry): void {
   to.list(entry.writes, writeKeyWrite)
 }
 
-function readEntry(reader: FieldReader): Entry {
+/** Checks all fields of an entry, but leaves its writes encoded. */
+function readEntry(reader: FieldReader): EncodedEntry {
+  const { at: from, items, payload } = reader
   const epoch = asEpoch(reader.count())
   const seq = readSeq(reader)
   begunEpoch = epoch
   begunSeq = seq
   const origin = readEntryOrigin(reader)
-  const changes = readSessionChange(reader)
-  const writes = reader.list(readKeyWrite)
-  // Fast path: most entries change no client session. Build such an entry without the object spread below,
-  // which allocates more memory.
-  if (changes === NO_CHANGES) return { epoch, seq, origin, writes, sessions: null }
-  return Object.assign({ epoch, seq, origin, writes }, changes)
+  const { sessions, shift, copied, events } = readSessionChange(reader)
+  const writesAt = reader.at
+  let writtenBytes = 0
+  let isPlain = true
+  for (let left = reader.listLength(); left > 0; left--) {
+    const keyAt = reader.skipKey()
+    const keyBytes = reader.at - keyAt
+    const valueBytes = reader.skipBytesOrNull()
+    const isForEver = reader.millis() === 0
+    writtenBytes += WRITE_OVERHEAD_BYTES + keyBytes + Math.max(valueBytes, 0)
+    // Every reserved key begins with a zero byte.
+    isPlain &&= valueBytes >= 0 && isForEver && payload[keyAt] !== 0
+  }
+  return new EncodedEntry(
+    { epoch, seq, origin, sessions, shift, copied, events },
+    { reader, from, writesAt, to: reader.at, items: reader.items - items, writtenBytes, isPlain },
+  )
 }
 
 export function writeEntryOrigin(to: FieldWriter, origin: EntryOriginRequest): void {

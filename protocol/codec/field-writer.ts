@@ -15,9 +15,11 @@ const COUNT_BYTES_MAX = 8
 /** Byte arrays shorter than this are copied in a loop, which is faster for them than `Uint8Array.set`. */
 const SHORT_BYTES = 24
 
+const NO_MEMORY = new Uint8Array(0)
+
 export class FieldWriter {
-  #bytes = new Uint8Array(CHUNK_BYTES)
-  #view = new DataView(this.#bytes.buffer)
+  #bytes = NO_MEMORY
+  #view = new DataView(NO_MEMORY.buffer)
   #start = 0
   #at = 0
   /**
@@ -45,9 +47,21 @@ export class FieldWriter {
   /** Ends the payload. The caller may keep the result, because the next payload goes into other bytes. */
   end(): Uint8Array {
     const payload = this.#bytes.subarray(this.#start, this.#at)
-    if (this.#bytes.length > CHUNK_BYTES) this.#useMemory(new Uint8Array(CHUNK_BYTES), 0)
-    this.#start = this.#at
+    this.endInPlace()
     return payload
+  }
+
+  /** The buffer that holds the current payload, after earlier ones. A write may move the payload to another. */
+  get memory(): Uint8Array {
+    return this.#bytes
+  }
+
+  /** Ends the payload like `end`. @returns the offset at which it begins in what has been `memory`. */
+  endInPlace(): number {
+    const start = this.#start
+    if (this.#bytes.length > CHUNK_BYTES) this.#useMemory(NO_MEMORY, 0)
+    this.#start = this.#at
+    return start
   }
 
   /** Writes one byte, such as a message's type code or a set of flags. */

@@ -52,7 +52,8 @@ const lastNames: string[] = new Array(SHORT_BYTES).fill('')
 
 /** Reads the fields of a payload in order, and checks each. */
 export class FieldReader {
-  readonly #bytes: Uint8Array
+  /** The bytes that this reader reads. */
+  readonly payload: Uint8Array
   readonly #view: DataView
   #at = 0
   #items = 0
@@ -63,7 +64,7 @@ export class FieldReader {
   constructor(payload: Uint8Array) {
     // Convert a Buffer to a plain Uint8Array, so that the payload and all slices of it have one class. The
     // JavaScript engine runs code more slowly if it sees several array classes there.
-    this.#bytes =
+    this.payload =
       payload.constructor === Uint8Array
         ? payload
         : new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength)
@@ -79,7 +80,7 @@ export class FieldReader {
   }
 
   get done(): boolean {
-    return this.#at >= this.#bytes.length
+    return this.#at >= this.payload.length
   }
 
   /** Number of bytes that have been read. */
@@ -94,18 +95,32 @@ export class FieldReader {
 
   /** Returns the bytes from offset `at` up to the current read position, without copying them. */
   since(at: number): Uint8Array {
-    return this.#bytes.subarray(at, this.#at)
+    return this.payload.subarray(at, this.#at)
+  }
+
+  /** Like `since`, but the result does not keep much more memory in use than it needs. */
+  keepSince(at: number): Uint8Array {
+    const length = this.#at - at
+    this.#at = at
+    return this.#keep(length)
+  }
+
+  /** Goes to an offset, to read fields again that have been checked. The limits count from 0 again. */
+  seek(at: number): this {
+    this.#at = at
+    this.#items = this.#keyBytes = 0
+    return this
   }
 
   byte(): number {
-    if (this.#at >= this.#bytes.length) return this.#refuse('a byte')
-    return this.#bytes[this.#at++] as number
+    if (this.#at >= this.payload.length) return this.#refuse('a byte')
+    return this.payload[this.#at++] as number
   }
 
   /** Returns a byte ahead without reading it; -1 beyond the end. */
   peek(offset: number): number {
     const at = this.#at + offset
-    return at < this.#bytes.length ? (this.#bytes[at] as number) : -1
+    return at < this.payload.length ? (this.payload[at] as number) : -1
   }
 
   skip(bytes: number): void {
@@ -150,12 +165,18 @@ export class FieldReader {
 
   /** Reads a key. Each character is one byte. */
   key(): Key {
+    const at = this.skipKey()
+    return asKey(latin1(this.payload, at, this.#at))
+  }
+
+  /** Checks a key, and goes past it. @returns the offset of its first character. */
+  skipKey(): number {
     const length = this.count()
     const at = this.#take(length)
     this.#keyBytes += length
     if (this.#keyBytes > this.#keyBytesMax)
       throw new CodecError(`a payload with more than ${this.#keyBytesMax} bytes of keys`)
-    return asKey(latin1(this.#bytes, at, at + length))
+    return at
   }
 
   /**
@@ -169,7 +190,7 @@ export class FieldReader {
     if (length > bytesMax) return this.#refuse(`a text of at most ${bytesMax} bytes`)
     const at = this.#take(length)
     try {
-      return utf8.decode(this.#bytes.subarray(at, at + length))
+      return utf8.decode(this.payload.subarray(at, at + length))
     } catch {
       return this.#refuse('a text')
     }
@@ -186,7 +207,7 @@ export class FieldReader {
     if (lastName?.length !== length) return this.#newName(from)
     const at = this.#take(length)
     for (let i = 0; i < length; i++)
-      if (this.#bytes[at + i] !== lastName.charCodeAt(i)) return this.#newName(from)
+      if (this.payload[at + i] !== lastName.charCodeAt(i)) return this.#newName(from)
     return lastName
   }
 
@@ -206,6 +227,13 @@ export class FieldReader {
     return length < 0 ? null : this.#keep(length)
   }
 
+  /** Goes past what `bytesOrNull` would read. @returns its length, or -1 for null. */
+  skipBytesOrNull(): number {
+    const length = this.count() - 1
+    if (length > 0) this.#take(length)
+    return length
+  }
+
   /**
    * Copies a value out of the payload, so that a stored value does not keep the socket's whole buffer in
    * memory. A large value that fills nearly all of that buffer is not copied.
@@ -213,8 +241,8 @@ export class FieldReader {
   #keep(length: number): Uint8Array {
     const at = this.#take(length)
     if (length <= SMALL_BYTES) return copySmall(this.#view, at, length)
-    const isAlone = length >= LARGE_BYTES && length > 0.9 * this.#bytes.buffer.byteLength
-    return isAlone ? this.#bytes.subarray(at, at + length) : this.#bytes.slice(at, at + length)
+    const isAlone = length >= LARGE_BYTES && length > 0.9 * this.payload.buffer.byteLength
+    return isAlone ? this.payload.subarray(at, at + length) : this.payload.slice(at, at + length)
   }
 
   /**
@@ -223,7 +251,7 @@ export class FieldReader {
    */
   listLength(): number {
     const length = this.count()
-    if (length > this.#bytes.length - this.#at) return this.#refuse('a shorter list')
+    if (length > this.payload.length - this.#at) return this.#refuse('a shorter list')
     this.#items += length
     if (this.#items > this.#itemsMax) throw new CodecError(`a payload of more than ${this.#itemsMax} items`)
     return length
@@ -247,13 +275,13 @@ export class FieldReader {
 
   #take(bytes: number): number {
     const at = this.#at
-    if (bytes > this.#bytes.length - at) return this.#refuse(`${bytes} bytes`)
+    if (bytes > this.payload.length - at) return this.#refuse(`${bytes} bytes`)
     this.#at = at + bytes
     return at
   }
 
   #refuse(expected: string): never {
-    throw new CodecError(`byte ${this.#at} of ${this.#bytes.length}: expected ${expected}`)
+    throw new CodecError(`byte ${this.#at} of ${this.payload.length}: expected ${expected}`)
   }
 }
 

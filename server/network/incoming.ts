@@ -194,10 +194,12 @@ const PAUSE_BYTES = 256 * 1024
 /** Memory for a payload besides its bytes; an estimate. */
 const PAYLOAD_OVERHEAD_BYTES = 256
 /**
- * Up to this many single-key reads run in a row before the server checks whether the client's time slice is
+ * Up to this many gets and puts of one key run in a row before the server checks whether the client's time slice is
  * over. Reading the clock after each one would slow them down.
  */
-const SHORT_READS_MAX = 16
+const SHORT_REQUESTS_MAX = 16
+/** A put counts among them if its value has at most this many bytes. */
+const SHORT_BYTES = 4096
 
 /** A payload as it has arrived, or its messages if it is decoded already. */
 type Payload = Uint8Array | MessageBatch
@@ -282,10 +284,10 @@ class ClientInput implements BufferingConnection {
     const { payload, principal } = waiting
     waiting.messages ??= this.#server.incoming.requestsIn(this.#client, payload, principal)
     const { messages } = waiting
-    for (let shortReads = 0; waiting.handled < messages.length; ) {
+    for (let shortCount = 0; waiting.handled < messages.length; ) {
       const message = messages[waiting.handled++] as ClientToServerMessage
       this.#server.native.onMessage(this.#client, message, principal)
-      if (isShortRead(message) && ++shortReads % SHORT_READS_MAX !== 0) continue
+      if (isShort(message) && ++shortCount % SHORT_REQUESTS_MAX !== 0) continue
       if (waiting.handled < messages.length && this.queue.isOver) return false
     }
     return true
@@ -300,5 +302,9 @@ class ClientInput implements BufferingConnection {
   }
 }
 
-const isShortRead = (message: ClientToServerMessage): boolean =>
-  message.type === 'read' && message.command.type === 'get' && message.command.keys.length === 1
+const isShort = (message: ClientToServerMessage): boolean =>
+  message.type === 'read'
+    ? message.command.type === 'get' && message.command.keys.length === 1
+    : message.type === 'write' &&
+      message.command.type === 'put' &&
+      message.command.value.length <= SHORT_BYTES

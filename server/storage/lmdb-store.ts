@@ -28,9 +28,10 @@ import {
   scanStartKey,
   takeFirstMatching,
 } from '../../chain/store/memory-store.ts'
+import { EncodedEntry, inPlace, visitWrites, type WriteInPlace } from '../../protocol/codec/encoded-entry.ts'
 import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
-import { type Entry, type KeyWrite, versionOfWrite } from '../../protocol/entry.ts'
+import type { Entry } from '../../protocol/entry.ts'
 import {
   asKey,
   asMillis,
@@ -164,8 +165,9 @@ export class LmdbStore implements DurableStore {
   get(key: Key): VersionedValue | null {
     const overlaid = this.#overlaid(key)
     if (overlaid === undefined) return this.#recent.get(key) ?? this.#readItem(key)
-    if (overlaid === null || overlaid.value === null) return null
-    return { value: overlaid.value, version: overlaid.version, expiresAtWallMs: overlaid.expiresAtWallMs }
+    const value = overlaid?.value ?? null
+    if (overlaid === null || value === null) return null
+    return { value, version: overlaid.version, expiresAtWallMs: overlaid.expiresAtWallMs }
   }
 
   #readItem(key: Key): VersionedValue | null {
@@ -206,22 +208,23 @@ export class LmdbStore implements DurableStore {
   }
 
   apply(entry: Entry): void {
-    let i = 0
-    for (const write of entry.writes) {
-      const version = versionOfWrite(entry, i++)
-      if (!isChangefeedHintKey(write.key)) this.#write(write.key, write, version)
-      this.#options.onWork?.(2)
-    }
+    visitWrites(entry, this.#applyWrite)
+    if (entry instanceof EncodedEntry) this.#active.countBatchBytes(entry.length)
     this.#sessions.apply(entry, this.#onSessionTouched)
     this.#applied = { epoch: entry.epoch, seq: entry.seq }
     this.#active.touch()
     this.#schedule(entry.copied === undefined ? this.#batch.keys : Math.min(this.#batch.keys, COPIED_KEYS))
   }
 
+  readonly #applyWrite = (write: WriteInPlace, version: Seq): void => {
+    if (!isChangefeedHintKey(write.key)) this.#write(write, version)
+    this.#options.onWork?.(2)
+  }
+
   readonly #onSessionTouched = (session: SessionId): void => void this.#active.sessions.add(session)
 
   putSnapshotItem(item: StoredItem): void {
-    this.#write(item.key, item, item.version)
+    this.#write(inPlace(item), item.version)
     this.#schedule()
   }
 
@@ -394,7 +397,7 @@ export class LmdbStore implements DurableStore {
   #stampBelow(key: Key): Stamp | null {
     const overlaid = this.#overlaidBelow(key)
     if (overlaid === undefined) return this.#recent.get(key) ?? this.#readStamp(key)
-    return overlaid?.value === null ? null : overlaid
+    return overlaid?.isDeleted ? null : overlaid
   }
 
   #readStamp(key: Key): Stamp | null {
@@ -408,21 +411,17 @@ export class LmdbStore implements DurableStore {
   }
 
   /** Puts or deletes a key, unless the stored version is newer. */
-  #write(key: Key, change: Pick<KeyWrite, 'value' | 'expiresAtWallMs'>, version: Seq): void {
+  #write(write: WriteInPlace, version: Seq): void {
+    const { key } = write
+    const isDeletion = write.bytes === null
     const own = this.#active.items.get(key)
-    if (own !== undefined) return this.#rewrite(key, own, change, version)
-    const stored = this.#stampBelow(key)
-    const { value } = change
-    if (stored !== null ? stored.version > version : value === null) return
-    this.#recent.forget(key)
+    const stored = own === undefined ? this.#stampBelow(key) : own.isDeleted ? null : own
+    if (stored === null ? isDeletion : stored.version > version) return
     const hadRow = stored !== null && stored !== HIDDEN_ROW
-    if (hadRow === (value === null)) this.#count(key, hadRow ? -1 : 1)
-    this.#active.add(key, {
-      value,
-      version: value === null && stored !== null ? stored.version : version,
-      expiresAtWallMs: value === null ? NEVER : change.expiresAtWallMs,
-      beneathExpiresAtWallMs: stored === null ? NEVER : stored.expiresAtWallMs,
-    })
+    if (hadRow === isDeletion) this.#count(key, hadRow ? -1 : 1)
+    if (own === undefined) this.#recent.forget(key)
+    const item = own ?? this.#active.add(key, stored === null ? NEVER : stored.expiresAtWallMs)
+    this.#active.change(item, write, version)
   }
 
   #count(key: Key, by: 1 | -1): void {
@@ -430,24 +429,6 @@ export class LmdbStore implements DurableStore {
     this.#meta = withRowCounted(this.#meta, key, by)
     if (isReservedKey(key)) this.hasParts = true
     else this.#keyCount += by
-  }
-
-  /** Puts or deletes a key that already has a change in the current in-memory batch (the active overlay). */
-  #rewrite(
-    key: Key,
-    own: UnflushedItem,
-    { value, expiresAtWallMs }: Pick<KeyWrite, 'value' | 'expiresAtWallMs'>,
-    version: Seq,
-  ): void {
-    const absent = own.value === null
-    if (absent ? value === null : own.version > version) return
-    if (value === null) this.#count(key, -1)
-    else if (absent) this.#count(key, 1)
-    this.#active.change(key, own, {
-      value,
-      version: value === null ? own.version : version,
-      expiresAtWallMs,
-    })
   }
 
   /**

@@ -2,10 +2,12 @@
  * Tests the committed entries that a replica keeps in case a successor lacks them. They must read back the
  * same, whether they are held as objects or packed as bytes.
  */
+
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { InMemoryChainLog } from '../../chain/log.ts'
 import { ENTRIES_PER_PACKED_BLOCK, RetainedCleanEntries } from '../../chain/store/retained-entries.ts'
+import { decodeEntries, encodeEntries } from '../../protocol/codec/entry-codec.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 import { collectGarbage } from '../support/collect-garbage.ts'
@@ -90,7 +92,7 @@ describe('a long log', () => {
 
 test.each([8, 10_000])('entries with values of %d bytes, kept together', (bytes) => {
   const entries = Array.from({ length: ENTRIES_PER_PACKED_BLOCK }, (_, i) => entryOf(100 + i, bytes))
-  const kept = new RetainedCleanEntries(entries)
+  const kept = new RetainedCleanEntries(decodeEntries(encodeEntries(entries)))
   expect(kept.last).toEqual({ epoch: 1, seq: 99 + ENTRIES_PER_PACKED_BLOCK })
   expect(kept.bytes).toBe(entries.reduce((sum, entry) => sum + entryBytes(entry), 0))
   for (const at of [0, 1, 100, ENTRIES_PER_PACKED_BLOCK - 1]) {

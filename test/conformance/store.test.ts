@@ -5,6 +5,7 @@ import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { CleanStore, ClientSessionRecord, StoredItem } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
+import { EntryEncoder } from '../../protocol/codec/entry-codec.ts'
 import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 import { DeferredApplyStore } from '../../server/storage/deferred-store.ts'
@@ -493,6 +494,8 @@ function step() {
   )
 }
 
+const encoder = new EntryEncoder()
+
 async function run(subject: Subject, model: StoreModel, next: Step): Promise<void> {
   if (next.type === 'disturb') await subject.disturb(next.how)
   for (const store of [subject.store, model]) {
@@ -508,7 +511,9 @@ async function run(subject: Subject, model: StoreModel, next: Step): Promise<voi
       const seq = Math.max(1, store.meta.applied.seq + 1 - next.back)
       const request =
         next.request === null ? null : origin(next.request[0], seq, Math.max(1, seq - next.request[1]))
-      store.apply({ ...entry(seq, ...next.writes), origin: request, sessions: next.sessions })
+      const plain = { ...entry(seq, ...next.writes), origin: request, sessions: next.sessions }
+      // A chain's entries are encoded, and those of the other protocols are not.
+      store.apply(seq % 2 === 0 && store !== model ? encoder.encode(plain) : plain)
     }
   }
   compare(subject.store, model)

@@ -42,7 +42,7 @@ const entry = (seq: number, epoch = 1, text = `v${seq}`, request = seq): Entry =
     session: asSessionId(1),
     requestNumber: asSessionRequestNumber(request),
     answeredBelow: asSessionRequestNumber(0),
-    result: { type: 'written', version: asSeq(seq) } as never,
+    result: { type: 'written', version: asSeq(seq), number: null },
   },
   writes: [{ key: asKey('k'), value: new TextEncoder().encode(text), expiresAtWallMs: asMillis(0) }],
   sessions: null,

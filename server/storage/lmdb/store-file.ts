@@ -25,7 +25,7 @@ import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
 import { runInWriterThread } from './writer-thread.ts'
 
 /** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
-const ENCODED_AT_ONCE = { keys: 1024, bytes: 1024 * 1024 }
+const ENCODED_AT_ONCE = { keys: 256, bytes: 256 * 1024 }
 const NEVER = asMillis(0)
 /** One step of a compaction copies this many bytes. The batches of all stores wait for it. */
 const STEP_BYTES = 2 * 1024 * 1024
@@ -307,7 +307,7 @@ async function prepare(
   for (const [key, item] of overlay.items) {
     added += prepareItem(key, item, item.beneathExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER, writes)
     onWork?.(1)
-    bytes += key.length + (item.value?.length ?? 0)
+    bytes += key.length + item.length
     if ((++keys < ENCODED_AT_ONCE.keys && bytes < ENCODED_AT_ONCE.bytes) || isUrgent()) continue
     keys = bytes = 0
     await nextIteration()

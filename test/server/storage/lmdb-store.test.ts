@@ -4,6 +4,7 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { EntryEncoder } from '../../../protocol/codec/entry-codec.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { type LmdbStore, type LmdbStoreOptions, openLmdbStore } from '../../../server/storage/lmdb-store.ts'
@@ -36,6 +37,23 @@ const entry = (seq: number, name: string, value: Uint8Array): Entry => ({
   sessions: null,
 })
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
+
+test('a value in the overlay does not keep its batch in memory while other keys are rewritten', async () => {
+  const store = start()
+  const encoder = new EntryEncoder()
+  const first = encoder.encode(entry(1, 'cold', Uint8Array.of(1, 2, 3)))
+  store.apply(first)
+  const batch = first.writes[0]?.value?.buffer
+  expect(store.get(asKey('cold'))?.value.buffer).toBe(batch)
+  for (let seq = 2; seq <= 3000; seq++)
+    store.apply(encoder.encode(entry(seq, 'hot', new Uint8Array(1000).fill(seq))))
+  expect(store.get(asKey('cold'))?.value.buffer === batch).toBe(false)
+  const values = () => ['cold', 'hot'].map((key) => store.get(asKey(key))?.value)
+  const expected = [Uint8Array.of(1, 2, 3), new Uint8Array(1000).fill(3000)]
+  expect(values()).toEqual(expected)
+  await store.flush()
+  expect(values()).toEqual(expected)
+})
 
 describe('reaching the disk', () => {
   test('flush names a position that covers the call, and onFlushed only goes on', async () => {
