@@ -208,16 +208,23 @@ function rank({ config }: ChainPlanningContext, { holds }: ServerRegistration): 
 /**
  * Whether a server has served until its coordinator session expired, and has run ever since. It then has every
  * acknowledged write, whatever its disk holds. A machine that was set back together with its memory believes
- * that too, so no other member may have committed more.
+ * that too, so no other member may have a newer log. The commit points of the others would not do: the tail
+ * may have answered a write whose ack they never got.
  */
 function hasNeverStopped(
-  { config }: ChainPlanningContext,
-  { server, holds }: ServerRegistration,
+  chain: ChainPlanningContext,
+  registration: ServerRegistration,
   back: readonly ServerRegistration[],
 ): boolean {
+  const { config } = chain
+  const { server, holds } = registration
   const held = holds[config.chain]
   if (held?.servedAs === undefined || awaitsSecondMember(config)) return false
-  const isBehind = back.some((other) => (other.holds[config.chain]?.commit ?? 0) > held.last)
+  const isBehind = back.some(
+    (other) =>
+      (other.holds[config.chain]?.commit ?? 0) > held.last ||
+      compareTuples(rank(chain, other), rank(chain, registration)) < 0,
+  )
   return held.servedAs === findMember(config, server)?.incarnation && !isBehind
 }
 

@@ -150,6 +150,13 @@ describe('a member goes on alone', () => {
     expect(next({ servers: [back('n1'), survivor, back('n3', { last: 21 })], chain })).toBe('return: n3@2')
   })
 
+  test('not at once if another member has more entries, whose acks it never got', () => {
+    const [head, survivor] = [back('n1', { last: 21, commit: 20 }), back('n2', { servedAs: 1 })]
+    const servers = [head, survivor, back('n3')]
+    expect(next({ servers, chain })).toBe('return: n1@2')
+    expect(written({ servers, chain })?.lastMembers).toEqual(['n1', 'n2', 'n3'])
+  })
+
   test('at once in a chain of one', () => {
     expect(next({ servers, chain, factor: 1 })).toBe('return: n2@2')
   })

@@ -23,6 +23,7 @@ interface HeldSketch extends Pick<StoredChainData, 'unreadable' | 'damage' | 'ma
   readonly epoch: number
   readonly last: number
   readonly lastEpoch?: number
+  readonly commit?: number
   readonly servedAs?: number
 }
 
