@@ -19,6 +19,7 @@ import {
 import { newBackgroundThrottles } from './background/background-state.ts'
 import {
   answerChangefeedRequests,
+  answerStartOfWatch,
   failChangefeedRequests,
   newChangefeedState,
   onChangefeedRequest,
@@ -295,6 +296,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   answerOtherRead(replica, read, at, out) {
     const { command } = read
     if (command.type === 'call') answerReadOnlyProgram(replica, read, command, at, out)
+    else if (command.type === 'scan' && command.beginsWatch) answerStartOfWatch(replica, read.request, out)
     else if (command.type === 'scan') answerScan(replica, read, command, at, out)
   },
 

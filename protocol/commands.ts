@@ -146,6 +146,8 @@ export type ReadCommand =
        * scan returns the keys that this chain has now.
        */
       readonly lastMove?: number
+      /** Set only inside a replica, for the scan that finds where a watch begins. It is never sent. */
+      readonly beginsWatch?: true
     }
   /**
    * Runs a read-only program (a batch of Redis commands) on one committed state of the chain. It is always a

@@ -2,6 +2,7 @@
  * The size limits of keys, values, numbers and messages. All parts of the system use these same limits, so
  * that a value that one part accepts can also be logged, replicated, backed up and returned by the others.
  */
+import { asKey } from './ids.ts'
 
 /**
  * Counts, positions and versions are whole numbers from 0 to this. An amount, or the result of an increment,
@@ -22,6 +23,11 @@ export const isValidMillis = (ms: number): boolean => ms >= 0 && ms <= MILLIS_MA
 
 /** A key has 1 to this many bytes. */
 export const KEY_BYTES_MAX = 4096
+/**
+ * The greatest possible key. A strong scan that starts after it finds no keys, so it never has to ask the head
+ * whether a key has expired. It only learns the chain's commit point and its number of keys.
+ */
+export const GREATEST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
 /**
  * The size limit of one value. It also limits the total size of the values that one transaction writes, and
  * the total size of those that it reads.

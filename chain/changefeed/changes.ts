@@ -1,8 +1,8 @@
 /**
  * The changefeed returns the changes that have committed after a position of the log. Any serving replica
- * answers from its own log. It needs no lease, because committed entries never change, and a replica that is
- * behind only delivers them late. The client keeps its own position. So a replica stores only the waiting
- * request, and a slow client costs it nothing.
+ * answers from its own log. Only the start of a watch is a strong read. The rest needs no lease, because
+ * committed entries never change, and a replica that is behind only delivers them late. The client keeps its
+ * own position. So a replica stores only the waiting request, and a slow client costs it nothing.
  */
 
 import { decodeCollectionPartKey } from '../../protocol/collections.ts'
@@ -27,7 +27,7 @@ import {
 import { KEY_EVENTS_CHANGE_KEY } from '../../protocol/key-events.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ReplicaOutbox } from '../events.ts'
-import { refuseOrParkIfNotSlotOwner } from '../slots/slot-owner.ts'
+import { serveStrongRead, validateRead } from '../read-path.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
 import { clientPositionToLogPosition, logPositionToClientPosition } from '../slots/version-clock.ts'
 import { isLeaseValid, ownMemberRecord, type Replica } from '../state.ts'
@@ -96,20 +96,30 @@ export function onChangefeedRequest(
   if (isLate || !answer(replica, waiting, out)) replica.changefeed.waiting.push(waiting)
 }
 
-/** Replies to a new watch with the chain's current position. */
+/**
+ * Finds the position at which a new watch begins, with a strong scan of its prefix. This replica's commit point
+ * would not do. A client may have its answer from the tail while the ack is on its way here, and the watch
+ * would then deliver that earlier write.
+ *
+ * The scan also checks that the client knows this chain's latest slot move. A client with an outdated map may
+ * not watch all chains that own keys, and would miss changes.
+ */
 function begin(
   replica: Replica,
   request: RequestId,
   { prefix, lastMove }: ChangefeedCommand,
   out: ReplicaOutbox,
 ): void {
-  // Check that the client knows this chain's latest slot move, with the same check as for a scan. A client
-  // with an outdated map may not watch all chains that own keys, and would miss changes.
-  const start = { type: 'scan', prefix, after: null, limit: 1 } as const
+  const start = { type: 'scan', prefix, after: null, limit: 1, beginsWatch: true } as const
   const command = lastMove === undefined ? start : { ...start, lastMove }
-  if (refuseOrParkIfNotSlotOwner(replica, { request, command, options: STRONG_READ_OPTIONS }, out)) return
-  reply(replica, request, { type: 'changes', changes: [], next: replica.log.commit }, out)
+  const refusal = validateRead(replica, command)
+  if (refusal !== null) return out.reply(request, refusal)
+  serveStrongRead(replica, { request, command, options: STRONG_READ_OPTIONS }, out)
 }
+
+/** Answers the scan with which a watch begins. The client gets the commit point, and no keys. */
+export const answerStartOfWatch = (replica: Replica, request: RequestId, out: ReplicaOutbox): void =>
+  reply(replica, request, { type: 'changes', changes: [], next: replica.log.commit }, out)
 
 /**
  * Sends a page of changes to the client. The page includes the position from which the client continues. That

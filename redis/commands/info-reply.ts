@@ -213,17 +213,22 @@ export function formatInfoReply(
 }
 
 /**
- * Answers INFO after counting the keys, if this server's replicas do not know their number. Returns null if
- * no counting is needed.
+ * Answers INFO after counting the keys, if the client has named their section, or if this server's replicas do
+ * not know their number. Returns null if no counting is needed.
  */
 export function answerInfoAfterKeyCount(
   session: RedisSession,
   wanted: readonly string[],
 ): Promise<DeferredReply> | null {
-  if (!isWanted('Keyspace', wanted) || !mayCount(session) || localKeyCount(session) !== null) return null
+  if (!isWanted('Keyspace', wanted) || !mayCount(session)) return null
   const isNamed = wanted.some((name) => name.toLowerCase() === 'keyspace')
-  const counted = isNamed ? countKeysByDatabase(session, Number.POSITIVE_INFINITY) : countSoon(session)
-  return counted.then((counts) => (reply) => reply.verbatim(formatInfoReply(session, wanted, counts)))
+  const isKnown = localKeyCount(session) !== null
+  if (isKnown && !isNamed) return null
+  const counted =
+    isNamed && !isKnown ? countKeysByDatabase(session, Number.POSITIVE_INFINITY) : countSoon(session)
+  return counted.then(
+    (counts) => (reply) => reply.verbatim(formatInfoReply(session, wanted, counts ?? countsHere(session))),
+  )
 }
 
 /**

@@ -1,6 +1,7 @@
 import { asSeq, type Key } from '../../protocol/ids.ts'
 import { COMMAND_KEY_BYTES_MAX, totalKeyCostBytes } from '../../protocol/limits.ts'
 import type { WatchedVersion } from '../../protocol/programs.ts'
+import { supportsFeature } from '../../protocol/replication.ts'
 import { findPermissionRefusal } from '../access/permissions.ts'
 import {
   extractCommandKeys,
@@ -19,6 +20,7 @@ import type {
   SessionCommand,
   SessionCommandHandler,
 } from '../connection/session.ts'
+import { fetchKeyCount } from '../keys/key-listing.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import { ARGUMENTS_PER_UNIT, WORK_UNITS_MAX, WorkMeter } from '../programs/work-meter.ts'
 import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
@@ -109,12 +111,25 @@ export function submitReadWithAbsentKeyCheck(
   })
 }
 
-/** A transaction that subscribes to keyspace events first waits for the change feed, as SUBSCRIBE does. */
-const execOnceFed: SessionCommandHandler = (session) => {
+/**
+ * Some queued commands cannot wait inside the transaction, so EXEC waits for them first. A subscription to
+ * keyspace events needs the change feed, as it does outside MULTI. DBSIZE counts the keys of this server's
+ * replicas, and a strong read makes those commit every acknowledged write.
+ */
+const execWhenReady: SessionCommandHandler = (session) => {
   const { multi, listener } = session
   const begun = multi.calls.some(needsChangeFeed) ? listener.changes.untilBegun() : null
-  if (begun === null) return exec(session)
-  return begun.then((): DeferredReply => () => exec(session))
+  const counts = !multi.isSpoilt && multi.calls.some(({ command }) => command.name === 'dbsize')
+  const counted =
+    counts && supportsFeature(listener.store.view.protocol, 'scan') ? fetchKeyCount(session) : null
+  if (begun === null && counted === null) return exec(session)
+  return Promise.all([begun, counted]).then(
+    (): DeferredReply => () => exec(session),
+    (error: unknown) => {
+      multi.clear()
+      throw error
+    },
+  )
 }
 
 function exec(session: RedisSession): void {
@@ -231,7 +246,7 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     arity: 1,
     flags: ['noscript', 'loading', 'stale'],
     summary: 'Carries a transaction out.',
-    serve: execOnceFed,
+    serve: execWhenReady,
   },
   {
     ...BASE,

@@ -8,7 +8,7 @@ import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-confi
 import type { ReadCommand, ReadResult } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
 import { asKey, type ChainId, type Key } from '../../protocol/ids.ts'
-import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
+import { GREATEST_KEY } from '../../protocol/limits.ts'
 import {
   ALL_SLOTS,
   intersectRanges,
@@ -165,12 +165,6 @@ export async function* scanKeysOfSelectedDatabase(
 }
 
 /**
- * The greatest possible key. To get only a chain's key count, we start a scan after this key. That scan finds
- * no keys, so it never has to ask the head whether a key has expired.
- */
-const LAST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
-
-/**
  * Asks the chains for their key counts, without reading all keys. Returns null if a chain does not know its
  * count because slots are moving, or if a database other than 0 has keys.
  */
@@ -185,7 +179,7 @@ export async function fetchKeyCount(session: RedisSession): Promise<number | nul
       })
     }
     const [page, numbered] = await Promise.all([
-      pageOf(ALL, LAST_KEY),
+      pageOf(ALL, GREATEST_KEY),
       listener.proxies ? pageOf(NUMBERED_DATABASE_PREFIX, null) : null,
     ])
     const hasOthers = listener.proxies && (numbered?.type !== 'page' || nextPageCursor(numbered) !== null)
@@ -194,7 +188,10 @@ export async function fetchKeyCount(session: RedisSession): Promise<number | nul
   return sumOf(await Promise.all(chainsOf(listener, { slots: slotsVisibleToSession(session) }).map(countIn)))
 }
 
-/** Returns the number of keys according to this server's own replicas, or null if they do not know it. */
+/**
+ * Returns the number of keys according to this server's own replicas, or null if they do not know it. It may
+ * lack acknowledged writes whose acks are on their way here, unless `fetchKeyCount` has just been answered.
+ */
 export function localKeyCount(session: RedisSession): number | null {
   if (session.listener.proxies) return null
   return sumOf(

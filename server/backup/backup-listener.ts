@@ -1,19 +1,19 @@
 /**
  * `GET /backup?chain=c0&format=3` streams a chain's whole state at one seq, while the server keeps serving.
- * The committed state of a serving member has every write that was acknowledged before the request, because
- * the ack passes every member on its way to the head. The member must have its lease, or send a barrier
- * through the chain first.
+ * It begins with a strong read, so that state has every write that was acknowledged before the request.
  */
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DamagedRowError, type StoredItem } from '../../chain/store/clean-store.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
+import { GREATEST_KEY } from '../../protocol/limits.ts'
 import { supportsFeature, unsupportedFeatureMessage } from '../../protocol/replication.ts'
 import { sumOverSlots } from '../../protocol/slots.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { DataServer } from '../data-server.ts'
+import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { createHttpProcessingHeartbeat, measureSlotSizes } from '../status/slot-usage.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 import {
@@ -32,10 +32,7 @@ import { itemsToBackUp } from './saved-items.ts'
 const BACKUPS_MAX = 2
 /** A client that reads nothing for this long is disconnected. */
 const STALLED_MS = 30_000
-/**
- * A server without a lease checks that it is up to date before a backup, by sending a barrier message through
- * the whole chain. This is the timeout for that check.
- */
+/** The timeout of the strong read with which a backup begins. */
 const CATCH_UP_MS = 3000
 /** One iteration of the event loop reads at most this many items. */
 const PAGE_ITEMS_MAX = 1024
@@ -61,7 +58,7 @@ export function backupRoute(options: {
       return refuse(501, unsupportedFeatureMessage('backup'))
     const name = query.get('chain') ?? ''
     if (running >= BACKUPS_MAX) return refuse(503, `${running} backups are being taken here; try again later`)
-    const unsure = await catchUp(server, asChainId(name))
+    const unsure = await catchUp(server, asChainId(name)).catch((error: Error) => error.message)
     if (unsure !== null) return refuse(503, unsure)
     const found = tryBegin(server, options.clusterId, name)
     if (typeof found === 'string') return refuse(503, found)
@@ -97,24 +94,39 @@ export function backupRoute(options: {
 }
 
 /**
- * Makes sure that this member has every acknowledged write. Without a lease, for example while the
- * coordinators are down, the member may have been removed from the chain. So it makes a strong read, which
- * sends a barrier through the chain. When that read is answered, all earlier commits have arrived here.
+ * Makes sure that this member's store has every acknowledged write. The store may lag although the member has
+ * its lease, because a client may have its answer from the tail while the ack is still on its way here. A
+ * strong scan of all keys is answered only when those commits have arrived.
  * @returns null, or the reason why this server cannot be sure.
  */
 async function catchUp(server: DataServer, chain: ChainId): Promise<string | null> {
-  if (server.status().leaseMs > 0 || server.hosted(chain) === null) return null
+  // Some of these reasons would make the read wait, and would then be hidden by its timeout.
+  const source = findSource(server, chain)
+  if (typeof source === 'string') return source
   const answered = new Promise<string | null>((resolve) => {
     server.tellTime()
-    const command = { type: 'scan', prefix: asKey(''), after: null, limit: 1 } as const
+    const command = { type: 'scan', prefix: asKey(''), after: GREATEST_KEY, limit: 1 } as const
     server.local.read(chain, command, (result) => resolve(result.type === 'failure' ? result.message : null))
   })
   const late = sleep(CATCH_UP_MS, 'the chain does not answer', { ref: false })
   const problem = await Promise.race([answered, late])
-  if (problem !== null && server.damage.reasonFor(chain) !== null) return problem // the lease is not to blame
-  return problem === null
-    ? null
-    : `${server.id} has no lease, and cannot ask the other members of ${chain}: ${problem}`
+  if (problem === null || server.damage.reasonFor(chain) !== null) return problem
+  return `${server.id} cannot make sure that it has all writes of ${chain}: ${problem}`
+}
+
+/** Returns this server's replica of a chain, or the reason why it may not be copied now. */
+function findSource(server: DataServer, chain: ChainId): ReplicaHost | string {
+  const hosted = server.hosted(chain)
+  if (hosted === null) return `${server.id} has no replica of the chain "${chain}"`
+  const { serving, leaving, receivingSnapshot, members } = hosted.status
+  if (!serving || leaving || receivingSnapshot)
+    return `${server.id} does not serve ${chain}; ask another member`
+  const isOnlyCopy = !members.some((member) => member.serving && member.server !== server.id)
+  if (server.damage.reasonFor(chain) !== null && !isOnlyCopy)
+    return `the data of ${chain} on ${server.id} is damaged; ask another member`
+  // Slots are moving from this chain to another one. That chain may already own them and have acknowledged
+  // writes to them, which this backup would lack.
+  return hosted.isHandingOver ? `${chain} is handing slots over; try again` : hosted
 }
 
 /** Like `begin`, but also refuses if the server is stopping and has closed its stores. */
@@ -132,17 +144,9 @@ function begin(
   clusterId: string,
   name: string,
 ): { head: Required<BackupChainHeader>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
-  const hosted = server.hosted(asChainId(name))
-  if (hosted === null) return `${server.id} has no replica of the chain "${name}"`
-  const { serving, leaving, receivingSnapshot, holdsForeign = false, members } = hosted.status
-  if (!serving || leaving || receivingSnapshot)
-    return `${server.id} does not serve ${name}; ask another member`
-  const isOnlyCopy = !members.some((member) => member.serving && member.server !== server.id)
-  if (server.damage.reasonFor(hosted.chain) !== null && !isOnlyCopy)
-    return `the data of ${name} on ${server.id} is damaged; ask another member`
-  // Slots are moving from this chain to another one. That chain may already own them and have acknowledged
-  // writes to them, which this backup would lack.
-  if (hosted.isHandingOver) return `${name} is handing slots over; try again`
+  const hosted = findSource(server, asChainId(name))
+  if (typeof hosted === 'string') return hosted
+  const { holdsForeign = false } = hosted.status
   const snapshot = hosted.store.openSnapshot()
   if (snapshot === null) return `the store of ${server.id} cannot be copied while it serves`
   const { epoch, seq } = snapshot.applied

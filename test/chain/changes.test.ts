@@ -130,6 +130,7 @@ describe('what has been committed behind a position', () => {
     one.commit()
     expect(one.shown(early)).toBe('1ax 2by next 2')
     expect(one.shown(one.changes(1))).toBe('2by next 2')
+    one.lease(1_000) // the start of a watch is a strong read
     expect(one.shown(one.changes(null))).toBe('next 2')
     expect(one.shown(one.changes(0, { limit: 1 }))).toBe('1ax next 1')
     expect(one.shown(one.changes(0, { prefix: 'b' }))).toBe('2by next 2')

@@ -4,6 +4,10 @@
  */
 
 import { vi } from 'vitest'
+import { Client } from '../../client/client.ts'
+import { DEFAULT_CLIENT_LIMITS } from '../../client/core/limits.ts'
+import { createClientState } from '../../client/core/state.ts'
+import { ClientEngine } from '../../client/engine.ts'
 import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../../protocol/ids.ts'
@@ -41,9 +45,11 @@ export class MovingCluster {
   readonly #configs = new Map<string, ChainConfig>()
   readonly #reports = new Map<string, ReplicaReport>()
   readonly #wires: RedisWire[] = []
+  readonly #engines: ClientEngine[] = []
   /** The name of each proxy's client in the network. */
   readonly #clients = new Map<string, string>()
   readonly #bugs: unknown[] = []
+  #heldAcks: { readonly to: string; readonly sends: (() => void)[] } | null = null
   #skippedMs = 0
 
   /**
@@ -95,10 +101,15 @@ export class MovingCluster {
       portsWithoutDisk(onBug),
     )
     const events = { onPayload: server.incoming.onPayload, onDown: (peer: string) => server.onDown(peer) }
-    server.listen(
-      createMessageSender(this.network.open(id, events), { messages: 0, payloads: 0, bytes: 0 }),
-      null,
-    )
+    const sender = createMessageSender(this.network.open(id, events), { messages: 0, payloads: 0, bytes: 0 })
+    const toServer: typeof sender.toServer = (to, items) => {
+      const held = this.#heldAcks
+      const isHeld = ({ message }: (typeof items)[number]) => held?.to === to && message.type === 'ack'
+      for (const ack of items.filter(isHeld)) held?.sends.push(() => sender.toServer(to, [ack]))
+      const others = items.filter((item) => !isHeld(item))
+      if (others.length > 0) sender.toServer(to, others)
+    }
+    server.listen({ ...sender, toServer }, null)
     server.renewLease(Number.MAX_SAFE_INTEGER)
     const open = (store: RedisStore, proxies: boolean) =>
       openRedisListener({
@@ -143,6 +154,32 @@ export class MovingCluster {
     )
     this.#wires.push(wire)
     return wire
+  }
+
+  /** Holds back the acks to a server, until the returned function is called. All other messages pass. */
+  holdAcks(to: string): () => void {
+    const sends: (() => void)[] = []
+    this.#heldAcks = { to, sends }
+    return () => {
+      this.#heldAcks = null
+      for (const send of sends.splice(0)) send()
+    }
+  }
+
+  /** Connects a native client, which reads at the head. */
+  async client(options: Partial<Parameters<typeof createClientState>[0]> = {}): Promise<Client> {
+    const state = createClientState({
+      bootstrap: IDS,
+      rng: nodeJsRedisListenerRuntime.rng,
+      zone: null,
+      exactlyOnce: true,
+      limits: DEFAULT_CLIENT_LIMITS,
+      ...options,
+    })
+    const engine = new ClientEngine({ state, bootstrap: new Map(), loop: nodeJsRedisListenerRuntime })
+    const name = `client-${this.#engines.push(engine)}`
+    await engine.start(this.network.open(name, engine.events), PATIENCE.timeout)
+    return new Client({ engine, timeoutMs: PATIENCE.timeout, readPolicy: 'head' })
   }
 
   /** Advances the clocks of the listeners and proxies, but not those of the replicas. */
@@ -215,6 +252,7 @@ export class MovingCluster {
   /** @throws if a server or a listener has reported a bug. */
   async close(): Promise<void> {
     for (const wire of this.#wires) wire.close()
+    for (const engine of this.#engines) await engine.close()
     for (const { listeners } of this.#nodes.values())
       for (const listener of Object.values(listeners)) await listener.close()
     for (const { server } of this.#nodes.values()) await server.stop()

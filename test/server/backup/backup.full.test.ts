@@ -320,7 +320,7 @@ describe('a backup', () => {
     if (config == null || member === undefined) throw new Error('c0 has no members')
     const members = [member, { ...member, server: asServerId('n2') }]
     await server.learnConfig({ ...config, epoch: asEpoch(2), members })
-    expect(await ask()).toEqual([503, expect.stringContaining('n1 has no lease, and cannot ask')])
+    expect(await ask()).toEqual([503, expect.stringContaining('n1 cannot make sure that it has all writes')])
   })
 })
 
