@@ -1,6 +1,6 @@
 import type { ChainConfig, CrossChainRecipient } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import type { ExactlyOnceWriteId } from '../protocol/client-messages.ts'
+import type { EarlyAnswer, ExactlyOnceWriteId } from '../protocol/client-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type {
   ChangefeedCommand,
@@ -23,6 +23,7 @@ import type {
   RequestId,
   Seq,
   ServerId,
+  SessionId,
 } from '../protocol/ids.ts'
 import type { MemberSpaceLimit } from '../protocol/space.ts'
 
@@ -105,6 +106,16 @@ export type ReplicaEvent =
   | { readonly type: 'returned'; readonly key: Key; readonly holder: CacheDelegationHolder }
   /** A write that the head has held for clients that cached its keys may now be evaluated again. */
   | { readonly type: 'released-write'; readonly request: RequestId }
+  /** A client begins or ends to listen for the commits of its session's writes (see `early-answers/`). */
+  | {
+      readonly type: 'listen'
+      readonly session: SessionId
+      /** The user who asks, as `sessionOwnerName` returns it. */
+      readonly owner: string
+      readonly client: string
+      readonly call: number
+      readonly isOn: boolean
+    }
   /** A client watches for changes (see `changefeed/`). */
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangefeedCommand }
   /**
@@ -143,8 +154,20 @@ export type ReplicaEvent =
 
 export type ReplicaExtensionEvent = Extract<
   ReplicaEvent,
-  { type: 'lease' | 'returned' | 'released-write' | 'changes' | 'store-flushed' | 'space' }
+  {
+    type:
+      | 'lease'
+      | 'returned'
+      | 'released-write'
+      | 'changes'
+      | 'listen'
+      | 'peer-down'
+      | 'store-flushed'
+      | 'space'
+  }
 >
+
+export type ListenEvent = Extract<ReplicaEvent, { type: 'listen' }>
 
 const CORE_MESSAGES = [
   'append',
@@ -298,6 +321,8 @@ export interface ReplicaOutbox {
   defer?(event: ResumedRequestEvent): void
   /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache keys. */
   recall?(holder: CacheDelegationHolder, key: Key): void
+  /** Tells a client that listens here that one of its writes has committed. The head answers it, too. */
+  answerEarly?(client: string, answer: EarlyAnswer): void
   /** Tells the client of a write that it waits for such a recall. The reply follows later. */
   onWriteHeld?(request: RequestId): void
   /** Whether the client still waits for the reply to a request. Default: true. */

@@ -47,6 +47,7 @@ import {
   newCollectionsState,
   withCollectionTombstones,
 } from './collections/collections.ts'
+import { forgetListener, newListeners, onListen, sendEarlyAnswers } from './early-answers/listeners.ts'
 import type { ClientWrite, ReplicaOutbox } from './events.ts'
 import {
   eventsOfWrite,
@@ -156,6 +157,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     longReads: new Map(),
     deletions: new RecentDeletions(),
     changefeed: newChangefeedState(),
+    listeners: newListeners(),
     behindReads: [],
     background: newBackgroundThrottles(),
     scrub: newScrubState(),
@@ -262,6 +264,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     replica.expiry.hasExpiringKeys = null
     replica.deletions.clear()
     replica.longReads.clear()
+    replica.listeners.bySession.clear() // the new log may give their session ids to other users
   },
 
   // Hooks for acks.
@@ -325,6 +328,10 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'returned':
         onCacheDelegationReturned(replica, event.key, event.holder, out)
         return releaseWritesOfKey(replica, event.key, out)
+      case 'listen':
+        return runUnlessDamaged(replica, out, () => onListen(replica, event))
+      case 'peer-down':
+        return forgetListener(replica, event.server)
       case 'released-write':
         return onWriteReleased(replica, event.request, out)
       case 'store-flushed':
@@ -388,6 +395,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   },
 
   beforeFlush(replica, out) {
+    sendEarlyAnswers(replica, out)
     releaseHeldWrites(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)
     answerChangefeedRequests(replica, out)

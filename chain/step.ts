@@ -90,6 +90,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox):
       return onConfig(replica, event.config, out)
     case 'peer-down':
       if (event.unreadable !== undefined) recordDecodeFailure(replica, event.server, event.unreadable, out)
+      replica.hooks.onEvent(replica, event, out)
       return reconnectIfUpstreamPeerDown(replica, event.server, out)
     case 'session-lost':
       return onCoordinatorSessionLost(replica, out)

@@ -109,6 +109,7 @@ export function whyAccessDenied(principal: Principal, message: ClientToServerMes
     case 'status-request':
     case 'ticket-request':
     case 'returned':
+    case 'listen': // the member checks the session's owner
       return null
   }
 }

@@ -9,7 +9,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from './commands.ts'
-import type { ChainId, Key, SessionId, SessionRequestNumber } from './ids.ts'
+import type { ChainId, Key, Seq, SessionId, SessionRequestNumber } from './ids.ts'
 
 /** Identifies a write, so that it happens exactly once (docs/architecture/chain.md). */
 export interface ExactlyOnceWriteId {
@@ -55,6 +55,19 @@ export type ClientToServerMessage =
    */
   | { readonly type: 'returned'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**
+   * Asks a member other than the head for an `early-answer` to each later write of a session, or ends that. It
+   * is sent only if the map has `answersEarly`, and the chain uses version 10 of the protocol. There is no
+   * reply. A member ignores it unless it serves and the sender owns the session, and forgets it when it stops
+   * serving or the connection breaks.
+   */
+  | {
+      readonly type: 'listen'
+      readonly call: number
+      readonly chain: ChainId
+      readonly session: SessionId
+      readonly isOn: boolean
+    }
+  /**
    * Requests a page of the changefeed from any replica. The reply comes when there is a change, or after a
    * timeout.
    */
@@ -73,12 +86,24 @@ export type ClientToServerMessage =
    */
   | { readonly type: 'ticket-request'; readonly call: number }
 
+/** Says that a write has committed. It may come before the head's reply, after it, or not at all. */
+export interface EarlyAnswer {
+  readonly type: 'early-answer'
+  /** The call of the `listen` message, which names the session. The client ignores the answers to an old one. */
+  readonly call: number
+  readonly requestNumber: SessionRequestNumber
+  /** The version of the write's entry. The client sends it as `atLeast` with later reads. */
+  readonly at: Seq
+  readonly result: WriteResult
+}
+
 /**
  * Messages from a data server to a client of our own protocol. Each request gets exactly one reply. The
  * server also sends `recall` unasked, to make the client drop a key from its cache.
  */
 export type ServerToClientMessage =
   | { readonly type: 'write-reply'; readonly call: number; readonly result: WriteResult }
+  | EarlyAnswer
   | { readonly type: 'read-reply'; readonly call: number; readonly result: ReadResult }
   | { readonly type: 'changes-reply'; readonly call: number; readonly result: ChangefeedPage }
   /**

@@ -321,6 +321,8 @@ export interface ClusterMap {
    * Default: false.
    */
   readonly delegates?: boolean
+  /** Whether a second member can answer a client's writes (see the message `listen`). Default: false. */
+  readonly answersEarly?: boolean
   readonly addresses: Readonly<Record<ServerId, ServerAddressAndLocation>>
 }
 

@@ -51,7 +51,7 @@ export function peerMessageBytes(message: PeerMessage): number {
 }
 
 export function serverToClientMessageBytes(message: ServerToClientMessage): number {
-  if (message.type === 'read-reply' || message.type === 'write-reply')
+  if (message.type === 'read-reply' || message.type === 'write-reply' || message.type === 'early-answer')
     return MESSAGE_BYTES + readOrWriteBytes(message.result)
   if (message.type === 'changes-reply') return MESSAGE_BYTES + changesBytes(message.result)
   if (message.type === 'status-reply') return MESSAGE_BYTES + message.json.length

@@ -23,6 +23,8 @@ export interface ReplicationProtocolTraits {
   readonly members: 'managed' | 'fixed'
   /** Whether a damaged member is rebuilt from another one. Default: it stays out, and keeps its files. */
   readonly rebuildsDamagedMembers?: boolean
+  /** Whether a member that commits before the head can answer writes, too. Default: false. */
+  readonly answersEarly?: boolean
   /** The supported operations. A server refuses any other operation before it reaches a replica. */
   readonly operations: readonly ReplicationFeature[]
   /** False if strong reads may be stale. Comparisons then say so. Default: true. */
@@ -111,6 +113,7 @@ export const REPLICATION_PROTOCOLS = {
     readers: 'any',
     members: 'managed',
     rebuildsDamagedMembers: true,
+    answersEarly: true,
     operations: ALL_REPLICATION_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
@@ -120,6 +123,7 @@ export const REPLICATION_PROTOCOLS = {
     readers: 'tail',
     members: 'managed',
     rebuildsDamagedMembers: true,
+    answersEarly: true,
     // Only a head delegates, and this one answers no reads.
     operations: ALL_REPLICATION_FEATURES.filter((feature) => feature !== 'delegations'),
     tickMs: CHAIN_TICK_MS,

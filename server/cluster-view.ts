@@ -198,6 +198,7 @@ export class ClusterView {
       readers: this.protocol.readers,
       ...(this.protocol.writers === 'any' && { writers: 'any' }),
       ...(supportsFeature(this.protocol, 'delegations') && { delegates: true }),
+      ...(this.protocol.answersEarly === true && { answersEarly: true }),
       chains: [...this.#shown.values()],
       addresses: Object.fromEntries(this.#currentAddresses),
     }

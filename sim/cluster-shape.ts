@@ -1,4 +1,5 @@
 import { CHAIN_LIMITS } from '../chain/limits.ts'
+import type { EarlyAnswerOptions } from '../client/core/early-answers.ts'
 import type { Durability } from '../protocol/cluster.ts'
 import type { ReplicationProtocolName } from '../protocol/replication.ts'
 import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
@@ -86,6 +87,8 @@ export interface SimClusterAndWorkloadSpec {
   readonly rests: boolean
   /** Whether clean reads take the fast paths of servers and clients, as real ones do. */
   readonly hasFastPath: boolean
+  /** When the clients listen for early answers. Real ones do so `if-sooner`. */
+  readonly listens: NonNullable<EarlyAnswerOptions['listens']>
   /** Whether scrubs run all the time. If not, the first one begins after minutes, as in production. */
   readonly scrubsOften: boolean
   /** Number of clients of the coordinators' tree, and the range of their pause between two operations. */
@@ -122,6 +125,7 @@ export const SMALL_CLUSTER_SPEC: SimClusterAndWorkloadSpec = {
   pace: 1,
   rests: false,
   hasFastPath: false,
+  listens: 'never',
   scrubsOften: false,
   znodeClients: 0,
   znodeThinkMs: [50, 800],

@@ -400,6 +400,7 @@ export class SimCluster extends SimWorld {
       caches: this.#caches(index),
       lostRecalls,
       hasFastPath: this.shape.hasFastPath,
+      listens: this.shape.listens,
       codec,
       tickMs: CLIENT_TICK_MS,
     })

@@ -191,6 +191,7 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
   if (server === null) return backOffBeforeRetry(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
   sendRequestAttempt(state, request, server, out)
+  state.earlyAnswers.onWriteSent(state, request, route, out)
   unblockNextWrites(state, request)
 }
 

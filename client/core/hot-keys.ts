@@ -9,6 +9,7 @@ import type { Key, ServerId } from '../../protocol/ids.ts'
 import type { ServerHealthTracker } from './health.ts'
 import type { ReadPolicy } from './read-policy.ts'
 import type { ChainRoute } from './routing.ts'
+import { SAVED_MS_MIN, savesEnough } from './saved-time.ts'
 
 /** What the reads of one key have met at the replicas other than the tail. */
 interface HotKey {
@@ -23,9 +24,8 @@ interface HotKey {
 /** The weight of the newest read in the moving averages. */
 const WEIGHT = 1 / 8
 const KEYS_MAX = 256
-/** The tail must save this share of a read's time, and at least this much time. */
+/** The tail must save this share of a read's time. */
 const SAVED_SHARE_MIN = 0.25
-const SAVED_MS_MIN = 2
 /** One read in this many takes the other way. No key is dirty at the tail, so only that shows it has cooled. */
 const PROBE_EVERY = 16
 
@@ -45,8 +45,7 @@ export class HotKeys {
     const { tail, latencyMs } = hot
     if (latencyMs < SAVED_MS_MIN || !route.allReaders.includes(tail) || this.#health.isAvoided(tail))
       return null
-    const savedMs = latencyMs - this.#health.latencyMs(tail)
-    const isSooner = savedMs >= Math.max(SAVED_MS_MIN, SAVED_SHARE_MIN * latencyMs)
+    const isSooner = savesEnough(latencyMs - this.#health.latencyMs(tail), latencyMs, SAVED_SHARE_MIN)
     const isProbe = ++hot.reads % PROBE_EVERY === 0
     return isSooner === isProbe ? null : tail
   }

@@ -94,6 +94,8 @@ export class RequestRouter {
   #readers: MembersServingStrongReads = 'any'
   /** Whether the replicas of this cluster grant delegations: leases that let a client cache a key. */
   delegates = false
+  /** Whether a client may listen for early answers (see `early-answers.ts`). */
+  answersEarly = false
   /** Whether every member accepts writes (see `any-writer.ts`). */
   isLeaderless = false
 
@@ -199,6 +201,7 @@ export class RequestRouter {
     }
     this.#readers = map.readers ?? 'any'
     this.delegates = map.delegates ?? false
+    this.answersEarly = map.answersEarly ?? false
     this.isLeaderless = map.writers === 'any'
     for (const [server, address] of Object.entries(map.addresses)) {
       this.#adoptAddress(asServerId(server), address, setAddress)

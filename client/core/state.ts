@@ -12,6 +12,7 @@ import {
 } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { ChainWriteSession } from './chain-session.ts'
+import { type EarlyAnswerOptions, EarlyAnswers } from './early-answers.ts'
 import type { ClientRng, SubmittedOperation } from './events.ts'
 import { ServerHealthTracker } from './health.ts'
 import { HotKeys } from './hot-keys.ts'
@@ -116,6 +117,7 @@ export interface ClientState {
   readonly routing: RequestRouter
   readonly health: ServerHealthTracker
   readonly hotKeys: HotKeys
+  readonly earlyAnswers: EarlyAnswers
   /** Servers that have answered that they belong to another cluster. */
   readonly inOtherCluster: Set<string>
   readonly sessions: Map<ChainId, ChainWriteSession<PendingRequest>>
@@ -172,7 +174,7 @@ export interface ClientState {
   closed: boolean
 }
 
-interface ClientOptions {
+interface ClientOptions extends EarlyAnswerOptions {
   readonly bootstrap: readonly string[]
   readonly rng: ClientRng
   readonly zone: string | null
@@ -200,6 +202,7 @@ export function createClientState(options: ClientOptions): ClientState {
     routing: new RequestRouter({ zone, site, rng, clusterId: options.clusterId ?? null }),
     health,
     hotKeys: new HotKeys(health),
+    earlyAnswers: new EarlyAnswers(options),
     inOtherCluster: new Set(),
     sessions: new Map(),
     calls: new ShortLivedEntryMap(),

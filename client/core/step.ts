@@ -9,7 +9,7 @@
  * indefinite.
  */
 
-import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
+import type { EarlyAnswer, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
@@ -169,7 +169,11 @@ function onMessage(
       onResult(state, from, message.call, message.result, out)
       break
     case 'write-reply':
+      state.earlyAnswers.onHeadAnswer(state, message.call, out)
       onResult(state, from, message.call, message.result, out)
+      break
+    case 'early-answer':
+      onEarlyAnswer(state, from, message, out)
       break
     case 'changes-reply':
       onResult(state, from, message.call, message.result, out)
@@ -215,6 +219,21 @@ function onReached(state: ClientState, server: string, out: ClientOutbox): void 
   if (wasConnected) return
   for (const request of [...state.waiting])
     if (request.operation.type === 'write' && request.server === null) dispatchRequest(state, request, out)
+}
+
+/** Ends a write that another member has committed. The head's answer follows, and is ignored. */
+function onEarlyAnswer(state: ClientState, from: string, answer: EarlyAnswer, out: ClientOutbox): void {
+  state.health.heard(from)
+  const call = state.earlyAnswers.onEarlyAnswer(state, from, answer)
+  const request = state.calls.get(call)
+  // A write with an earlier attempt in doubt waits for the head, which also settles that attempt.
+  if (request?.call !== call || request.unanswered !== null || request.inDoubt) return
+  // Some results name no version, such as that of a condition that has found its key deleted. The members
+  // above may still show the state before it.
+  // Mutant: early-answer-forgets-version
+  request.session?.sawCommitted(answer.at)
+  noteWriteProgress(state, request, call)
+  completeRequest(state, request, answer.result, out)
 }
 
 const READ_RESULTS: ReadonlySet<OperationResult['type']> = new Set(['values', 'page', 'changes'])
@@ -461,6 +480,7 @@ function onTryLost(
 
 function onDown(state: ClientState, peer: string, reason: string, out: ClientOutbox): void {
   state.health.disconnected(peer)
+  state.earlyAnswers.onDown(state, peer)
   if (state.mapFrom === peer) state.mapFrom = null
   if (state.refresh?.peer === peer) onClusterMapRequestLost(state, out)
   for (const [call, request] of [...state.calls]) {

@@ -97,7 +97,7 @@ function requestTimesMs(
   protocol: Known,
   point: MeasurementConditions,
   at: ComparedCatenaryProtocol['readsAt'],
-  insideMs: (replica: number) => number,
+  insideMs: (replica: number, client: number) => number,
 ): number[] {
   // One value passes between the client and the replica.
   const valueMs = transmissionMs(point)
@@ -108,7 +108,7 @@ function requestTimesMs(
       at === 'any'
         ? replicaIndexesServingClient(protocol, point, client).positions
         : [at === 'head' ? 0 : point.replicas - 1]
-    return asked.map((replica) => tripMs(replica) + valueMs + insideMs(replica))
+    return asked.map((replica) => tripMs(replica) + valueMs + insideMs(replica, client))
   })
   return times.flat()
 }
@@ -123,14 +123,30 @@ function writeTimesMs(protocol: Known, point: MeasurementConditions): number[] {
   const sendingMs = (answers - 1) * transmissionMs(point)
   // The disks work while the messages travel.
   const syncMs = [...syncDelaysMs].sort((a, b) => a - b)[answers - 1] ?? 0
-  const hopMs = (to: number) =>
-    to === 0 ? 0 : roundTripMs(point, replicaNameAtIndex(to - 1), replicaNameAtIndex(to))
-  const travelMs = (from: number) =>
+  const travelMs = (from: number, client: number) =>
     shape === 'chain'
-      ? positions(point).reduce((sum, to) => sum + hopMs(to), 0)
+      ? chainTravelMs(point, clientNameAtIndex(client))
       : (shape === 'anyone and majority' ? 2 : 1) * roundMs(point, { from, answers })
   const at = shape.startsWith('anyone') ? 'any' : 'head'
-  return requestTimesMs(protocol, point, at, (from) => Math.max(travelMs(from) + sendingMs, syncMs))
+  return requestTimesMs(protocol, point, at, (from, client) =>
+    Math.max(travelMs(from, client) + sendingMs, syncMs),
+  )
+}
+
+/**
+ * Returns the time that a chain adds to a client's round trip to the head. The write goes down to the tail.
+ * Then the tail answers, or the ack goes back to the head, whichever is sooner.
+ */
+function chainTravelMs(point: MeasurementConditions, client: string): number {
+  const delayMs = (from: string, to: string) => findLinkConditions(point.network, { from, to }).delayMs
+  const [head, tail] = [replicaNameAtIndex(0), replicaNameAtIndex(point.replicas - 1)]
+  let [downMs, upMs] = [0, 0]
+  for (const index of positions(point).slice(1)) {
+    const [above, below] = [replicaNameAtIndex(index - 1), replicaNameAtIndex(index)]
+    downMs += delayMs(above, below)
+    upMs += delayMs(below, above)
+  }
+  return downMs + Math.min(upMs, delayMs(tail, client) - delayMs(head, client))
 }
 
 /** Returns the times of a read of a key that is not being written. */

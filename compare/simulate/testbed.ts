@@ -3,6 +3,7 @@
  * runs in a browser.
  */
 
+import type { EarlyAnswerOptions } from '../../client/core/early-answers.ts'
 import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
 import type { ReadPolicy } from '../../client/core/read-policy.ts'
 import type { Durability } from '../../protocol/cluster.ts'
@@ -21,7 +22,7 @@ import { LOAD_CLIENT_IN_FLIGHT_LIMITS } from '../load/catenary-operations.ts'
 import { describeUnevenLeaders } from '../load/member-change.ts'
 import { SimulatedHardwareCostModel, type SimulatedHost, type SimulatedMachineListener } from './machines.ts'
 
-export interface TestbedOptions {
+export interface TestbedOptions extends Pick<EarlyAnswerOptions, 'listens'> {
   readonly contender: ComparedCatenaryProtocol
   readonly point: MeasurementConditions
   readonly costs: SimulatedHardwareCosts
@@ -213,6 +214,7 @@ export class SimulatedTestbed {
       codec: false,
       caches: false,
       lostRecalls: 0,
+      listens: this.#options.listens,
     })
     client.boot()
     return client

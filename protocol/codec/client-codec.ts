@@ -77,6 +77,7 @@ const CLIENT = {
   'delegated-get': 9,
   returned: 10,
   ticket: 11,
+  listen: 12,
 } as const
 
 /**
@@ -100,6 +101,7 @@ const SERVER = {
   'delegated-value': 10,
   recall: 11,
   held: 12,
+  'early-answer': 13,
 } as const
 
 /** Follows the value of a read of one key. A client of 0.3.0 skips it. */
@@ -207,6 +209,12 @@ function writeClientMessage(to: FieldWriter, message: ClientToServerMessage): vo
       break
     case 'returned':
       writeDelegated(to, CLIENT.returned, message)
+      break
+    case 'listen':
+      writeHead(to, CLIENT.listen, message.call)
+      to.name(message.chain)
+      to.count(message.session)
+      to.flag(message.isOn)
       break
     default:
       unreachable(message)
@@ -325,6 +333,8 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
     }
     case CLIENT.returned:
       return { type: 'returned', call, chain, key: reader.key() }
+    case CLIENT.listen:
+      return { type: 'listen', call, chain, session: asSessionId(reader.count()), isOn: reader.flag() }
     case CLIENT['plain-put']: {
       const identity = readIdentity(reader)
       const key = reader.key()
@@ -361,6 +371,12 @@ function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): vo
       break
     case 'write-reply':
       writeWriteReply(to, call, message.result)
+      break
+    case 'early-answer':
+      writeHead(to, SERVER['early-answer'], call)
+      to.count(message.requestNumber)
+      to.count(message.at)
+      writeWriteResult(to, message.result)
       break
     case 'changes-reply':
       writeChangesReply(to, call, message.result)
@@ -479,6 +495,10 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       return { type: 'read-reply', call, result: readPage(reader) }
     case SERVER.result:
       return { type: 'write-reply', call, result: readWriteResult(reader) }
+    case SERVER['early-answer']: {
+      const [requestNumber, at] = [readNumber(reader), asSeq(reader.count())]
+      return { type: 'early-answer', call, requestNumber, at, result: readWriteResult(reader) }
+    }
     case SERVER.changes:
       return { type: 'changes-reply', call, result: readChangefeedPage(reader) }
     case SERVER['changes-moved']: {

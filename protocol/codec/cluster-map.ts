@@ -18,6 +18,7 @@ const clusterMapSchema: Schema<ClusterMap> = lenientObjectSchema({
   writers: v.exactOptional(v.picklist(['head', 'any'])),
   readers: v.optional(v.picklist(['any', 'head', 'tail']), 'any'),
   delegates: optionalIfValid(v.literal(true)),
+  answersEarly: optionalIfValid(v.literal(true)),
   chains: v.array(chainConfigSchema),
   addresses: recordSchema(
     lenientObjectSchema({

@@ -284,6 +284,7 @@ export class ProxyingRedisStore implements RedisStore {
       mayLoseMessages: address === null,
       limits: DEFAULT_CLIENT_LIMITS,
       clusterId: this.view.map.clusterId,
+      ownServer: this.id,
     })
     const engine = new ClientEngine({ state, bootstrap, loop: ports })
     const opened = await dial(self, engine.events)

@@ -1,4 +1,4 @@
-import type { ReplicaEvent, ResumedRequestEvent } from '../../chain/events.ts'
+import type { ListenEvent, ReplicaEvent, ResumedRequestEvent } from '../../chain/events.ts'
 import { isHeadWithKeyExpiringSoon } from '../../chain/expiry/expiry.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { orIfDamaged } from '../../chain/recovery/damage.ts'
@@ -10,6 +10,7 @@ import { step } from '../../chain/step.ts'
 import { newestVersionOfKey } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { EarlyAnswer } from '../../protocol/client-messages.ts'
 import type { Key, Millis, Seq, ServerId } from '../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
@@ -67,6 +68,15 @@ export class ChainHost extends ChainOutboxHost {
     this.#setAlarm()
     this.#noteOnWay()
     if (this.config !== null) this.#reconfigurations.look(this.replica)
+  }
+
+  listen(event: ListenEvent): void {
+    this.stepCore(event)
+  }
+
+  answerEarly(client: string, answer: EarlyAnswer): void {
+    const { outgoing } = this.server
+    if (!outgoing.isFull(client)) outgoing.toClient(client, answer)
   }
 
   holdLog(untilMs: Millis): void {

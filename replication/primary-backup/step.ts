@@ -89,6 +89,8 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
     case 'released-write':
     case 'changes':
       return // primary/backup supports neither client caches nor the changefeed
+    case 'listen':
+      return // the primary commits first, so no backup could answer sooner
     case 'write':
       return onWrite(replica, event, out)
     case 'message':

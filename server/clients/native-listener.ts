@@ -118,6 +118,7 @@ export class NativeProtocolListener {
     const refusal = principal.member ? null : whyAccessDenied(principal, message)
     if (refusal !== null) return this.#forbid(client, message.call, refusal)
     if (message.type === 'returned') return this.#server.delegations.onReturned(client, message, principal)
+    if (message.type === 'listen') return this.#onListen(client, message, principal)
     // This client does not read its replies, and its connection is being closed. Drop the rest of its batch.
     if (this.#server.outgoing.refuses(client)) return
     const { call } = message
@@ -183,6 +184,12 @@ export class NativeProtocolListener {
         return this.#server.outgoing.toClient(client, { type: 'status-reply', call, json })
       }
     }
+  }
+
+  #onListen(client: string, message: ClientToServerMessage & { type: 'listen' }, principal: Principal): void {
+    const { call, chain, session, isOn } = message
+    const owner = sessionOwnerName(principal)
+    this.#server.replicas.get(chain)?.listen?.({ type: 'listen', session, owner, client, call, isOn })
   }
 
   /** Tries the fast path for a strong read of one key. @returns whether it was answered. */

@@ -5,7 +5,7 @@
  *
  * A group of replicas is called a chain here, whichever protocol replicates it.
  */
-import type { CacheDelegationHolder, WriteAheadLogRecord } from '../../chain/events.ts'
+import type { CacheDelegationHolder, ListenEvent, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -155,6 +155,8 @@ export interface ReplicaHost {
    * unknown.
    */
   newestSize?(key: Key): number | null
+  /** Begins or ends the early answers to a client. Absent unless the protocol has the trait `answersEarly`. */
+  listen?(event: ListenEvent): void
   /** Answers strong reads without an event. Absent if every read needs one. */
   readonly fastPath?: FastReadPath | undefined
 }

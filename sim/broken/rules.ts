@@ -2,6 +2,7 @@ import { BREAKABLE_ABD_RULES } from './abd-rules.ts'
 import { BREAKABLE_CHAIN_RULES } from './chain-rules.ts'
 import { BREAKABLE_DAMAGE_RULES } from './damage-rules.ts'
 import { BREAKABLE_CLIENT_CACHE_RULES } from './delegation-rules.ts'
+import { BREAKABLE_EARLY_ANSWER_RULES } from './early-answer-rules.ts'
 import { BREAKABLE_KEY_EXPIRY_RULES } from './expiry-rules.ts'
 import { BREAKABLE_FAST_PATH_RULES } from './fast-path-rules.ts'
 import { BREAKABLE_HEALTH_RULES } from './health-rules.ts'
@@ -41,6 +42,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_ABD_RULES,
   ...BREAKABLE_ZNODE_RULES,
   ...BREAKABLE_FAST_PATH_RULES,
+  ...BREAKABLE_EARLY_ANSWER_RULES,
 }
 
 export type BreakableRuleName = keyof typeof ALL_BREAKABLE_RULES

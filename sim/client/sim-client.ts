@@ -1,4 +1,5 @@
 import { keyOfStrongGet } from '../../client/core/delegated-reads.ts'
+import type { EarlyAnswerOptions } from '../../client/core/early-answers.ts'
 import type {
   ClientStateMachineEvent,
   OperationResult,
@@ -32,7 +33,7 @@ import { SimTransport } from '../kernel/transport.ts'
 import { RepeatedWriteChecker } from '../rules/repeats.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
 
-interface SimClientOptions {
+interface SimClientOptions extends Pick<EarlyAnswerOptions, 'listens'> {
   readonly network: Network
   readonly process: SimProcess
   /** The data servers that the client contacts first, by process name. */
@@ -119,6 +120,7 @@ export class SimClient implements FastReadOutbox<OperationCallbacks> {
         mayLoseMessages: this.#options.mayLoseMessages ?? false,
         limits: { ...DEFAULT_CLIENT_LIMITS, ...this.#options.limits },
         cache: caches ? SMALL_CACHE : null,
+        listens: this.#options.listens,
       })
       this.#fastReads = new FastReads(this.#state, this)
       this.#transport = new SimTransport({

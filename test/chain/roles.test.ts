@@ -11,6 +11,7 @@ import {
   asMillis,
   asSeq,
   asServerId,
+  asSessionId,
   type ServerId,
 } from '../../protocol/ids.ts'
 import { type ChainServer, ChainWorld, type Effect } from '../support/chain-world.ts'
@@ -139,6 +140,15 @@ function eventOf(
       return { type, request }
     case 'returned':
       return { type, key: asKey('a'), holder: { client: 'c1', call: 1 } }
+    case 'listen':
+      return {
+        type,
+        session: asSessionId(1),
+        owner: NON_USER_SESSION_OWNER,
+        client: 'c1',
+        call: 1,
+        isOn: true,
+      }
     case 'changes': {
       const command = { type, prefix: asKey(''), after: null, limit: 1, waitMs: asMillis(0) } as const
       return { type, request, command }
@@ -253,6 +263,7 @@ function summary(effect: Effect): string {
       return `report:${effect.report.state}`
     case 'recall':
       return `recall:${effect.key}`
+    case 'early-answer':
     case 'flush-store':
     case 'damage':
       return effect.type
@@ -279,6 +290,7 @@ const OUTSIDE: Record<EventType, Expected> = {
   durable: '-',
   'store-flushed': '-',
   returned: '-',
+  listen: '-',
   'released-write': '-',
   config: '-',
   lease: '-',
@@ -323,6 +335,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: '-',
     'store-flushed': '-',
     returned: '-',
+    listen: '-',
     'released-write': '-',
     config: 'link-request:n3 report:member',
     lease: '-',
@@ -364,6 +377,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: '-',
     'store-flushed': '-',
     returned: '-',
+    listen: '-',
     'released-write': '-',
     config: 'link-request:n3 report:member',
     lease: '-',
@@ -405,6 +419,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: 'append:n2',
     'store-flushed': '-',
     returned: '-',
+    listen: '-',
     'released-write': '-',
     config: 'report:member',
     lease: '-',
@@ -446,6 +461,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: '-',
     'store-flushed': '-',
     returned: '-',
+    listen: '-',
     'released-write': '-',
     config: 'report:member',
     lease: '-',
@@ -487,6 +503,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: '-',
     'store-flushed': '-',
     returned: '-',
+    listen: '-',
     'released-write': '-',
     config: 'report:member',
     lease: '-',
@@ -528,6 +545,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     durable: 'answer:written persist:commit',
     'store-flushed': '-',
     returned: '-',
+    listen: '-',
     'released-write': '-',
     config: 'report:member',
     lease: '-',

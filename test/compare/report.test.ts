@@ -211,13 +211,13 @@ describe('the formulas, for CRAQ, Raft with a lease, primary/backup, Hermes and 
     return points.flatMap((point) => contenders.map((one) => predictMetricByFormula(one, point, metric)))
   }
 
-  test('count 2n, 4, 4, 4 and 6 delays for a write', () => {
-    expect(predictions({ replicas: 5, delay: 1 }, 'write-median')).toEqual([10_000, 4000, 4000, 4000, 6000])
+  test('count n + 1, 4, 4, 4 and 6 delays for a write', () => {
+    expect(predictions({ replicas: 5, delay: 1 }, 'write-median')).toEqual([6000, 4000, 4000, 4000, 6000])
   })
 
   test('let only the quorums ignore a distant replica', () => {
     const found = predictions({ delay: 1, link: ['last=10ms'] }, 'write-median')
-    expect(found).toEqual([26_000, 4000, 24_000, 24_000, 6000])
+    expect(found).toEqual([24_000, 4000, 24_000, 24_000, 6000])
   })
 
   test('let five leaders on five servers tie with five chains, but not two leaders', () => {

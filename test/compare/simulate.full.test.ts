@@ -5,7 +5,7 @@ import { simulatedSlices } from '../support/simulated-slices.ts'
 const WRITES = { reads: 0, records: 100 }
 
 test('a write takes as many link delays as its protocol has messages in a row', async () => {
-  const delays = { craq: 8, 'raft-lease': 4, abd: 6 }
+  const delays = { craq: 5, 'raft-lease': 4, abd: 6 }
   const protocols = Object.keys(delays)
   const { of } = await simulatedSlices({
     ...WRITES,
@@ -13,7 +13,7 @@ test('a write takes as many link delays as its protocol has messages in a row', 
     replicas: 4,
     delay: 10,
     rate: 300,
-    seconds: 0.2,
+    seconds: 1,
   })
   for (const [protocol, count] of Object.entries(delays))
     expect(Math.floor((of(protocol).writes?.p50Us ?? 0) / 10_000), protocol).toBe(count)

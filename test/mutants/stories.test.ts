@@ -1,9 +1,16 @@
 import { test } from 'vitest'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
+import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_READ_STORIES } from '../client/core/fast-read-stories.ts'
 import { SHORT_READ_STORIES } from '../redis/short-read-stories.ts'
 
-const STORIES = { ...FAST_PATH_STORIES, ...FAST_READ_STORIES, ...SHORT_READ_STORIES, ...CACHE_STORIES }
+const STORIES = {
+  ...FAST_PATH_STORIES,
+  ...FAST_READ_STORIES,
+  ...SHORT_READ_STORIES,
+  ...CACHE_STORIES,
+  ...EARLY_ANSWER_STORIES,
+}
 
 for (const [title, story] of Object.entries(STORIES)) test(title, story)

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
+import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_READ_STORIES } from '../client/core/fast-read-stories.ts'
 import { SLOW_DISK_STORIES } from '../coordinator/raft/slow-disk-stories.ts'
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
@@ -50,6 +51,7 @@ const stories = [
   FAST_READ_STORIES,
   SHORT_READ_STORIES,
   CACHE_STORIES,
+  EARLY_ANSWER_STORIES,
   SCENARIOS,
 ].flatMap((some) => Object.entries(some))
 const story = stories.find(([one]) => one.startsWith(title))?.[1]

@@ -2,10 +2,12 @@
  * A client may have its answer from the tail while the ack is still on its way to the head. Each test here holds
  * the acks to the head n1 back, lets the tail commit a write, and then asks n1.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { asChainId, asKey, asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
+import { getChainReplica } from '../../replication/chain/host.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
 import { backupRoute } from '../../server/backup/backup-listener.ts'
 import { BACKUP_FORMAT_VERSION } from '../../server/backup/format.ts'
@@ -181,4 +183,33 @@ test('a slot move takes the write along, although the head has not committed it 
   releaseAcks()
   await moved
   expect(await (await cluster.connect('n3')).ask('GET', 'k')).toBe('$1\r\nv\r\n')
+})
+
+test('the tail answers a native client, whose next reads at the head show its writes', async () => {
+  releaseAcks()
+  const client = await cluster.client({ listens: 'always' })
+  await client.put('k', '0')
+  cluster.holdAcks('n1')
+  for (const consistency of ['strong', 'eventual', { maxVersions: 0 }] as const) {
+    const count = await client.increment('k')
+    expect(storeAt('n1').meta.applied.seq).toBeLessThan(storeAt('n3').meta.applied.seq)
+    expect((await client.get('k', { consistency }))?.text()).toBe(`${count}`)
+  }
+})
+
+test('a Redis node whose writes are slow begins to listen at its own replica', async () => {
+  releaseAcks()
+  const wire = await cluster.connect('n2')
+  const isAnsweredEarly = async () => {
+    const release = cluster.holdAcks('n1')
+    const reply = wire.ask('INCR', 'k')
+    const isEarly = await Promise.race([reply.then(() => true), sleep(50, false)])
+    release()
+    await reply
+    return isEarly
+  }
+  await vi.waitUntil(isAnsweredEarly, PATIENCE)
+  const listeners = (id: string) =>
+    getChainReplica(cluster.node(id).server.hosted(C0))?.listeners.bySession.size
+  expect([listeners('n2'), listeners('n3')]).toEqual([1, 0])
 })

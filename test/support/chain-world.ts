@@ -3,6 +3,7 @@ import type { ReplicaOptions } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { EarlyAnswer } from '../../protocol/client-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { Failure, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -56,6 +57,7 @@ export type Effect =
     }
   | { readonly type: 'report'; readonly report: ReplicaReport }
   | { readonly type: 'recall'; readonly holder: CacheDelegationHolder; readonly key: Key }
+  | { readonly type: 'early-answer'; readonly client: string; readonly answer: EarlyAnswer }
   | { readonly type: 'flush-store' }
   | { readonly type: 'damage'; readonly reason: string }
 
@@ -159,6 +161,10 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
 
   recall(holder: CacheDelegationHolder, key: Key): void {
     this.#show({ type: 'recall', holder, key }, () => `asks ${holder.client} to return ${key}`)
+  }
+
+  answerEarly(client: string, answer: EarlyAnswer): void {
+    this.#show({ type: 'early-answer', client, answer }, () => `answers ${client} early`)
   }
 
   get scrubConditions() {

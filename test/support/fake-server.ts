@@ -112,7 +112,7 @@ export class FakeCluster {
       const replies: ServerToClientMessage[] = []
       for (const message of decodeClientBatch(payload)) {
         this.received.push({ server, message })
-        if (message.type === 'returned') continue // this message has no reply
+        if (message.type === 'returned' || message.type === 'listen') continue // these have no reply
         const fate = this.intercept(server, message)
         if (fate === null && this.#hasNoChange(message))
           later(() => send(from, [this.#answer(server, message)]))
@@ -142,7 +142,7 @@ export class FakeCluster {
 
   #answer(
     server: string,
-    message: Exclude<ClientToServerMessage, { type: 'returned' }>,
+    message: Exclude<ClientToServerMessage, { type: 'returned' | 'listen' }>,
   ): ServerToClientMessage {
     const { call } = message
     switch (message.type) {

@@ -12,6 +12,7 @@ import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-confi
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../../protocol/ids.ts'
 import { mergeRanges, type SlotRange, subtractRanges } from '../../protocol/slots.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { openRedisListener, type TcpRedisListener } from '../../redis/listener/node-listener.ts'
 import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
@@ -197,7 +198,15 @@ export class MovingCluster {
 
   addChain(name: string, servers: readonly string[], slots: readonly SlotRange[] = []): void {
     const members = servers.map((server) => memberOf(server, true))
-    this.#publish({ chain: asChainId(name), epoch: asEpoch(0), members, joining: null, slots })
+    const protocolVersion = SUPPORTED_PROTOCOL_VERSIONS.newest
+    this.#publish({
+      chain: asChainId(name),
+      epoch: asEpoch(0),
+      members,
+      joining: null,
+      slots,
+      protocolVersion,
+    })
   }
 
   removeChain(name: string): void {

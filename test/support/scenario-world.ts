@@ -29,6 +29,7 @@ import {
 } from '../../protocol/ids.ts'
 import type { ScrubRange } from '../../protocol/scrub.ts'
 import { SPACE_LEVELS } from '../../protocol/space.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { RowDamageKind } from '../../sim/server/damageable-store.ts'
 import { type ChainServer, ChainWorld, type Effect, type WorldOptions } from './chain-world.ts'
@@ -101,6 +102,20 @@ export class ScenarioWorld {
       case 'return': {
         const [, key = '', by = ''] = words
         return this.#iterate(first, { type: 'returned', key: asKey(key), holder: holderOf(by) })
+      }
+      case 'listen': {
+        // `listen n3 1 ann/7`: the user ann listens to session 1, with call 7. A last word `off` ends that.
+        const [, session, by = '', last] = words
+        const { client, call } = holderOf(by)
+        const listener = { owner: client, client, call, isOn: last !== 'off' }
+        return this.#iterate(first, { type: 'listen', session: asSessionId(Number(session)), ...listener })
+      }
+      case 'disconnect':
+        return this.#iterate(first, { type: 'peer-down', server: asServerId(words[1] ?? '') })
+      case 'finish-upgrade': {
+        const { config } = this.#running
+        const protocolVersion = SUPPORTED_PROTOCOL_VERSIONS.newest
+        return this.#running.publish({ ...config, epoch: asEpoch(config.epoch + 1), protocolVersion })
       }
       case 'deliver':
         return this.#deliver(words)
@@ -400,7 +415,7 @@ export class ScenarioWorld {
 
   #onEffect(server: ChainServer, effect: Effect): void {
     const line = this.#describe(effect)
-    if (!this.#quiet || ['reply', 'report', 'recall', 'damage'].includes(effect.type))
+    if (!this.#quiet || ['reply', 'early-answer', 'report', 'recall', 'damage'].includes(effect.type))
       this.#lines.push(`${server.id} ${line}`)
   }
 
@@ -416,6 +431,10 @@ export class ScenarioWorld {
         return `reports ${effect.report.state} epoch=${effect.report.epoch}${effect.report.suspects === null ? '' : ` suspects=${effect.report.suspects}`}${effect.report.damage === undefined ? '' : ' damaged'}`
       case 'recall':
         return `asks ${effect.holder.client}/${effect.holder.call} to return ${effect.key}`
+      case 'early-answer': {
+        const { call, requestNumber, at, result } = effect.answer
+        return `answers ${effect.client}/${call} early: request ${requestNumber} at=${at} ${describeResult(result)}`
+      }
       case 'flush-store':
         return 'flush-store'
       case 'damage':

@@ -71,6 +71,7 @@ export class ProtocolRunSimulator implements ProtocolPanelDataSource {
     this.#testbed = new SimulatedTestbed({
       ...raceSettingsToTestbedOptions(protocol, conditions),
       rng: new Rng(conditions.seed).fork('race'),
+      listens: 'never', // the race shows the ack on its way back to the head, as the chapters do
     })
     this.history = new HistoryRecorder(this.#testbed.cluster.scheduler)
   }

@@ -1,3 +1,4 @@
+import type { EarlyAnswerOptions } from '../../../client/core/early-answers.ts'
 import type { ClientOutbox, ClientStateMachineEvent, OperationResult } from '../../../client/core/events.ts'
 import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import type { CacheLimits } from '../../../client/core/read-cache.ts'
@@ -41,7 +42,7 @@ export class Driver implements ClientOutbox {
       site?: string
       draw?: () => number
       cache?: CacheLimits
-    } = {},
+    } & EarlyAnswerOptions = {},
   ) {
     const { limits, exactlyOnce = true, zone = null, draw = () => 0, cache = null } = options
     this.state = createClientState({
@@ -53,6 +54,8 @@ export class Driver implements ClientOutbox {
       mayLoseMessages: options.mayLoseMessages ?? true,
       limits: { ...DEFAULT_CLIENT_LIMITS, ...limits },
       cache,
+      listens: options.listens,
+      ownServer: options.ownServer,
     })
   }
 

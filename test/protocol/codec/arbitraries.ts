@@ -228,6 +228,7 @@ export const clientMessage: Arbitrary<ClientToServerMessage> = one<ClientToServe
     delegate: fc.constant(true),
   }),
   fc.record({ type: kind('returned'), call, chain, key }),
+  fc.record({ type: kind('listen'), call, chain, session, isOn: fc.boolean() }),
   fc.record({ type: kind('map-request'), call }),
   fc.record({ type: kind('status-request'), call }),
   fc.record({ type: kind('ticket-request'), call }),
@@ -265,6 +266,7 @@ export const serverMessage: Arbitrary<ServerToClientMessage> = one<ServerToClien
   fc.record({ type: kind('status-reply'), call, json: text }),
   fc.record({ type: kind('recall'), call, chain, key }),
   fc.record({ type: kind('held'), call }),
+  fc.record({ type: kind('early-answer'), call, requestNumber, at: seq, result: writeResult }),
   fc.record({ type: kind('read-reply'), call, result: delegatedValue }),
 )
 

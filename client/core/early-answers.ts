@@ -1,0 +1,203 @@
+/**
+ * Decides where the client listens for early answers (docs/architecture/chain.md). A member that commits a
+ * write before the head does can answer it sooner. But the second answer costs CPU time, so the client listens
+ * only while it measurably gains.
+ *
+ * One write of each chain is timed at a time. If several in a row are slow, the client tries to listen. It
+ * goes on while nearly all early answers are well ahead of the head's, and otherwise pauses.
+ */
+import type { EarlyAnswer } from '../../protocol/client-messages.ts'
+import type { ChainId, ServerId, SessionId } from '../../protocol/ids.ts'
+import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
+import type { ClientOutbox } from './events.ts'
+import type { ServerHealthTracker } from './health.ts'
+import type { ClientLimits } from './limits.ts'
+import type { ChainRoute, RequestRouter } from './routing.ts'
+import { SAVED_MS_MIN, savesEnough } from './saved-time.ts'
+
+export interface EarlyAnswerOptions {
+  /** When the client listens. Tests use `always`. Default: `if-sooner`. */
+  readonly listens?: 'if-sooner' | 'always' | 'never' | undefined
+  /** The server in this process, if any. The client listens there in place of the tail. */
+  readonly ownServer?: ServerId | undefined
+}
+
+/** The part of the client's state that this file uses. */
+interface ListeningClient {
+  readonly nowMs: number
+  readonly limits: ClientLimits
+  readonly routing: RequestRouter
+  readonly health: ServerHealthTracker
+  nextCall: number
+}
+
+interface SentWrite {
+  readonly call: number
+  readonly sessionId: SessionId | null
+  readonly requestNumber: number | null
+}
+
+/** A `listen` message that is in force. */
+interface Registration {
+  readonly server: ServerId
+  readonly call: number
+  readonly session: SessionId
+  readonly route: ChainRoute
+  /** The request numbers and calls of the recent writes, at the number modulo the session's window. */
+  readonly numbers: number[]
+  readonly calls: number[]
+  /** Earlier writes may have committed before the member had the registration, so they prove nothing. */
+  countsFromMs: number
+}
+
+interface ChainListening {
+  registration: Registration | null
+  /** The write that is being timed. Its call is 0 if there is none. */
+  readonly timed: { call: number; sentAtMs: number; earlyAtMs: number }
+  /** Before the client listens, this counts slow writes. Afterwards it rises and falls with the gain. */
+  score: number
+  pauseMs: number
+  pausedUntilMs: number
+}
+
+/** An early answer must save this share of a write's time. */
+const SAVED_SHARE_MIN = 1 / 8
+/** The way back to the head is only a part of a write's time, so a faster write cannot save enough. */
+const SLOW_WRITE_MS = 4 * SAVED_MS_MIN
+/** The client listens from this score on. So a first write that has to connect starts nothing. */
+const SCORE_TO_LISTEN = 3
+const SCORE_MAX = 12
+/** A write without a gain takes this much from the score. A write with a gain adds one. */
+const SCORE_OF_MISS = 4
+/** The pause after listening has not paid. It doubles each time. */
+const [PAUSE_FIRST_MS, PAUSE_MAX_MS] = [1_000, 16_000]
+/** Another write is timed if the head has not answered the timed one for this long. */
+const TIMED_MS_MAX = 5_000
+
+export class EarlyAnswers {
+  readonly #options: EarlyAnswerOptions
+  readonly #chains = new Map<ChainId, ChainListening>()
+  /** The chains by the calls of their timed writes and of their registrations. */
+  readonly #byCall = new Map<number, ChainListening>()
+
+  constructor(options: EarlyAnswerOptions) {
+    this.#options = options
+  }
+
+  /** Notes a write that was just sent to the head, and begins to listen if that is due. */
+  onWriteSent(state: ListeningClient, write: SentWrite, route: ChainRoute, out: ClientOutbox): void {
+    const { call, sessionId, requestNumber } = write
+    const { listens } = this.#options
+    if (sessionId === null || requestNumber === null || listens === 'never') return
+    const chain = this.#chainOf(route.config.chain)
+    const { nowMs } = state
+    const { registration, timed } = chain
+    const isCurrent = registration?.route === route && registration.session === sessionId
+    if (!isCurrent && (registration !== null || listens === 'always' || chain.score >= SCORE_TO_LISTEN))
+      this.#listen(state, chain, { route, session: sessionId }, out)
+    if (chain.registration !== null) {
+      const index = requestNumber % state.limits.sessionWindowMax
+      chain.registration.numbers[index] = requestNumber
+      chain.registration.calls[index] = call
+    }
+    if (nowMs < chain.pausedUntilMs || (timed.call !== 0 && nowMs - timed.sentAtMs < TIMED_MS_MAX)) return
+    this.#byCall.delete(timed.call)
+    this.#byCall.set(call, chain)
+    timed.call = call
+    timed.sentAtMs = nowMs
+    timed.earlyAtMs = Number.POSITIVE_INFINITY
+  }
+
+  /** Returns the call of the write that an early answer is for, or 0 if the answer is outdated. */
+  onEarlyAnswer(state: ListeningClient, from: string, answer: EarlyAnswer): number {
+    const chain = this.#byCall.get(answer.call)
+    const registration = chain?.registration
+    if (chain === undefined || registration?.call !== answer.call || registration.server !== from) return 0
+    registration.countsFromMs = Math.min(registration.countsFromMs, state.nowMs)
+    const index = answer.requestNumber % state.limits.sessionWindowMax
+    // Mutant: early-answer-of-another-write
+    if (registration.numbers[index] !== answer.requestNumber) return 0
+    const call = registration.calls[index] ?? 0
+    if (call === chain.timed.call) chain.timed.earlyAtMs = state.nowMs
+    return call
+  }
+
+  /** Notes the head's answer to a write, which may have ended already. */
+  onHeadAnswer(state: ListeningClient, call: number, out: ClientOutbox): void {
+    const chain = this.#byCall.get(call)
+    if (chain?.timed.call !== call) return
+    const { registration, timed } = chain
+    this.#byCall.delete(call)
+    timed.call = 0
+    const latencyMs = state.nowMs - timed.sentAtMs
+    if (registration === null) chain.score = latencyMs < SLOW_WRITE_MS ? 0 : chain.score + 1
+    else if (savesEnough(state.nowMs - timed.earlyAtMs, latencyMs, SAVED_SHARE_MIN)) {
+      chain.score = Math.min(SCORE_MAX, chain.score + 1)
+      if (chain.score === SCORE_MAX) chain.pauseMs = PAUSE_FIRST_MS
+    } else if (timed.sentAtMs >= registration.countsFromMs && this.#options.listens !== 'always') {
+      chain.score -= SCORE_OF_MISS
+      if (chain.score > 0) return
+      this.#end(chain, out)
+      this.#pause(state, chain)
+    }
+  }
+
+  /** A member forgets the listeners whose connections break. */
+  onDown(state: ListeningClient, peer: string): void {
+    for (const chain of this.#chains.values()) {
+      if (chain.registration?.server !== peer) continue
+      this.#end(chain, null)
+      this.#pause(state, chain)
+    }
+  }
+
+  /** Listens at the best member of a route. In each epoch this is repeated, because members may have changed. */
+  #listen(
+    state: ListeningClient,
+    chain: ChainListening,
+    { route, session }: Pick<Registration, 'route' | 'session'>,
+    out: ClientOutbox,
+  ): void {
+    const { config } = route
+    const others = config.members.slice(1).filter(({ serving, leaving }) => serving && !leaving)
+    const server = (others.find((member) => member.server === this.#options.ownServer) ?? others.at(-1))
+      ?.server
+    const before = chain.registration?.server
+    // A server that has left the chain may be dead, and has forgotten its listeners anyway.
+    this.#end(chain, others.some((member) => member.server === before) ? out : null)
+    const isOffered = state.routing.answersEarly && !mayGoBackToRelease03(config)
+    if (server === undefined || !isOffered || state.health.isSuspect(server)) {
+      chain.score = 0
+      return
+    }
+    const call = state.nextCall++
+    const countsFromMs = state.nowMs + state.limits.tryTimeoutMs
+    chain.registration = { server, call, session, route, numbers: [], calls: [], countsFromMs }
+    this.#byCall.set(call, chain)
+    out.send(server, { type: 'listen', call, chain: config.chain, session, isOn: true })
+  }
+
+  #end(chain: ChainListening, out: ClientOutbox | null): void {
+    if (chain.registration === null) return
+    const { server, call, route, session } = chain.registration
+    out?.send(server, { type: 'listen', call, chain: route.config.chain, session, isOn: false })
+    this.#byCall.delete(call)
+    chain.registration = null
+  }
+
+  #pause({ nowMs }: ListeningClient, chain: ChainListening): void {
+    chain.score = 0
+    chain.pausedUntilMs = nowMs + chain.pauseMs
+    chain.pauseMs = Math.min(PAUSE_MAX_MS, 2 * chain.pauseMs)
+  }
+
+  #chainOf(id: ChainId): ChainListening {
+    let chain = this.#chains.get(id)
+    if (chain === undefined) {
+      const timed = { call: 0, sentAtMs: 0, earlyAtMs: 0 }
+      chain = { registration: null, timed, score: 0, pauseMs: PAUSE_FIRST_MS, pausedUntilMs: 0 }
+      this.#chains.set(id, chain)
+    }
+    return chain
+  }
+}

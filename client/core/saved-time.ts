@@ -1,0 +1,6 @@
+/** A detour costs messages and CPU time, so it must save at least this much time. One machine saves less. */
+export const SAVED_MS_MIN = 2
+
+/** Whether it is worth asking another member, if that saves `savedMs` of a request that takes `latencyMs`. */
+export const savesEnough = (savedMs: number, latencyMs: number, shareMin: number): boolean =>
+  savedMs >= Math.max(SAVED_MS_MIN, shareMin * latencyMs)

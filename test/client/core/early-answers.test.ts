@@ -1,0 +1,140 @@
+import { describe, expect, test } from 'vitest'
+import type { ClusterMap } from '../../../protocol/cluster.ts'
+import { asServerId } from '../../../protocol/ids.ts'
+import { fakeChain, fakeMap } from '../../support/fake-server.ts'
+import { Driver, type Sent } from './driver.ts'
+import { answerEarly, listeningClient, mapWithEarlyAnswers, WRITTEN } from './early-answer-stories.ts'
+
+/** A client that makes one write after the other, and the members that answer it. */
+class Writer {
+  readonly driver: Driver
+  /** The `listen` message that is in force. */
+  listen: Sent | null = null
+  listenCount = 0
+  readonly #map: ClusterMap
+
+  constructor(map = mapWithEarlyAnswers(), options: Parameters<typeof Driver.knowing>[1] = {}) {
+    this.#map = map
+    this.driver = Driver.inSession(map, 100, options)
+  }
+
+  /** Returns how many of the writes have ended early. The times count from the sending of a write. */
+  write(count: number, { earlyMs, headMs }: { earlyMs: number | null; headMs: number }): number {
+    const { driver } = this
+    let early = 0
+    for (let i = 0; i < count; i++) {
+      const [id, sentAtMs] = [driver.put(), driver.nowMs]
+      const write = this.#take().find(({ message }) => message.type === 'write') ?? expect.fail('not sent')
+      driver.nowMs += earlyMs ?? 0
+      if (this.listen !== null && earlyMs !== null) answerEarly(driver, this.listen, write)
+      if (driver.ending(id) === 'written') early++
+      driver.nowMs = sentAtMs + headMs
+      driver.reply(write.to, { type: 'write-reply', call: write.message.call, result: WRITTEN })
+      expect(driver.ending(id)).toBe('written')
+      this.#take()
+    }
+    return early
+  }
+
+  #take(): Sent[] {
+    const all = this.driver.take()
+    for (const sent of all) {
+      const { to, message } = sent
+      if (message.type === 'map-request')
+        this.driver.reply(to, { type: 'map-reply', call: message.call, map: this.#map })
+      if (message.type !== 'listen') continue
+      this.listen = message.isOn ? sent : null
+      if (message.isOn) this.listenCount++
+    }
+    return all
+  }
+}
+
+const FAR = { earlyMs: 45, headMs: 65 }
+
+describe('a client listens', () => {
+  test('at the tail after a few slow writes, and goes on while that is sooner', () => {
+    const writer = new Writer()
+    expect(writer.write(100, FAR)).toBe(97)
+    expect([writer.listen?.to, writer.listenCount]).toEqual(['n3', 1])
+  })
+
+  test.each([
+    ['n2', 'n2'],
+    ['n1', 'n3'],
+    ['n9', 'n3'],
+  ])('in the process of %s at %s', (own, expected) => {
+    const writer = new Writer(mapWithEarlyAnswers(), { ownServer: asServerId(own) })
+    writer.write(5, FAR)
+    expect(writer.listen?.to).toBe(expected)
+  })
+
+  test('nowhere while writes are fast', () => {
+    const writer = new Writer()
+    writer.write(100, { earlyMs: 1, headMs: 5 })
+    expect(writer.listenCount).toBe(0)
+  })
+
+  test('only for a rare trial if a slow disk takes the time', () => {
+    const writer = new Writer()
+    expect(writer.write(2000, { earlyMs: 29, headMs: 30 })).toBeLessThan(20)
+    expect(writer.listenCount).toBeGreaterThan(1)
+  })
+
+  test('no longer when its member has stopped answering, and later tries again', () => {
+    const writer = new Writer()
+    writer.write(50, FAR)
+    writer.write(3, { ...FAR, earlyMs: null })
+    expect(writer.listen).toBeNull()
+    expect(writer.write(50, FAR)).toBeGreaterThan(25)
+  })
+
+  test.each([
+    [
+      'before the upgrade is finished',
+      { ...fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })]), answersEarly: true },
+    ],
+    ['with another protocol', { ...mapWithEarlyAnswers(), answersEarly: false }],
+    ['in a chain of one', mapWithEarlyAnswers(['n1'])],
+  ])('nowhere %s', (_, map) => {
+    const writer = new Writer(map)
+    writer.write(20, FAR)
+    expect(writer.listenCount).toBe(0)
+  })
+
+  test('at the new tail after a failover, and ignores the old one', () => {
+    const { driver, listen: old } = listeningClient()
+    driver.reply('n1', { type: 'map-reply', call: 0, map: mapWithEarlyAnswers(['n1', 'n2'], 2) })
+    const id = driver.put('other')
+    const [write, listen] = driver.take() as [Sent, Sent]
+    expect(listen).toMatchObject({ to: 'n2', message: { type: 'listen', session: 100, isOn: true } })
+    answerEarly(driver, old, write)
+    expect(driver.ending(id)).toBe('open')
+    answerEarly(driver, listen, write)
+    expect(driver.ending(id)).toBe('written')
+  })
+})
+
+test('a write does not notice that the member at which its client listens has died', () => {
+  const { driver, id, write } = listeningClient()
+  driver.down('n3')
+  expect(driver.takeRequests()).toEqual([])
+  driver.reply('n1', { type: 'write-reply', call: write.message.call, result: WRITTEN })
+  expect(driver.ending(id)).toBe('written')
+})
+
+test('a write that was repeated waits for the head', () => {
+  const { driver, id, write, listen } = listeningClient()
+  driver.down('n1')
+  driver.after(100)
+  expect(driver.takeRequests()).toMatchObject([{ to: 'n1', message: { type: 'write' } }])
+  answerEarly(driver, listen, write)
+  expect(driver.ending(id)).toBe('open')
+})
+
+test('a failure from the head does not change a write that has ended early', () => {
+  const { driver, id, write, listen } = listeningClient()
+  answerEarly(driver, listen, write)
+  driver.fails(write, 'CONNECTION_LOST')
+  expect([driver.ending(id), driver.takeRequests()]).toEqual(['written', []])
+})
