@@ -8,6 +8,8 @@ export const INVARIANTS = {
     'what a predecessor holds is what its successor holds and what is on the way between them',
   CleanMeansCommitted: 'a clean version was committed by the tail of its epoch',
   AckAfterDurable: 'no commit covers an entry that some member could still lose to a power cut',
+  AnswerAfterCommit:
+    'an early answer has the result of a committed entry, and goes only to its session’s owner',
   StoredBeforeObeyed: 'a member obeys a configuration only after it or a newer one is on its disk',
   EpochFence: 'a message from an older epoch changes no state',
   ReadUnderLease: 'a local strong read is answered only while the replica’s lease is live',

@@ -361,6 +361,8 @@ export class SimCluster extends SimWorld {
         ...(onFailure === undefined
           ? {}
           : { onWrongVersion: ({ process }, wrong) => this.onBug(process, wrong) }),
+        onEarlyAnswer: (server, sent) =>
+          this.#see(server.process, () => this.observer.answeredEarly(server, sent)),
         fence: (replica, message) => this.#fence(replica, message),
         onMessage: (server) => this.#see(server.process, () => this.observer.lookAtServer(server)),
         // Without a leader, the replicas have no common log whose entries could be compared.

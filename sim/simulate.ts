@@ -176,6 +176,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
     pace: rng.pick([1, 2, 2]),
     rests: true,
     hasFastPath: rng.fork('fast path').chance(0.5),
+    listens: rng.fork('early answers').pick(['always', 'always', 'if-sooner'] as const),
     scrubsOften: rng.fork('scrubs').chance(SCRUB_SHARE),
     ...drawReplication(rng, servers, options),
     ...(isLeaderless(options.replication ?? 'craq') && drawLeaderless(rng.fork('leaderless'))),

@@ -117,6 +117,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'one-way': [5_000, 40_000],
   'server-cut': [5_000, 40_000],
   distance: [8_000, 60_000],
+  'held-acks': [2_000, 20_000],
   'cut-off': [15_000, 90_000],
   'forgotten-connections': [10_000, 90_000],
   'dead-name': [10_000, 90_000],
@@ -336,6 +337,12 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     target: anyServer(context),
     extraMs: context.rng.pick([20, 80, 100, 400]),
     forMs: forMs(context, 1_000, 20_000),
+  }),
+  'held-acks': (context) => ({
+    type: 'held-acks',
+    target: inChain(context, context.rng.pick(['head', 'head', 'middle'] as const)),
+    extraMs: forMs(context, 20, 600),
+    forMs: forMs(context, 200, 5_000),
   }),
   'cut-off': (context) => ({
     type: 'partition',

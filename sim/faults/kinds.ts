@@ -20,6 +20,8 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'link-break': 'all connections of a pair break; new ones can be made at once',
   'slow-link': 'one direction of a link takes many times as long',
   'narrow-link': 'one direction of a link to a data server carries only 0.5 to 50 kB a second',
+  'held-acks':
+    'all that goes up a chain to its head or its middle, above all the acks, takes 20 to 600 ms longer',
   distance: 'the round trips of a data server to the others take 20 to 400 ms longer',
   'slow-process': 'a process needs much CPU time for everything that it does, as if it were overloaded',
   throttle: 'a process runs for only a small part of the time, such as 10 ms of every 200',

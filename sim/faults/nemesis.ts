@@ -348,6 +348,8 @@ export class NemesisFaultInjector {
         )
       case 'distance':
         return this.#distance(name, fault)
+      case 'held-acks':
+        return this.#holdAcks(name, fault)
       case 'ambush':
         return this.#after(fault.afterMs, () => this.#crash(name, fault.downMs))
       case 'slow-process':
@@ -567,6 +569,17 @@ export class NemesisFaultInjector {
     const oneWayUs = Math.round(extraMs * 500)
     this.#links.delay(pairs, oneWayUs)
     this.#after(forMs, () => this.#links.delay(pairs, -oneWayUs))
+  }
+
+  /** Delays the messages that a server gets from its successors. The entries still go down at full speed. */
+  #holdAcks(name: string, { extraMs, forMs }: Extract<Fault, { type: 'held-acks' }>): void {
+    const replicas =
+      this.#cluster.view.servers.find((server) => server.name === name)?.replicas?.values() ?? []
+    const successors = new Set([...replicas].flatMap(({ downstream }) => downstream?.server ?? []))
+    const pairs = [...successors].map((successor) => [successor, name] as const)
+    const extraUs = Math.round(extraMs * 1000)
+    this.#links.delay(pairs, extraUs)
+    this.#after(forMs, () => this.#links.delay(pairs, -extraUs))
   }
 
   #serversBut(name: string): string[] {

@@ -108,6 +108,7 @@ const fault = v.variant('type', [
   }),
   // The round trips between the target and the other data servers take `extraMs` longer.
   v.object({ type: v.literal('distance'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('held-acks'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
   // Without a target, the connections of all processes are forgotten.
   v.object({ type: v.literal('forgotten-connections'), of: v.exactOptional(target) }),
   v.object({ type: v.literal('dead-name'), target, forMs: nonNegativeSchema }),

@@ -32,6 +32,16 @@ export class CommittedLog {
     return this.#entries[seq - 1] ?? null
   }
 
+  /** Returns the committed entry of a client's request, or null. */
+  entryOfRequest(session: number, requestNumber: number): Entry | null {
+    return this.at(this.#requests.get(session)?.get(requestNumber) ?? 0)
+  }
+
+  /** Whether any committed entries were ever lost. */
+  get hasLosses(): boolean {
+    return this.#earlier.length > 0
+  }
+
   /**
    * Appends the next committed entry. Checks the invariant ExactlyOnce: no client request is committed twice.
    */

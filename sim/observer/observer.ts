@@ -1,5 +1,6 @@
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { checkEarlyAnswer, type SentEarlyAnswer } from '../rules/early-answers.ts'
 import { ChainInvariantObserver } from './chain-observer.ts'
 import { LeaseInvariantObserver } from './lease-observer.ts'
 import { RaftInvariantObserver } from './raft-observer.ts'
@@ -122,6 +123,12 @@ export class ClusterInvariantObserver {
   versionAnswered(replica: Replica, epoch: number): void {
     this.chains.versionAnswered(replica)
     this.replicas.versionAnswered(replica, epoch)
+  }
+
+  /** Called when a member sends an early answer. */
+  answeredEarly(server: ObservedServer, sent: SentEarlyAnswer): void {
+    this.chains.look(server)
+    checkEarlyAnswer(this.chains.committed(sent.chain), sent, server.name)
   }
 
   /** An operator has emptied the disk of a process that is down. */

@@ -1,9 +1,9 @@
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
-import { CLUSTER_MEMBER_PRINCIPAL } from '../../protocol/access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL, type Principal, sessionOwnerName } from '../../protocol/access.ts'
 import { findMember } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import { decodeMessageBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
 import { encodePeerPayloads, type PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
@@ -37,13 +37,14 @@ import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
+import type { SentEarlyAnswer } from '../rules/early-answers.ts'
 import type { SimServerExtension } from './extension.ts'
 import { SimConfigStorage } from './sim-config-storage.ts'
 import { SimDamageStorage } from './sim-damage-storage.ts'
 import { SimStore } from './sim-store.ts'
 import { DurableEntryIndex, SimWal } from './sim-wal.ts'
 import { addLeasesToTrace, describeMessageBatch } from './trace-lines.ts'
-import { createSimUserPrincipal, INTRUDER_USER_NAME, maybeForgeWriteInOthersSession } from './users.ts'
+import { createSimUserPrincipal, INTRUDER_USER_NAME, maybeForgeRequestInOthersSession } from './users.ts'
 
 /** Name of the listener at which data servers accept each other and native clients. */
 export const DATA_SERVER_LISTENER_NAME = 'store'
@@ -125,6 +126,8 @@ interface ServerHooks {
    * afterwards.
    */
   fence?(replica: Replica, message: ChainMessage): (() => void) | null
+  /** A member other than the head sends the answer to a write. */
+  onEarlyAnswer?(server: SimDataServer, sent: SentEarlyAnswer): void
   /** Called between two messages that arrived together from another server. */
   onMessage?(server: SimDataServer): void
 }
@@ -163,6 +166,8 @@ export class SimDataServer {
    * perhaps in two epochs.
    */
   readonly #wrongVersions = new Map<string, unknown>()
+  /** What each `listen` message has asked for, by its client and call. */
+  readonly #listens = new Map<string, Omit<SentEarlyAnswer, 'answer'>>()
 
   constructor(options: SimDataServerOptions) {
     this.process = options.process
@@ -540,16 +545,28 @@ export class SimDataServer {
    */
   #onRequest(server: DataServer, client: string, message: ClientToServerMessage, cluster?: string): void {
     const guessed =
-      this.#options.hasIntruder === false ? null : maybeForgeWriteInOthersSession(this.#guesses, message)
-    if (guessed !== null)
-      server.incoming.onBatch(
-        INTRUDER_USER_NAME,
-        { type: 'client', messages: [guessed] },
-        createSimUserPrincipal(INTRUDER_USER_NAME),
-      )
+      this.#options.hasIntruder === false ? null : maybeForgeRequestInOthersSession(this.#guesses, message)
+    const pass = (from: string, request: ClientToServerMessage, principal: Principal) => {
+      if (request.type === 'listen')
+        this.#listens.set(`${from} ${request.call}`, { ...request, owner: sessionOwnerName(principal) })
+      const named = from === client ? cluster : undefined
+      server.incoming.onBatch(from, { type: 'client', cluster: named, messages: [request] }, principal)
+    }
+    const intrude = () =>
+      guessed && pass(INTRUDER_USER_NAME, guessed, createSimUserPrincipal(INTRUDER_USER_NAME))
     const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
-    const principal = isMember ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(client)
-    server.incoming.onBatch(client, { type: 'client', cluster, messages: [message] }, principal)
+    // The first write with a number wins, but the last listener does.
+    if (message.type !== 'listen') intrude()
+    pass(client, message, isMember ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(client))
+    if (message.type === 'listen') intrude()
+  }
+
+  #watchEarlyAnswers(to: string, messages: readonly ServerToClientMessage[]): void {
+    for (const answer of messages) {
+      if (answer.type !== 'early-answer') continue
+      const listen = this.#listens.get(`${to} ${answer.call}`)
+      if (listen !== undefined) this.#hooks.onEarlyAnswer?.(this, { ...listen, answer })
+    }
   }
 
   #carrier(transport: SimTransport): MessageSender {
@@ -566,6 +583,7 @@ export class SimDataServer {
         tell(to, items)
       },
       toClient: (to, messages) => {
+        this.#watchEarlyAnswers(to, messages)
         transport.send(to, codec ? encodeServerToClientBatch(messages) : { type: 'server', messages }, true)
         return true
       },

@@ -28,13 +28,14 @@ export const createSimUserPrincipal = (name: string): Principal => ({
 const GUESSED = 0.02
 
 /**
- * Sometimes forges a write that uses the session of `message`, for another user to send. @returns the forged
- * write, or null.
+ * Sometimes forges a request that uses the session of `message`, for another user to send. Every attempt to
+ * listen is copied, because those are rare. @returns the forged request, or null.
  */
-export function maybeForgeWriteInOthersSession(
+export function maybeForgeRequestInOthersSession(
   rng: Rng,
   message: ClientToServerMessage,
 ): ClientToServerMessage | null {
+  if (message.type === 'listen') return message.isOn ? message : null
   if (message.type !== 'write' || message.identity === null || !('key' in message.command)) return null
   if (!rng.chance(GUESSED)) return null
   return { ...message, command: { type: 'delete', key: message.command.key, condition: null } }

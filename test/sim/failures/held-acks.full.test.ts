@@ -1,0 +1,37 @@
+/** Clients that listen at the tail, in a chain whose acks are held back. */
+import { expect, test } from 'vitest'
+import { Bench, FOR_EVER, POSITIONS } from './bench.ts'
+
+const HELD_MS = 60
+
+async function benchWithHeldAcks(listens: 'if-sooner' | 'always' | 'never'): Promise<Bench> {
+  const bench = await Bench.begin({ shape: { listens, echoShare: 1 } })
+  bench.inject({ type: 'held-acks', target: bench.at('head'), extraMs: HELD_MS, forMs: FOR_EVER })
+  await bench.seconds(4)
+  return bench
+}
+
+const medianWriteMs = (bench: Bench): number => {
+  const latencies = bench.latenciesMs('write', 2_000)
+  return latencies[latencies.length >> 1] ?? Number.NaN
+}
+
+test('AnswerAfterCommit: a write does not wait for the acks, and the history stays linearizable', async () => {
+  const [listening, waiting] = [await benchWithHeldAcks('if-sooner'), await benchWithHeldAcks('never')]
+  expect(medianWriteMs(waiting)).toBeGreaterThan(HELD_MS)
+  expect(medianWriteMs(listening)).toBeLessThan(HELD_MS / 4)
+  await listening.check()
+})
+
+test.each(POSITIONS)('no answered write is lost, and none waits longer, if the %s dies', async (position) => {
+  const stallMs = async (listens: 'always' | 'never') => {
+    const bench = await benchWithHeldAcks(listens)
+    bench.inject({ type: 'crash', targets: [bench.at(position)], downMs: [FOR_EVER] })
+    await bench.seconds(6)
+    const { longestStallMs } = bench
+    await bench.check()
+    return longestStallMs
+  }
+  // The two runs notice the death at different phases of their timers.
+  expect(await stallMs('always')).toBeLessThan((await stallMs('never')) + 250)
+})
