@@ -41,7 +41,7 @@ const chainOf = (servers: number, id: string, title: string, outcome: string): S
         replicasHaveKeyVersions('n1', 'B dirty, A clean'),
       ),
       pauseTutorialWhen(
-        `In CRAQ and in this store, the head answers. The acknowledgement has needed ${servers - 1} more messages to reach it.`,
+        `In CRAQ the head answers, and our client can ask the tail as well. The acknowledgement has needed ${servers - 1} more messages to reach it.`,
         'n1 n1>client-1',
         replicasHaveKeyVersions('n1', 'B clean'),
         operationHasState('put x=B', 'open'),
