@@ -3,7 +3,7 @@ import { StoreError } from '../protocol/errors.ts'
 import type { RequestId } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
 import { describeOperationForError } from './core/describe.ts'
-import type { SubmittedOperation } from './core/events.ts'
+import type { OperationResult, SubmittedOperation } from './core/events.ts'
 import type { ClientEngine, OperationResultCallbacks } from './engine.ts'
 
 /** The unfinished operations of one signal. */
@@ -50,7 +50,9 @@ export class AbortableCalls {
         }
         report(result)
       }
-    this.#engine.submit(operation, { done: ending(waiter.done), failed: ending(waiter.failed) }, true)
+    const done = ending((result: OperationResult) => waiter.done(result))
+    const failed = ending((error: StoreError) => waiter.failed(error))
+    this.#engine.submit(operation, { done, failed }, true)
   }
 
   #newGroup(signal: AbortSignal): Group {

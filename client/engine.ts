@@ -3,7 +3,7 @@ import type { ClientToServerMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientPayloads } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
-import type { VersionedValue } from '../protocol/commands.ts'
+import type { VersionedValue, WriteResult } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import {
   asMillis,
@@ -22,7 +22,9 @@ import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import { lookUpCachedRead, wantsDelegation } from './core/delegated-reads.ts'
 import type { OperationResult, SubmittedOperation } from './core/events.ts'
-import { type FastReadOptions, type FastReadOutbox, FastReads } from './core/fast-reads.ts'
+import { FastPath, type FastPathOutbox } from './core/fast-path.ts'
+import type { PutCommand } from './core/fast-puts.ts'
+import type { FastReadOptions } from './core/fast-reads.ts'
 import { CLIENT_TICK_MS } from './core/limits.ts'
 import type { ClientState } from './core/state.ts'
 import { readClockAndDetectSuspend } from './core/step.ts'
@@ -64,10 +66,10 @@ const SLOW_TICK_MS = 700
  * reports each operation's result. All requests that are issued in one iteration of the event loop are sent
  * as one batch per server.
  */
-export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
+export class ClientEngine implements FastPathOutbox<FastReadCallbacks, OperationResultCallbacks> {
   readonly loop: EventLoop
   readonly #state: ClientState
-  readonly #fastReads: FastReads<FastReadCallbacks>
+  readonly #fastPath: FastPath<FastReadCallbacks, OperationResultCallbacks>
   readonly #bootstrap: ReadonlyMap<string, Address>
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
@@ -111,7 +113,7 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
   constructor(options: { state: ClientState; bootstrap: ReadonlyMap<string, Address>; loop: EventLoop }) {
     this.loop = options.loop
     this.#state = options.state
-    this.#fastReads = new FastReads(options.state, this)
+    this.#fastPath = new FastPath<FastReadCallbacks, OperationResultCallbacks>(options.state, this)
     const clocks = { monotonicMs: () => this.loop.timers.nowMs(), wallMs: () => this.loop.wallMs() }
     this.#sleep = options.state.cache === null ? null : new SuspendDetector(clocks)
     this.#bootstrap = options.bootstrap
@@ -154,7 +156,7 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
     return new Promise((ready) => {
       this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, endsIfRefused, ready, refusals }
       for (const map of maps) this.learnMap(map)
-      this.#fastReads.step({ type: 'start', nowMs: this.#now() })
+      this.#fastPath.step({ type: 'start', nowMs: this.#now() })
       this.#startTicking()
       if (maps.length > 0 || refusals.final !== null) this.#checkReady()
     })
@@ -191,7 +193,7 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
   /** Adopts the newer parts of a map that the caller got from another source. */
   learnMap(map: ClusterMap): void {
     const message = { type: 'map-reply', call: 0, map } as const
-    this.#fastReads.step({ type: 'message', nowMs: this.#now(), from: '', message })
+    this.#fastPath.step({ type: 'message', nowMs: this.#now(), from: '', message })
   }
 
   endOf(chain: ChainId): number | null {
@@ -225,16 +227,16 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
    * @returns false if the caller must submit the read.
    */
   beginFastRead(key: Key, waiter: FastReadCallbacks, options: FastReadOptions): boolean {
-    const fastReads = this.#fastReads
+    const fastPath = this.#fastPath
     if (wantsDelegation(this.#state)) return false
-    if (!fastReads.hasUnsent) fastReads.setNow(this.#now())
-    if (!fastReads.begin(key, waiter, options)) return false
+    if (!fastPath.hasUnsent) fastPath.setNow(this.#now())
+    if (!fastPath.reads.begin(key, waiter, options)) return false
     this.#startTicking()
     const count = ++this.#unsentReadCount
     // Other requests wait for the end of the iteration, because until then their callers may abort them
     // unsent.
     const isHalf = count >= EARLY_SEND_READS && count === this.#answeredCount >> 1
-    if (isHalf && count === this.#unsentCount && count === fastReads.count) this.#sendAll()
+    if (isHalf && count === this.#unsentCount && count === fastPath.reads.count) this.#sendAll()
     return true
   }
 
@@ -243,7 +245,20 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
     waiter.found(found)
   }
 
-  registerFastRead(waiter: FastReadCallbacks): RequestId {
+  /** Sends a put on the fast path. @returns false if the caller must submit it. */
+  beginFastPut(command: PutCommand, waiter: OperationResultCallbacks, timeoutMs: number): boolean {
+    const fastPath = this.#fastPath
+    if (!fastPath.hasUnsent) fastPath.setNow(this.#now())
+    if (!fastPath.puts.begin(command, waiter, timeoutMs)) return false
+    this.#startTicking()
+    return true
+  }
+
+  completeFastPut(waiter: OperationResultCallbacks, result: WriteResult): void {
+    waiter.done(result)
+  }
+
+  register(waiter: OperationResultCallbacks): RequestId {
     const id = this.newId()
     this.#waiters.set(id, waiter)
     return id
@@ -251,18 +266,18 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
 
   submit(operation: SubmittedOperation, waiter: OperationResultCallbacks, isAbortable = false): void {
     this.#waiters.set(operation.id, waiter)
-    this.#fastReads.step({ type: 'submit', nowMs: this.#now(), operation, isAbortable })
+    this.#fastPath.step({ type: 'submit', nowMs: this.#now(), operation, isAbortable })
     if (this.#ticker === null && this.#waiters.size > 0) this.#startTicking()
   }
 
   /** Fails operations that were submitted as abortable, unless they have ended. */
   abort(ids: readonly RequestId[], reason: unknown): void {
-    this.#fastReads.step({ type: 'abort', nowMs: this.#now(), ids, reason })
+    this.#fastPath.step({ type: 'abort', nowMs: this.#now(), ids, reason })
   }
 
   async close(): Promise<void> {
     this.#batches.clear()
-    this.#fastReads.step({ type: 'close', nowMs: this.#now() })
+    this.#fastPath.step({ type: 'close', nowMs: this.#now() })
     this.#whenReady?.ready(false)
     this.#whenReady = null
     this.#slowTicker?.cancel()
@@ -335,7 +350,7 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
     this.#unsentCount = 0
     this.#unsentReadCount = 0
     this.#answeredCount = 0
-    if (this.#fastReads.hasUnsent) this.#fastReads.onSent(this.loop.timers.nowMs())
+    if (this.#fastPath.hasUnsent) this.#fastPath.onSent(this.loop.timers.nowMs())
     for (const [peer, batch] of this.#batches) if (batch.length > 0) this.#sendBatch(peer, batch)
     this.#transport?.flush()
   }
@@ -353,7 +368,7 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
       for (const message of decodeServerToClientBatch(payload)) {
         if (message.type === 'failed' && message.failure.code === 'OTHER_CLUSTER')
           this.lastFailure = new StoreError('OTHER_CLUSTER', `${from}: ${message.failure.message}`)
-        this.#fastReads.step({ type: 'message', nowMs, from, message })
+        this.#fastPath.step({ type: 'message', nowMs, from, message })
         if (message.type === 'map-reply' || (message.type === 'failed' && message.map !== null))
           this.observer?.onMap(this.configs)
       }
@@ -379,7 +394,7 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
     // We close connections ourselves to bootstrap peers, and to servers that have left the map.
     if (this.#addresses.has(peer)) this.observer?.onDown(peer, reason)
     this.wasRefused = isRefused
-    this.#fastReads.step({ type: 'down', nowMs: this.#now(), peer, reason })
+    this.#fastPath.step({ type: 'down', nowMs: this.#now(), peer, reason })
   }
 
   /**
@@ -402,13 +417,13 @@ export class ClientEngine implements FastReadOutbox<FastReadCallbacks> {
   #onSlowTick(): void {
     // The servers are asked for the map in rotation. So this also finds those that have died or returned.
     if (this.observer?.hasListeners) this.#state.mapWanted = true
-    this.#fastReads.step({ type: 'slow-tick', nowMs: this.#now() })
+    this.#fastPath.step({ type: 'slow-tick', nowMs: this.#now() })
   }
 
   #onTick(): void {
-    this.#fastReads.step({ type: 'tick', nowMs: this.#now() })
+    this.#fastPath.step({ type: 'tick', nowMs: this.#now() })
     this.#checkReady()
-    if (this.#waiters.size + this.#fastReads.count > 0 || this.#whenReady !== null || this.#ticker === null)
+    if (this.#waiters.size + this.#fastPath.count > 0 || this.#whenReady !== null || this.#ticker === null)
       return
     this.#ticker.cancel()
     this.#ticker = null

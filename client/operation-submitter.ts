@@ -24,18 +24,20 @@ import {
   parseTimeoutOption,
 } from './arguments.ts'
 import type { OperationResult, RequestDestination } from './core/events.ts'
+import type { PutCommand } from './core/fast-puts.ts'
 import type { FastReadOptions } from './core/fast-reads.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { runTracedOperation } from './diagnostics.ts'
-import type { ClientEngine, FastReadCallbacks } from './engine.ts'
+import type { ClientEngine, FastReadCallbacks, OperationResultCallbacks } from './engine.ts'
 import type { OptionsSchema } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
-import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
+import type { CallOptions, GetOptions, ServerStatus, WriteOutcome } from './options.ts'
 import {
   errorIfCommandRefused,
   errorIfKeyHoldsCollection,
   toServerStatus,
   toStoredValues,
+  toWriteOutcome,
 } from './results.ts'
 import { StoredValue } from './stored-value.ts'
 import { checkTotalKeyBytes, slotOfCommand } from './transaction.ts'
@@ -71,6 +73,13 @@ export class OperationSubmitter {
     if (this.#engine.beginFastRead(key, pending, this.#defaults)) return
     const destination = { type: 'slot', slot: slotOfKey(key) } as const
     this.#submitRead(destination, { type: 'get', keys: [key] }, {}, (result) => pending.done(result), reject)
+  }
+
+  /** Stores a value with this client's defaults: on the fast path, or like any other write. */
+  put(command: PutCommand, resolve: (outcome: WriteOutcome) => void, reject: Failed): void {
+    const pending = new PendingWrite(toWriteOutcome, resolve, reject)
+    if (!this.#engine.beginFastPut(command, pending, this.#defaults.timeoutMs))
+      this.#submitWrite(command, {}, pending)
   }
 
   /** Reads keys of one chain. Exactly one of `done` and `failed` is called. */
@@ -177,39 +186,28 @@ export class OperationSubmitter {
     command: () => WriteCommand,
     outcome: (result: WriteResult) => Outcome,
   ): Promise<Outcome> {
-    const checked = () => {
-      checkOptionFields(call.name, options, call.fields)
-      return command()
-    }
-    return runTracedOperation(call.name, call.key, () => this.#submitWrite(options, checked, outcome))
+    const submit = () =>
+      new Promise<Outcome>((resolve, reject) => {
+        checkOptionFields(call.name, options, call.fields)
+        this.#submitWrite(command(), options, new PendingWrite(outcome, resolve, reject))
+      })
+    return runTracedOperation(call.name, call.key, submit)
   }
 
-  #submitWrite<Outcome>(
-    options: CallOptions,
-    command: () => WriteCommand,
-    outcome: (result: WriteResult) => Outcome,
-  ): Promise<Outcome> {
-    return new Promise((resolve, reject) => {
-      const built = command()
-      const done = (result: OperationResult) => {
-        const refusal = errorIfCommandRefused(result)
-        if (refusal === null) resolve(outcome(result as WriteResult))
-        else reject(refusal)
-      }
-      this.#abortable.submit(
-        {
-          type: 'write',
-          id: this.#engine.newId(),
-          destination: { type: 'slot', slot: slotOfCommand(built) },
-          command: built,
-          policy: this.#defaults.policy,
-          timeoutMs: this.timeoutOf(options),
-          bytes: bytesOfCommand(built),
-        },
-        { done, failed: reject },
-        options.signal,
-      )
-    })
+  #submitWrite(command: WriteCommand, options: CallOptions, pending: OperationResultCallbacks): void {
+    this.#abortable.submit(
+      {
+        type: 'write',
+        id: this.#engine.newId(),
+        destination: { type: 'slot', slot: slotOfCommand(command) },
+        command,
+        policy: this.#defaults.policy,
+        timeoutMs: this.timeoutOf(options),
+        bytes: bytesOfCommand(command),
+      },
+      pending,
+      options.signal,
+    )
   }
 
   /**
@@ -228,7 +226,9 @@ export class OperationSubmitter {
     if (keys.length > 0) this.checkOneChain(keys)
     const command = encodeProgram(requests.map(packRedisArguments), { keys, protocol: 3, watched: new Map() })
     const answer = await (options.writes
-      ? this.#submitWrite(options, () => command, programAnswerFromResult)
+      ? new Promise<ProgramAnswer>((resolve, reject) =>
+          this.#submitWrite(command, options, new PendingWrite(programAnswerFromResult, resolve, reject)),
+        )
       : this.#readProgram(command, options))
     if (answer.type === 'replies') return answer.replies
     const reason = answer.type === 'refused' ? Buffer.from(answer.reason).toString('utf8') : answer.type
@@ -308,5 +308,28 @@ class PendingGet implements FastReadCallbacks {
     const error = errorIfKeyHoldsCollection(result, [this.#key])
     if (error === null) this.#resolve(toStoredValues(result)[0] ?? null)
     else this.failed(error)
+  }
+}
+
+/** Turns the result of a write into the outcome that its caller waits for. */
+class PendingWrite<Outcome> implements OperationResultCallbacks {
+  readonly #outcome: (result: WriteResult) => Outcome
+  readonly #resolve: (outcome: Outcome) => void
+  readonly failed: Failed
+
+  constructor(
+    outcome: (result: WriteResult) => Outcome,
+    resolve: (outcome: Outcome) => void,
+    reject: Failed,
+  ) {
+    this.#outcome = outcome
+    this.#resolve = resolve
+    this.failed = reject
+  }
+
+  done(result: OperationResult): void {
+    const refusal = errorIfCommandRefused(result)
+    if (refusal === null) this.#resolve(this.#outcome(result as WriteResult))
+    else this.failed(refusal)
   }
 }

@@ -1,19 +1,20 @@
-/**
- * The fast path of a plain strong `get` (docs/architecture/chain.md). Its first attempt bypasses the state
- * machine, and has no operation, request or deadline. If the answer is not a prompt value, the state machine
- * takes the attempt over, and goes on as if it had sent it.
- */
+/** The fast path of a plain strong `get` (see `fast-path.ts`). */
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { isCollectionRoot } from '../../protocol/collections.ts'
 import { STRONG_READ_OPTIONS, type VersionedValue } from '../../protocol/commands.ts'
 import type { Key, Millis, RequestId, Seq, ServerId } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { assignToChain, noteAttemptSent } from './attempts.ts'
-import type { ClientOutbox, ClientStateMachineEvent, ReadOperation } from './events.ts'
+import type { ClientOutbox, ClientStateMachineEvent, Departure, ReadOperation } from './events.ts'
 import type { ReadPolicy } from './read-policy.ts'
 import type { ChainRoute } from './routing.ts'
-import { type ClientState, createPendingRequest, getChainWriteSession } from './state.ts'
-import { step } from './step.ts'
+import {
+  type ClientState,
+  createPendingRequest,
+  getChainWriteSession,
+  hasRoomForRequest,
+  setClientTime,
+} from './state.ts'
 
 /** The options of a read that its client usually sets for all reads. */
 export interface FastReadOptions {
@@ -26,7 +27,7 @@ export interface FastReadOutbox<Caller> extends ClientOutbox {
   /** Ends a read with a plain value, or with null if the key is absent. `at` is the commit point. */
   completeFastRead(caller: Caller, found: VersionedValue | null, at: Seq): void
   /** Returns the id under which the state machine will complete or fail this read. */
-  registerFastRead(caller: Caller): RequestId
+  register(caller: Caller): RequestId
 }
 
 interface FastRead<Caller> {
@@ -39,13 +40,6 @@ interface FastRead<Caller> {
   readonly departure: Departure
 }
 
-/**
- * When the reads of one iteration of the event loop were sent. They share it, so the clock is read seldom.
- */
-interface Departure {
-  atMs: number
-}
-
 /** A read whose position in the ring is still taken goes through the state machine. */
 const RING_SIZE = 1024
 
@@ -55,32 +49,19 @@ export class FastReads<Caller> {
   readonly #state: ClientState
   readonly #out: FastReadOutbox<Caller>
   readonly #ring = new Array<FastRead<Caller> | null>(RING_SIZE).fill(null)
-  #departure: Departure | null = null
+  readonly #departure: () => Departure
 
-  constructor(state: ClientState, out: FastReadOutbox<Caller>) {
+  constructor(state: ClientState, out: FastReadOutbox<Caller>, departure: () => Departure) {
+    this.#departure = departure
     this.#state = state
     this.#out = out
-  }
-
-  /** Whether some reads have not left yet. The owner must call `onSent` when they do. */
-  get hasUnsent(): boolean {
-    return this.#departure !== null
-  }
-
-  /** Tells the time before the first read of an iteration. */
-  setNow(nowMs: Millis): void {
-    this.#state.nowMs = nowMs
-    this.#state.health.setNow(nowMs)
   }
 
   /** Sends a strong read of one key. @returns false if the state machine must take it instead. */
   begin(key: Key, caller: Caller, options: FastReadOptions): boolean {
     const state = this.#state
-    const { routing, limits, nextCall: call } = state
-    const hasRoom =
-      this.#ring[call % RING_SIZE] === null &&
-      state.outstandingCount < limits.outstandingMax &&
-      state.outstandingBytes + key.length <= limits.outstandingBytesMax
+    const { routing, nextCall: call } = state
+    const hasRoom = this.#ring[call % RING_SIZE] === null && hasRoomForRequest(state, key.length)
     const chain = hasRoom && !state.closed ? routing.chainOfSlot(slotOfKey(key)) : null
     const route = chain === null ? null : routing.route(chain)
     if (chain === null || route === null) return false
@@ -96,25 +77,14 @@ export class FastReads<Caller> {
     state.nextCall++
     state.outstandingBytes += key.length
     this.count++
-    this.#departure ??= { atMs: state.nowMs }
-    this.#ring[call % RING_SIZE] = { call, key, caller, options, route, server, departure: this.#departure }
+    this.#ring[call % RING_SIZE] = { call, key, caller, options, route, server, departure: this.#departure() }
     const command = { type: 'get', keys: [key] } as const
     this.#out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS })
     return true
   }
 
-  onSent(nowMs: number): void {
-    if (this.#departure !== null) this.#departure.atMs = nowMs
-    this.#departure = null
-  }
-
-  /** Applies an event as `step` does. The state machine first gets the reads that the event concerns. */
-  step(event: ClientStateMachineEvent): void {
-    if (this.count > 0 && this.#isHandled(event)) return
-    step(this.#state, event, this.#out)
-  }
-
-  #isHandled(event: ClientStateMachineEvent): boolean {
+  /** Gives the state machine the reads that an event concerns. @returns true if it need not get the event. */
+  isHandled(event: ClientStateMachineEvent): boolean {
     const { nowMs } = event
     if (event.type === 'message') return this.#onMessage(event.message, nowMs)
     if (event.type === 'close') this.#handOver(() => true)
@@ -142,12 +112,12 @@ export class FastReads<Caller> {
     }
     const state = this.#state
     this.#remove(read)
-    this.setNow(nowMs)
+    setClientTime(state, nowMs)
     state.outstandingCount--
     state.outstandingBytes -= read.key.length
     const latencyMs = nowMs - read.departure.atMs
     state.health.answered(read.server, latencyMs, read.call)
-    if (state.cache === null) state.hotKeys.answered(read.key, read.server, latencyMs, result.cleanAt)
+    state.hotKeys.answered(read.key, read.server, latencyMs, result.cleanAt)
     if (state.inOtherCluster.size > 0) state.inOtherCluster.delete(read.server)
     // Mutant: fast-read-forgets-version
     if (!state.routing.isLeaderless)
@@ -173,7 +143,7 @@ export class FastReads<Caller> {
     this.#remove(read)
     const operation: ReadOperation = {
       type: 'read',
-      id: this.#out.registerFastRead(caller),
+      id: this.#out.register(caller),
       destination: { type: 'slot', slot: slotOfKey(key) },
       command: { type: 'get', keys: [key] },
       consistency: STRONG_READ_OPTIONS.consistency,

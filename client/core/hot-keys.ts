@@ -32,8 +32,11 @@ const PROBE_EVERY = 16
 export class HotKeys {
   readonly #keys = new Map<Key, HotKey>()
   readonly #health: ServerHealthTracker
+  readonly #isOn: boolean
 
-  constructor(health: ServerHealthTracker) {
+  /** @param isOn - false for a client with a cache, because only the head grants delegations. Default: true. */
+  constructor(health: ServerHealthTracker, isOn = true) {
+    this.#isOn = isOn
     this.#health = health
   }
 
@@ -47,14 +50,16 @@ export class HotKeys {
       return null
     const isSooner = savesEnough(latencyMs - this.#health.latencyMs(tail), latencyMs, SAVED_SHARE_MIN)
     const isProbe = ++hot.reads % PROBE_EVERY === 0
-    return isSooner === isProbe ? null : tail
+    const goesToTail = isProbe ? !isSooner : isSooner
+    return goesToTail ? tail : null
   }
 
   /** Notes the answer to a strong read. `cleanAt` is the field of that name in the answer. */
   answered(key: Key, server: string, latencyMs: number, cleanAt: ServerId | undefined): void {
     const hot = this.#keys.size === 0 ? undefined : this.#keys.get(key)
     if (hot === undefined) {
-      if (cleanAt !== undefined) this.#add(key, { tail: cleanAt, dirtyShare: WEIGHT, latencyMs, reads: 0 })
+      if (cleanAt !== undefined && this.#isOn)
+        this.#add(key, { tail: cleanAt, dirtyShare: WEIGHT, latencyMs, reads: 0 })
       return
     }
     if (cleanAt === undefined && server === hot.tail) return

@@ -17,6 +17,12 @@ export interface WriteOrderQueueNode<Write> {
   next: WriteOrderQueueNode<Write> | null
 }
 
+export function lanesOf({ lanes, command, destination }: WriteOperation): readonly number[] {
+  if (lanes !== undefined) return lanes
+  if ('key' in command && destination.type === 'slot') return [destination.slot]
+  return [...new Set(keysOfCommand(command).map(slotOfKey))]
+}
+
 export class WriteOrderQueues<Write> {
   /**
    * The newest unfinished write of each hash slot, or null. This is an array because every write accesses it
@@ -34,12 +40,13 @@ export class WriteOrderQueues<Write> {
    * of its keys. One lane per key would not be enough, because a script may also write undeclared keys in the
    * same slots.
    */
-  join({ lanes, command, destination }: WriteOperation, write: Write): WriteOrderQueueNode<Write>[] {
-    if (lanes === undefined && 'key' in command && destination.type === 'slot')
-      return [this.#append(destination.slot, write)]
-    return (lanes ?? [...new Set(keysOfCommand(command).map(slotOfKey))]).map((lane) =>
-      this.#append(lane, write),
-    )
+  join(operation: WriteOperation, write: Write): WriteOrderQueueNode<Write>[] {
+    return lanesOf(operation).map((lane) => this.#append(lane, write))
+  }
+
+  /** Whether no unfinished write is in the lane of a slot. */
+  isIdle(slot: number): boolean {
+    return this.#lastOfSlot[slot] === null
   }
 
   #append(lane: number, write: Write): WriteOrderQueueNode<Write> {

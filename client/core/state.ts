@@ -201,7 +201,7 @@ export function createClientState(options: ClientOptions): ClientState {
     bootstrap,
     routing: new RequestRouter({ zone, site, rng, clusterId: options.clusterId ?? null }),
     health,
-    hotKeys: new HotKeys(health),
+    hotKeys: new HotKeys(health, !options.cache),
     earlyAnswers: new EarlyAnswers(options),
     inOtherCluster: new Set(),
     sessions: new Map(),
@@ -269,6 +269,18 @@ export const createPendingRequest = (
   lastFailure: null,
   opens,
 })
+
+export function setClientTime(state: ClientState, nowMs: Millis): void {
+  state.nowMs = nowMs
+  state.health.setNow(nowMs)
+}
+
+/** Whether the client's limits allow one more request of this size. */
+export const hasRoomForRequest = (
+  { limits, outstandingCount, outstandingBytes }: ClientState,
+  bytes: number,
+): boolean =>
+  outstandingCount < limits.outstandingMax && outstandingBytes + bytes <= limits.outstandingBytesMax
 
 /** Whether writes carry an identity, keep their order, and may be retried. That needs a leader. */
 export const usesWriteSessions = ({ exactlyOnce, routing }: ClientState): boolean =>

@@ -51,7 +51,13 @@ import {
 import { REQUEST_PHASE_TRANSITIONS } from './phases.ts'
 import { keepsWaiting, noteWriteProgress } from './resends.ts'
 import { countReadCandidates } from './routing.ts'
-import { type ClientState, createPendingRequest, type PendingRequest, usesWriteSessions } from './state.ts'
+import {
+  type ClientState,
+  createPendingRequest,
+  type PendingRequest,
+  setClientTime,
+  usesWriteSessions,
+} from './state.ts'
 import { checkUnansweredAttempt, recordHedgedReadWinner } from './unanswered-attempts.ts'
 import {
   hasLowerRequestNumber,
@@ -63,8 +69,7 @@ import {
  * Applies one event. The same state and event always give the same effects. Mutates only `state` and `out`.
  */
 export function step(state: ClientState, event: ClientStateMachineEvent, out: ClientOutbox): void {
-  state.nowMs = event.nowMs
-  state.health.setNow(event.nowMs)
+  setClientTime(state, event.nowMs)
   switch (event.type) {
     case 'start':
       requestClusterMapIfDue(state, out)
@@ -260,12 +265,11 @@ function onResult(
   // Do not measure the latency of a watch's `changes` request, because the replica holds that request until a
   // key changes.
   const timed = kind === 'read' && result.type !== 'changes' && call === request.call
-  if (timed) state.health.answered(from, state.nowMs - request.sentAtMs, call)
+  const latencyMs = state.nowMs - request.sentAtMs
+  if (timed) state.health.answered(from, latencyMs, call)
   else state.health.heard(from, call)
-  // A client with a cache notes no hot keys, because only the head grants delegations.
-  const key = timed && state.cache === null ? keyOfStrongGet(operation) : null
-  if (key !== null && result.type === 'values')
-    state.hotKeys.answered(key, from, state.nowMs - request.sentAtMs, result.cleanAt)
+  const key = timed ? keyOfStrongGet(operation) : null
+  if (key !== null && result.type === 'values') state.hotKeys.answered(key, from, latencyMs, result.cleanAt)
   if (kind === 'write') noteWriteProgress(state, request, call)
   if (request.hedged.length > 0) recordHedgedReadWinner(state, request, call)
   if (result.type === 'refused' && result.code === 'WRONG_CHAIN')

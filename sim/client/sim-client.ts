@@ -5,14 +5,14 @@ import type {
   OperationResult,
   SubmittedOperation,
 } from '../../client/core/events.ts'
-import { type FastReadOutbox, FastReads } from '../../client/core/fast-reads.ts'
+import { FastPath, type FastPathOutbox } from '../../client/core/fast-path.ts'
 import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../../client/core/limits.ts'
 import { type ClientState, createClientState } from '../../client/core/state.ts'
 import { readClockAndDetectSuspend } from '../../client/core/step.ts'
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { decodeMessageBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
-import type { VersionedValue } from '../../protocol/commands.ts'
+import type { VersionedValue, WriteResult } from '../../protocol/commands.ts'
 import type { StoreError } from '../../protocol/errors.ts'
 import {
   asMillis,
@@ -80,12 +80,12 @@ export interface OperationCallbacks {
  * Runs the real state machine of our own (non-Redis) client in a simulated process. In a real process, the
  * class `ClientEngine` does this job.
  */
-export class SimClient implements FastReadOutbox<OperationCallbacks> {
+export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCallbacks> {
   readonly process: SimProcess
   readonly #options: SimClientOptions
   readonly #losses: Rng
   #state: ClientState | null = null
-  #fastReads: FastReads<OperationCallbacks> | null = null
+  #fastPath: FastPath<OperationCallbacks, OperationCallbacks> | null = null
   #clock: SuspendDetector | null = null
   #transport: SimTransport | null = null
   #waiters = new Map<RequestId, OperationCallbacks>()
@@ -122,7 +122,7 @@ export class SimClient implements FastReadOutbox<OperationCallbacks> {
         cache: caches ? SMALL_CACHE : null,
         listens: this.#options.listens,
       })
-      this.#fastReads = new FastReads(this.#state, this)
+      this.#fastPath = new FastPath(this.#state, this)
       this.#transport = new SimTransport({
         network,
         process,
@@ -140,7 +140,7 @@ export class SimClient implements FastReadOutbox<OperationCallbacks> {
 
   #ended(): void {
     this.#state = null
-    this.#fastReads = null
+    this.#fastPath = null
     this.#transport = null
     this.#waiters = new Map()
     this.#batches = new Map()
@@ -165,7 +165,7 @@ export class SimClient implements FastReadOutbox<OperationCallbacks> {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
     const submitted = { ...operation, id }
-    if (!this.#beginsFastRead(submitted, waiter)) {
+    if (!this.#beginsOnFastPath(submitted, waiter)) {
       this.#waiters.set(id, waiter)
       this.#step({ type: 'submit', nowMs: this.#now(), operation: submitted })
     }
@@ -174,22 +174,31 @@ export class SimClient implements FastReadOutbox<OperationCallbacks> {
   }
 
   get #isWaiting(): boolean {
-    return this.#waiters.size + (this.#fastReads?.count ?? 0) > 0
+    return this.#waiters.size + (this.#fastPath?.count ?? 0) > 0
   }
 
-  #beginsFastRead(operation: SubmittedOperation, waiter: OperationCallbacks): boolean {
-    const key = keyOfStrongGet(operation)
-    const isPlain = operation.type === 'read' && operation.destination.type === 'slot'
-    if (key === null || !isPlain || !this.#options.hasFastPath || this.#options.caches) return false
-    this.#fastReads?.setNow(this.#now())
-    return this.#fastReads?.begin(key, waiter, operation) === true
+  #beginsOnFastPath(operation: SubmittedOperation, waiter: OperationCallbacks): boolean {
+    const fastPath = this.#options.hasFastPath && !this.#options.caches ? this.#fastPath : null
+    if (fastPath === null || operation.type === 'status' || operation.destination.type !== 'slot')
+      return false
+    fastPath.setNow(this.#now())
+    if (operation.type === 'read') {
+      const key = keyOfStrongGet(operation)
+      return key !== null && fastPath.reads.begin(key, waiter, operation)
+    }
+    const { command, lanes, timeoutMs } = operation
+    return command.type === 'put' && lanes === undefined && fastPath.puts.begin(command, waiter, timeoutMs)
+  }
+
+  completeFastPut(waiter: OperationCallbacks, result: WriteResult): void {
+    this.#answers.push(() => waiter.done(result))
   }
 
   completeFastRead(waiter: OperationCallbacks, found: VersionedValue | null, at: Seq): void {
     this.#answers.push(() => waiter.done({ type: 'values', values: [found], committed: true, at }))
   }
 
-  registerFastRead(waiter: OperationCallbacks): RequestId {
+  register(waiter: OperationCallbacks): RequestId {
     const id = asRequestId(this.#nextId++)
     this.#waiters.set(id, waiter)
     return id
@@ -223,7 +232,7 @@ export class SimClient implements FastReadOutbox<OperationCallbacks> {
     if (this.#state === null) return
     if (event.type === 'down') this.#repeats.onDown(event.peer)
     if (event.type === 'message') this.#repeats.onAnswer(event.from, event.message.call)
-    this.#fastReads?.step(event)
+    this.#fastPath?.step(event)
     for (let tell = this.#answers.shift(); tell !== undefined; tell = this.#answers.shift()) tell()
   }
 
@@ -244,7 +253,7 @@ export class SimClient implements FastReadOutbox<OperationCallbacks> {
   }
 
   readonly #endIteration = (): void => {
-    this.#fastReads?.onSent(this.process.nowMs())
+    this.#fastPath?.onSent(this.process.nowMs())
     const batches = this.#batches
     this.#batches = new Map()
     const cluster = this.#state?.routing.clusterId ?? undefined

@@ -2,12 +2,12 @@ import { test } from 'vitest'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
-import { FAST_READ_STORIES } from '../client/core/fast-read-stories.ts'
+import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
 import { SHORT_READ_STORIES } from '../redis/short-read-stories.ts'
 
 const STORIES = {
   ...FAST_PATH_STORIES,
-  ...FAST_READ_STORIES,
+  ...FAST_CLIENT_STORIES,
   ...SHORT_READ_STORIES,
   ...CACHE_STORIES,
   ...EARLY_ANSWER_STORIES,

@@ -4,7 +4,7 @@ import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
-import { FAST_READ_STORIES } from '../client/core/fast-read-stories.ts'
+import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
 import { SLOW_DISK_STORIES } from '../coordinator/raft/slow-disk-stories.ts'
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
 import { SHORT_READ_STORIES } from '../redis/short-read-stories.ts'
@@ -48,7 +48,7 @@ const stories = [
   ABD_STORIES,
   HERMES_STORIES,
   FAST_PATH_STORIES,
-  FAST_READ_STORIES,
+  FAST_CLIENT_STORIES,
   SHORT_READ_STORIES,
   CACHE_STORIES,
   EARLY_ANSWER_STORIES,
