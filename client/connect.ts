@@ -53,8 +53,8 @@ export interface ConnectOptions {
   /**
    * Certificates in PEM for TLS: the CA that signs the servers' certificates, and a client certificate if the
    * servers ask for one. A server's certificate must contain the name or address that we connect to, or
-   * `servername`. For a cluster of nodes, `fingerprint` can replace `ca`. With a password and neither of them,
-   * a server only has to prove that it knows the user, as the holder of a backup can. Default: no TLS.
+   * `servername`. For a cluster of nodes, `fingerprint` can replace `ca`. With a password and neither of
+   * them, a server only has to prove that it knows the user, as the holder of a backup can. Default: no TLS.
    */
   readonly tls?: TlsSource
   /** Which replica answers a read. Default: `spread`, round-robin. */
@@ -131,16 +131,16 @@ const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_NATIVE_PORT}`, `localhost:${DEFAULT_
  *
  * @param url - `catenary://[user:password@]host[:port][,host[:port]...][/cluster-name]`, or `catenarys://`
  * for TLS, which nodes use. `?fingerprint=HEX` or `?ca=FILE` names their CA. One server is enough. Default,
- * unless `options.servers` is given: the environment variable `CATENARY_URL`, or else `catenary://127.0.0.1:7001`,
- * where `catenary dev` listens.
+ * unless `options.servers` is given: the environment variable `CATENARY_URL`, or else
+ * `catenary://127.0.0.1:7001`, where `catenary dev` listens.
  * @param options - further options. They win over the parts of the URL.
  * @returns when a server has sent the list of servers and chains.
  * @throws {StoreError} `BAD_ARGUMENT`. `OTHER_CLUSTER`: only servers of another cluster than `clusterId` have
  * answered, or several clusters have. `TIMEOUT`: no server has answered in `connectTimeoutMs`.
  * `UNAUTHENTICATED`: the login is wrong or missing, or the CA is another one. `INCOMPATIBLE_VERSION`: the
- * servers' release is too old or too new for this client. These two come at once if all addresses refuse, or if
- * a server with the cluster's own CA refuses the login. They come after `connectTimeoutMs` if most addresses
- * refuse. `CONNECTION_LOST`, at once: nothing listens at the address of `catenary dev`.
+ * servers' release is too old or too new for this client. These two come at once if all addresses refuse, or
+ * if a server with the cluster's own CA refuses the login. They come after `connectTimeoutMs` if most
+ * addresses refuse. `CONNECTION_LOST`, at once: nothing listens at the address of `catenary dev`.
  *
  * @example
  * const client = await connect()

@@ -35,7 +35,9 @@ export class Refusals {
     return this.#errorIf(this.#byPeer.size === this.#peers.size)
   }
 
-  /** The error after the time has run out. It is null unless a proved peer has refused, or most peers have. */
+  /**
+   * The error after the time has run out. It is null unless a proved peer has refused, or most peers have.
+   */
   get atTimeout(): StoreError | null {
     return this.#errorIf(this.#byPeer.size > this.#peers.size / 2)
   }

@@ -67,7 +67,7 @@ export async function surveyAddresses(
     },
     onRefused(peer, reason, code, isProved = false) {
       refusals?.add(peer, { reason, code, isProved })
-      // A stranger's refusal must not shorten the time of the others.
+      // The refusal of an unknown server must not shorten the time of the others.
       if (isProved) onAnswer(peer)
       else settle(peer)
     },

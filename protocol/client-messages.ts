@@ -55,8 +55,8 @@ export type ClientToServerMessage =
    */
   | { readonly type: 'returned'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**
-   * Asks a member other than the head for an `early-answer` to each later write of a session, or ends that. It
-   * is sent only if the map has `answersEarly`, and the chain uses version 10 of the protocol. There is no
+   * Asks a member other than the head for an `early-answer` to each later write of a session, or ends that.
+   * It is sent only if the map has `answersEarly`, and the chain uses version 10 of the protocol. There is no
    * reply. A member ignores it unless it serves and the sender owns the session, and forgets it when it stops
    * serving or the connection breaks.
    */
@@ -89,7 +89,9 @@ export type ClientToServerMessage =
 /** Says that a write has committed. It may come before the head's reply, after it, or not at all. */
 export interface EarlyAnswer {
   readonly type: 'early-answer'
-  /** The call of the `listen` message, which names the session. The client ignores the answers to an old one. */
+  /**
+   * The call of the `listen` message, which names the session. The client ignores the answers to an old one.
+   */
   readonly call: number
   readonly requestNumber: SessionRequestNumber
   /** The version of the write's entry. The client sends it as `atLeast` with later reads. */

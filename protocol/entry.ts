@@ -101,7 +101,7 @@ export function entryBytes(entry: Entry): number {
   return origin === null ? bytes : bytes + bytesOfWriteResult(origin.result)
 }
 
-/** What `entryBytes` counts for a write besides its key and its value. */
+/** The size that `entryBytes` counts for a write besides its key and its value. */
 export const WRITE_OVERHEAD_BYTES = 60
 
 function bytesOfWrites(writes: readonly KeyWrite[]): number {
@@ -113,8 +113,8 @@ function bytesOfWrites(writes: readonly KeyWrite[]): number {
 const NO_WRITES: readonly KeyWrite[] = []
 
 /**
- * Returns an entry's writes, or none if it is known to have only plain ones. A caller that looks for deletions,
- * expiry times or reserved keys so leaves most entries encoded.
+ * Returns an entry's writes, or none if it is known to have only plain ones. A caller that looks for
+ * deletions, expiry times or reserved keys so leaves most entries encoded.
  */
 export const writesUnlessPlain = (entry: Entry): readonly KeyWrite[] =>
   entry.isPlain === true ? NO_WRITES : entry.writes

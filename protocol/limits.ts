@@ -24,8 +24,8 @@ export const isValidMillis = (ms: number): boolean => ms >= 0 && ms <= MILLIS_MA
 /** A key has 1 to this many bytes. */
 export const KEY_BYTES_MAX = 4096
 /**
- * The greatest possible key. A strong scan that starts after it finds no keys, so it never has to ask the head
- * whether a key has expired. It only learns the chain's commit point and its number of keys.
+ * The greatest possible key. A strong scan that starts after it finds no keys, so it never has to ask the
+ * head whether a key has expired. It only learns the chain's commit point and its number of keys.
  */
 export const GREATEST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
 /**

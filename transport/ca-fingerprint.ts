@@ -19,7 +19,7 @@ export const clusterCaName = (fingerprint: string): string => `Catenary CA ${fin
 
 /**
  * Returns the fingerprint of a cluster's own CA, or null for anything else. Another CA may also sign the
- * certificates of strangers, so its signature alone does not identify a server.
+ * certificates of others, so its signature alone does not identify a server.
  */
 export function clusterCaFingerprint(certificate: string | Uint8Array): string | null {
   try {

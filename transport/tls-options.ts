@@ -23,8 +23,8 @@ export interface TlsOptions {
    */
   readonly unit?: string
   /**
-   * True if a profile has chosen whom to trust. The certificate must then be verified, also without `ca`. Only
-   * a password has vouched for such a `ca`, so a proof is still bound to its connection.
+   * True if a profile has chosen whom to trust. The certificate must then be verified, also without `ca`.
+   * Only a password has vouched for such a `ca`, so a proof is still bound to its connection.
    * @internal
    */
   readonly isPinned?: boolean

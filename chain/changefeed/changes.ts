@@ -97,9 +97,9 @@ export function onChangefeedRequest(
 }
 
 /**
- * Finds the position at which a new watch begins, with a strong scan of its prefix. This replica's commit point
- * would not do. A client may have its answer from the tail while the ack is on its way here, and the watch
- * would then deliver that earlier write.
+ * Finds the position at which a new watch begins, with a strong scan of its prefix. This replica's commit
+ * point would not do. A client may have its answer from the tail while the ack is on its way here, and the
+ * watch would then deliver that earlier write.
  *
  * The scan also checks that the client knows this chain's latest slot move. A client with an outdated map may
  * not watch all chains that own keys, and would miss changes.

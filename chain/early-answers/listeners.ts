@@ -1,11 +1,11 @@
 /**
  * In chain replication, the tail answers the client (Chain Replication §3). That saves the time in which the
- * ack travels back to the head. Here the head still answers every write, and a client may also *listen* at one
- * other member. That member sends an *early answer* when it commits an entry of the client's session, because
- * the entry holds the result. The client takes the first answer.
+ * ack travels back to the head. Here the head still answers every write, and a client may also *listen* at
+ * one other member. That member sends an *early answer* when it commits an entry of the client's session,
+ * because the entry holds the result. The client takes the first answer.
  *
- * An early answer needs no lease. It says only that the entry has committed, which stays true when this member
- * is removed. Nothing waits for an early answer, so it may be lost or left out at any time.
+ * An early answer needs no lease. It says only that the entry has committed, which stays true when this
+ * member is removed. Nothing waits for an early answer, so it may be lost or left out at any time.
  */
 import type { EarlyAnswer } from '../../protocol/client-messages.ts'
 import { bytesOfWriteResult, entryVersion } from '../../protocol/entry.ts'

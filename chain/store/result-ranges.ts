@@ -4,8 +4,8 @@ import { asSeq, asSessionRequestNumber, type Seq } from '../../protocol/ids.ts'
 import type { ClientSessionRecord } from './clean-store.ts'
 
 /**
- * The requests with the numbers from `from` up to `to`. Each has the seq and the version of `origin`, plus the
- * difference between its number and that of `origin`.
+ * The requests with the numbers from `from` up to `to`. Each has the seq and the version of `origin`, plus
+ * the difference between its number and that of `origin`.
  */
 interface Range {
   readonly seq: Seq
@@ -16,7 +16,8 @@ interface Range {
 
 /**
  * The results of one client session's requests, by request number. The puts that a client sends together
- * become consecutive entries, and share one range. So adding and deleting a result usually changes one number.
+ * become consecutive entries, and share one range. So adding and deleting a result usually changes one
+ * number.
  */
 export class ResultRanges {
   /** In the order of their request numbers. */

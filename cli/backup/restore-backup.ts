@@ -16,8 +16,8 @@ interface Restored {
 /**
  * Stores the keys of a backup, with their expiry times.
  * @param options.prefix - leaves out the keys that do not begin with it.
- * @param options.overwrite - leaves out the keys that have expired, because each would delete a live key of its
- * name. Otherwise they are written, so that only the cluster's clock decides about them.
+ * @param options.overwrite - leaves out the keys that have expired, because each would delete a live key of
+ * its name. Otherwise they are written, so that only the cluster's clock decides about them.
  * @throws if a write fails or the file is corrupt. Earlier writes are not undone.
  */
 export async function restoreBackup(

@@ -20,8 +20,8 @@ const profileSchema = v.object({
   coordinators: v.array(v.string()),
   ticket: v.nullable(adminTicketSchema),
   /**
-   * The pinned CA, in PEM. A server with another one gets no proof. Only this login has vouched for the CA, so
-   * it is never enough for another login.
+   * The pinned CA, in PEM. A server with another one gets no proof. Only this login has vouched for the CA,
+   * so it is never enough for another login.
    */
   ca: v.exactOptional(v.string()),
 })
@@ -51,8 +51,8 @@ export function readProfile(): LoginProfile | null {
 }
 
 /**
- * Returns the saved profile if it pins a CA for one of these addresses. As with ssh, the pin then holds however
- * the address was named. Otherwise an impostor would only have to make the user log in again.
+ * Returns the saved profile if it pins a CA for one of these addresses. As with ssh, the pin then holds
+ * however the address was named. Otherwise an impostor would only have to make the user log in again.
  */
 export function profileThatPins(servers: readonly string[]): LoginProfile | null {
   try {

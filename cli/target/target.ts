@@ -19,7 +19,9 @@ export interface ClusterTarget extends Omit<ConnectionSettings, 'user' | 'passwo
    * TLS for the coordinators and the http listeners. They get a login as it is, so they are always verified.
    */
   readonly tls: TlsOptions | null
-  /** TLS for the native port. Unless a CA is named or pinned, a server may prove itself by the login instead. */
+  /**
+   * TLS for the native port. Unless a CA is named or pinned, a server may prove itself by the login instead.
+   */
   readonly nativeTls: TlsOptions | null
   /**
    * Whether the CA is taken from a data server that has proved itself by our login. Whoever knows that login

@@ -60,10 +60,11 @@ export class SessionCredentialList {
   }
 
   /**
-   * Handles the reply to the oldest pending auth request. A login that the ensemble refuses is not sent again.
+   * Handles the reply to the oldest pending auth request. A login that the ensemble refuses is not sent
+   * again.
    *
-   * @param doubted - the address of a server that may be a stranger, and the number of all addresses. Its
-   * refusal counts only if most addresses agree. Null if the server has our session.
+   * @param doubted - the address of a server that may belong to another cluster, and the number of all
+   * addresses. Its refusal counts only if most addresses agree. Null if the server has our session.
    */
   onReply(err: number, doubted: { readonly address: string; readonly count: number } | null): void {
     const entry = this.#sent.shift()

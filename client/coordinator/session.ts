@@ -333,7 +333,8 @@ export class CoordinatorSession {
     if (isResumed) this.#useSession(response)
     else if (ensembleCheck !== undefined) this.#checkEnsemble(ensembleCheck, response, address)
     else if (this.#auths.isWaiting && this.#addresses().length > 1) {
-      // A stranger may refuse our logins. If we had taken its session, our own ensemble would call that expired.
+      // An unknown server may refuse our logins. If we had taken its session, our own ensemble would call
+      // that expired.
       this.#checking = 'new session'
       this.#offered = response
     } else this.#useSession(response)

@@ -1,7 +1,7 @@
 /**
  * Decides where the client listens for early answers (docs/architecture/chain.md). A member that commits a
- * write before the head does can answer it sooner. But the second answer costs CPU time, so the client listens
- * only while it measurably gains.
+ * write before the head does can answer it sooner. But the second answer costs CPU time, so the client
+ * listens only while it measurably gains.
  *
  * One write of each chain is timed at a time. If several in a row are slow, the client tries to listen. It
  * goes on while nearly all early answers are well ahead of the head's, and otherwise pauses.
@@ -155,7 +155,9 @@ export class EarlyAnswers {
     }
   }
 
-  /** Listens at the best member of a route. In each epoch this is repeated, because members may have changed. */
+  /**
+   * Listens at the best member of a route. In each epoch this is repeated, because members may have changed.
+   */
   #listen(
     state: ListeningClient,
     chain: ChainListening,

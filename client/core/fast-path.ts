@@ -18,7 +18,9 @@ export class FastPath<Reader, Writer> {
   readonly puts: FastPuts<Writer>
   readonly #state: ClientState
   readonly #out: FastPathOutbox<Reader, Writer>
-  /** When the requests of this iteration of the event loop leave. They share it, so the clock is read seldom. */
+  /**
+   * When the requests of this iteration of the event loop leave. They share it, so the clock is read seldom.
+   */
   #departure: { atMs: number } | null = null
 
   constructor(state: ClientState, out: FastPathOutbox<Reader, Writer>) {

@@ -1,7 +1,8 @@
 /**
- * Sends the reads of hot keys to the tail (docs/architecture/chain.md). Another replica must ask the tail about
- * a dirty key, which doubles the time of the read. But reads at the tail do not spread, and they split the
- * client's batches. So a key goes there only while most of its reads meet it dirty, and the tail is sooner.
+ * Sends the reads of hot keys to the tail (docs/architecture/chain.md). Another replica must ask the tail
+ * about a dirty key, which doubles the time of the read. But reads at the tail do not spread, and they split
+ * the client's batches. So a key goes there only while most of its reads meet it dirty, and the tail is
+ * sooner.
  *
  * Under primary/backup, the primary takes the place of the tail.
  */
@@ -11,7 +12,7 @@ import type { ReadPolicy } from './read-policy.ts'
 import type { ChainRoute } from './routing.ts'
 import { SAVED_MS_MIN, savesEnough } from './saved-time.ts'
 
-/** What the reads of one key have met at the replicas other than the tail. */
+/** Sums up what the reads of one key have met at the replicas other than the tail. */
 interface HotKey {
   tail: ServerId
   /** The share of those reads that met the key dirty, and their latency, as moving averages. */
@@ -26,7 +27,9 @@ const WEIGHT = 1 / 8
 const KEYS_MAX = 256
 /** The tail must save this share of a read's time. */
 const SAVED_SHARE_MIN = 0.25
-/** One read in this many takes the other way. No key is dirty at the tail, so only that shows it has cooled. */
+/**
+ * One read in this many takes the other way. No key is dirty at the tail, so only that shows it has cooled.
+ */
 const PROBE_EVERY = 16
 
 export class HotKeys {
@@ -34,7 +37,9 @@ export class HotKeys {
   readonly #health: ServerHealthTracker
   readonly #isOn: boolean
 
-  /** @param isOn - false for a client with a cache, because only the head grants delegations. Default: true. */
+  /**
+   * @param isOn - false for a client with a cache, because only the head grants delegations. Default: true.
+   */
   constructor(health: ServerHealthTracker, isOn = true) {
     this.#isOn = isOn
     this.#health = health

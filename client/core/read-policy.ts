@@ -9,7 +9,7 @@ export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as
  * - `tail`: only the tail, as in plain chain replication.
  * - `no-tail`: all but the tail, which then only answers version queries and commits writes (CRAQ §2.3).
  *
- * If the client knows its site, `spread` and `nearest` choose among the replicas in that site. Both read a key
- * at the tail while it is written so often that the tail answers sooner, unless the client has a cache.
+ * If the client knows its site, `spread` and `nearest` choose among the replicas in that site. Both read a
+ * key at the tail while it is written so often that the tail answers sooner, unless the client has a cache.
  */
 export type ReadPolicy = (typeof READ_POLICIES)[number]

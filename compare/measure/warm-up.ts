@@ -50,7 +50,7 @@ export function buildWarmUpLoads(points: readonly MeasurementConditions[], warmU
 
 /**
  * Lets the sides take turns until the rate of each has been level once. All get the same number of turns.
- * Only the later half of the turns so far is judged, so a slow climb is seen over ever longer times.
+ * Only the later half of the turns so far is compared, so a slow climb is seen over ever longer times.
  *
  * @param turn - puts load on a side for a short time, and returns its rate.
  * @returns the sides that were still getting faster after `turnsMax` turns.

@@ -16,10 +16,10 @@ export function warningsOfBusyMachine(machine: { name: string; cores: number; bu
 /** Returns a warning if replicas that run on this machine must compete for its cores, and otherwise none. */
 export function warningsOfSharedCores({ points }: Experiment, cores: number): string[] {
   const crowded = points.filter(({ replicas, cpuPercent, network, loop }) => {
-    const isCpuBound =
+    const isSaturating =
       loop.type === 'closed' && loop.outstanding > 1 && Object.keys(network.bandwidths).length === 0
     // The load generator needs a core, too.
-    return (isCpuBound || cpuPercent !== null) && (replicas * (cpuPercent ?? 100)) / 100 + 1 > cores
+    return (isSaturating || cpuPercent !== null) && (replicas * (cpuPercent ?? 100)) / 100 + 1 > cores
   })
   if (crowded.length === 0) return []
   return [

@@ -39,7 +39,9 @@ export interface ChainConfigChange {
   readonly lastMembers?: readonly ServerId[]
   /** Where the log of a member ends that goes on alone although it may lack acknowledged writes. */
   readonly aloneFrom?: LogPosition
-  /** Set if an absent server may have seen epochs that the coordinators have lost. They are not used again. */
+  /**
+   * Set if an absent server may have seen epochs that the coordinators have lost. They are not used again.
+   */
   readonly skipsEpochs?: true
   readonly step: ChainConfigChangeKind
   readonly reason: string

@@ -20,7 +20,7 @@ import { type AdmissionProblem, describeAdmissionProblem } from './status.ts'
 /** A message without effect. It is sent for the sake of its payload's header, or to make a transport dial. */
 export const GREETING: CoordinatorMessage = { type: 'heard', sessions: [] }
 
-/** What each message of Raft asks for or promises. */
+/** Says what each message of Raft asks for or promises. */
 const KINDS = {
   'pre-vote-request': 'election',
   'vote-request': 'election',
@@ -52,7 +52,7 @@ export class AdmissionGuard {
   #hasMetEnsemble = false
   #problem: AdmissionProblem | null = null
   readonly #loggedProblems = new Set<AdmissionProblem>()
-  /** For each member, the last wrong directory that was logged. */
+  /** The last wrong directory that was logged for each member. */
   readonly #loggedDirectories = new Map<RaftMemberId, string>()
 
   constructor(raft: RaftNodeState, logger: Logger) {

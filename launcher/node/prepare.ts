@@ -118,8 +118,8 @@ const guessableSecretText = ({ secretFile }: NodeDirectory): string =>
   `${secretFile} was not made by \`catenary secret\`, and one handshake lets anybody guess a chosen secret offline. Use the output of \`echo "tls.$(catenary secret)"\``
 
 /**
- * Whether the secret's file was kept from an earlier cluster, because it has that cluster's CA. A restore needs
- * the same CA, however weak the secret is, and `health` then warns.
+ * Whether the secret's file was kept from an earlier cluster, because it has that cluster's CA. A restore
+ * needs the same CA, however weak the secret is, and `health` then warns.
  */
 async function wasUsedByCluster(secret: ClusterSecret): Promise<boolean> {
   const { ClusterCa } = await import('../../runtime/security/cluster-ca.ts')

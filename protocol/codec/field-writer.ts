@@ -51,7 +51,9 @@ export class FieldWriter {
     return payload
   }
 
-  /** The buffer that holds the current payload, after earlier ones. A write may move the payload to another. */
+  /**
+   * The buffer that holds the current payload, after earlier ones. A write may move the payload to another.
+   */
   get memory(): Uint8Array {
     return this.#bytes
   }

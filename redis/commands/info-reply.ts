@@ -213,8 +213,8 @@ export function formatInfoReply(
 }
 
 /**
- * Answers INFO after counting the keys, if the client has named their section, or if this server's replicas do
- * not know their number. Returns null if no counting is needed.
+ * Answers INFO after counting the keys, if the client has named their section, or if this server's replicas
+ * do not know their number. Returns null if no counting is needed.
  */
 export function answerInfoAfterKeyCount(
   session: RedisSession,

@@ -155,7 +155,9 @@ export interface ReplicaHost {
    * unknown.
    */
   newestSize?(key: Key): number | null
-  /** Begins or ends the early answers to a client. Absent unless the protocol has the trait `answersEarly`. */
+  /**
+   * Begins or ends the early answers to a client. Absent unless the protocol has the trait `answersEarly`.
+   */
   listen?(event: ListenEvent): void
   /** Answers strong reads without an event. Absent if every read needs one. */
   readonly fastPath?: FastReadPath | undefined

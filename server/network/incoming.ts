@@ -194,8 +194,8 @@ const PAUSE_BYTES = 256 * 1024
 /** Memory for a payload besides its bytes; an estimate. */
 const PAYLOAD_OVERHEAD_BYTES = 256
 /**
- * Up to this many gets and puts of one key run in a row before the server checks whether the client's time slice is
- * over. Reading the clock after each one would slow them down.
+ * Up to this many gets and puts of one key run in a row before the server checks whether the client's time
+ * slice is over. Reading the clock after each one would slow them down.
  */
 const SHORT_REQUESTS_MAX = 16
 /** A put counts among them if its value has at most this many bytes. */

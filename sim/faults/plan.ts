@@ -186,7 +186,8 @@ const fault = v.variant('type', [
     copyAgeMs: nonNegativeSchema,
     downMs: nonNegativeSchema,
   }),
-  // See `setBackNode`. One node is away for `absentMs`. The other processes return `lateMs` after the two nodes.
+  // See `setBackNode`. One node is away for `absentMs`. The other processes return `lateMs` after the two
+  // nodes.
   v.object({
     type: v.literal('node-set-back'),
     firstMember: nonNegativeSchema,

@@ -6,8 +6,9 @@
  * 3. All processes die. The two nodes return first, one with its old disks.
  * 4. The others return before the chains give up waiting for them, and an operator recovers the tree.
  *
- * The other coordinators get old disks, too. That stands for the operator, who replaces them because they have
- * entries that the majority has lost. Nothing is set back if that could not be noticed (docs/GUARANTEES.md).
+ * The other coordinators get old disks, too. That stands for the operator, who replaces them because they
+ * have entries that the majority has lost. Nothing is set back if that could not be noticed
+ * (docs/GUARANTEES.md).
  */
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
@@ -26,7 +27,9 @@ export interface SetBackNodeInjector {
 
 export type NodeSetBack = Extract<Fault, { type: 'node-set-back' }>
 
-/** @param copyCoordinators - copies the disks of all coordinators but one, and returns what puts them back. */
+/**
+ * @param copyCoordinators - copies the disks of all coordinators but one, and returns what puts them back.
+ */
 export function setBackNode(
   cluster: SimCluster,
   injector: SetBackNodeInjector,

@@ -166,7 +166,7 @@ export class SimDataServer {
    * perhaps in two epochs.
    */
   readonly #wrongVersions = new Map<string, unknown>()
-  /** What each `listen` message has asked for, by its client and call. */
+  /** The request of each `listen` message, by its client and call. */
   readonly #listens = new Map<string, Omit<SentEarlyAnswer, 'answer'>>()
 
   constructor(options: SimDataServerOptions) {

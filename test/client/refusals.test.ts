@@ -1,4 +1,4 @@
-/** A stranger at one address of a client's list is not believed, whatever it says. */
+/** An unknown server at one address of a client's list is not believed, whatever it says. */
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { discoverCluster } from '../../cli/target/discover-cluster.ts'
@@ -53,11 +53,11 @@ test.for([
   ['no TLS', { hasTls: false }],
   ['no logins', { hasLogin: false }],
   ['another version', { version: 200 }],
-] as const)('connect waits for the real server beside two strangers with %s', async ([, kind]) => {
-  const strangers = await Promise.all([1, 2].map(() => openServer({ secret: THEIRS, ...kind })))
+] as const)('connect waits for the real server beside two unknown servers with %s', async ([, kind]) => {
+  const unknowns = await Promise.all([1, 2].map(() => openServer({ secret: THEIRS, ...kind })))
   const real = await closedPort()
   openLate(real.port)
-  const servers = [...strangers, real].map(({ address }) => address)
+  const servers = [...unknowns, real].map(({ address }) => address)
   await using client = await connect({ servers, ...login, connectTimeoutMs: NEVER_MS })
   expect(client.clusterId).toBe('fake')
 })
@@ -71,12 +71,12 @@ test('a wrong password ends connect at once if all refuse it, or a server with t
   await expect(connect({ ...pinned, servers: [closed.address, one.address] })).rejects.toMatchObject(error)
 })
 
-test('the refusal of one stranger is named, but is no final error, for connect and for commands', async () => {
-  const [stranger, closed] = await Promise.all([openServer({ secret: THEIRS }), closedPort()])
-  const servers = [closed.address, stranger.address]
+test('the refusal of one unknown server is named, but is no final error, for connect and for commands', async () => {
+  const [unknown, closed] = await Promise.all([openServer({ secret: THEIRS }), closedPort()])
+  const servers = [closed.address, unknown.address]
   await expect(connect({ servers, ...login, connectTimeoutMs: 3000 })).rejects.toMatchObject({
     code: 'TIMEOUT',
-    message: expect.stringContaining(`${stranger.address}: as user "member": wrong user name or password`),
+    message: expect.stringContaining(`${unknown.address}: as user "member": wrong user name or password`),
   })
   const target = resolveClusterTarget({ url: `catenarys://${servers}`, timeout: '2s' })
   const { silence } = await discoverCluster({ ...target, user: login })

@@ -1,4 +1,7 @@
-/** A whole node returns from an older snapshot, beside a node that was absent (OPERATIONS, "A node was set back"). */
+/**
+ * A whole node returns from an older snapshot, beside a node that was absent (OPERATIONS, "A node was set
+ * back").
+ */
 
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-/** What a profile's pin, a node's secret and its removal promise, with real nodes. */
+/** Tests the promises of a profile's pin, a node's secret and its removal, with real nodes. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

@@ -1,6 +1,6 @@
 /**
- * A client may have its answer from the tail while the ack is still on its way to the head. Each test here holds
- * the acks to the head n1 back, lets the tail commit a write, and then asks n1.
+ * A client may have its answer from the tail while the ack is still on its way to the head. Each test here
+ * holds the acks to the head n1 back, lets the tail commit a write, and then asks n1.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'

@@ -80,7 +80,9 @@ export class UnflushedWriteOverlay {
   readonly sessions = new Set<SessionId>()
   /** Whether some item's `beneathExpiresAtWallMs` is null. */
   replacesDamagedRow = false
-  /** The keys in byte order, and those that were added since the last scan. Most overlays are never scanned. */
+  /**
+   * The keys in byte order, and those that were added since the last scan. Most overlays are never scanned.
+   */
   readonly #keys = new SortedList<Key>((a, b) => a < b)
   #newKeys: Key[] = []
   readonly #expiries = new ExpiryIndex()

@@ -34,7 +34,7 @@ export interface Order {
   readonly ms: number
 }
 
-/** What a side has measured, by the name of the figure. */
+/** The figures that a side has measured, by their names. */
 export type Figures = Readonly<Record<string, number>>
 
 /** Parses `FOLDER[,NAME=VALUE]...`. A name in capitals is an environment variable. */

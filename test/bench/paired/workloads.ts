@@ -19,7 +19,7 @@ export interface Workload {
 }
 
 const SMALL = { outstanding: 64, keys: 10_000, valueBytes: 100 }
-/** With 5 % of a core, a server spends much of its share on its timers. */
+/** A server with only 5 % of a core would spend much of that on its timers. */
 const LIMITED_PERCENT = 15
 
 export const WORKLOADS: Readonly<Record<string, Workload>> = {

@@ -489,15 +489,15 @@ test('each silent address costs a second at first, and a slow coordinator then g
   expect(await call).toEqual(coded('CLOSED'))
 })
 
-test('a stranger that refuses the login costs neither the login nor the session', async () => {
+test('an unknown server that refuses the login costs neither the login nor the session', async () => {
   members.push(await FakeMember.listen())
-  const [stranger, real] = members as [FakeMember, FakeMember]
+  const [unknown, real] = members as [FakeMember, FakeMember]
   const client = openCoordinatorClient(
-    { servers: [stranger.address, real.address], auth: [{ scheme: 'digest', auth: 'ann:secret' }] },
+    { servers: [unknown.address, real.address], auth: [{ scheme: 'digest', auth: 'ann:secret' }] },
     { ...createNodejsSessionEnvironment(null), random: () => 0 },
   )
   clients.push(client)
-  const foreign = await stranger.accept({ sessionId: 0x666n })
+  const foreign = await unknown.accept({ sessionId: 0x666n })
   foreign.fail((await foreign.next('auth')).xid, 0, 'AuthFailed')
   foreign.destroy()
   const own = await real.accept()

@@ -11,7 +11,7 @@ const map = { ...plain, addresses }
 const client = (options: Parameters<typeof Driver.knowing>[1] = {}) => Driver.knowing(map, options)
 
 interface Reads extends NonNullable<Parameters<Driver['get']>[0]> {
-  /** Of the reads at other replicas than the tail, one in this many meets the key dirty. Default: 1. */
+  /** One in this many reads at other replicas than the tail meets the key dirty. Default: 1. */
   readonly dirtyEvery?: number
   /** The times of a clean read, a dirty read, and a read at the tail. */
   readonly ms?: readonly [number, number, number]
