@@ -41,8 +41,9 @@ import {
 } from '../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import { openProcessTls, type ProcessTlsCertificates, type TlsFilePaths } from '../runtime/security/tls.ts'
-import { type DataDirectory, openDataDirectory } from '../runtime/storage/data-directory.ts'
+import { openDataDirectory } from '../runtime/storage/data-directory.ts'
 import { checkIsNoClone, directoryCopyId, markAsClone } from '../runtime/storage/directory-copies.ts'
+import type { DataDirectory } from '../runtime/storage/directory-identity.ts'
 import { RestartWithRoom } from '../runtime/storage/restart-with-room.ts'
 import { Compactor } from '../server/compaction/compactor.ts'
 import type { DataServer } from '../server/data-server.ts'
@@ -51,12 +52,12 @@ import {
   COORDINATOR_ACCESS_DENIED_MESSAGE,
   INITIAL_SESSION_TIMEOUT_MS,
 } from '../server/membership/cluster-verifier.ts'
-import { ClusterMembershipAgent } from '../server/membership/membership.ts'
-import type { MembershipOptions } from '../server/membership/membership-ports.ts'
-import { SavedClusterState } from '../server/membership/saved-cluster-state.ts'
+import type { ClusterMembershipAgent } from '../server/membership/membership.ts'
+import type { SavedClusterState } from '../server/membership/saved-cluster-state.ts'
 import { openDataServer } from '../server/process/open-data-server.ts'
 import { openServerHttpListener } from '../server/process/server-http.ts'
 import { FSYNC_BY_DURABILITY } from '../server/storage/chain-log.ts'
+import { MembershipWiring, openSavedClusterState } from '../server/wiring.ts'
 import { checkTransportName, openClientTransport } from '../transport/open-client.ts'
 import { SignThread } from './signs/sign-thread.ts'
 import { checkStoresAfterDeaths, recordCleanStop } from './store-check.ts'
@@ -173,7 +174,7 @@ async function startParts(
   const maySetAside = options.protocolNamed(replication).rebuildsDamagedMembers === true
   await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
   const incarnation = data.nextIncarnation()
-  let membership: ClusterMembershipAgent | null = null
+  const wiring = new MembershipWiring()
   let redis: TcpRedisListener | null = null
   const programs = new SharedProgramServices(nodeJsRedisListenerRuntime, faultLines(logger))
   const syncTimes = new LatencyHistogram()
@@ -207,17 +208,9 @@ async function startParts(
     ...(options.isNode && { nodeStatus: () => ({ plainRedisLogins: redis?.plainLogins ?? 0 }) }),
     logger,
     syncTimes,
-    onReport: (chain, report) => membership?.report(chain, report),
-    onHealth: (report) => membership?.reportHealth(report) === true,
-    onWorkSign: () => membership?.keepAlive(),
+    ...wiring.callbacks(crashOnBug, onFailure),
+    onWorkSign: () => wiring.agent?.keepAlive(),
     workSignCarrier: signs.carrier(cluster.clusterId),
-    isHealthReported: () => membership?.isHealthReported === true,
-    onReader: (isCaching) => membership?.noteReader(isCaching),
-    onUnknownServer: (server) => membership?.meet(server),
-    onStorageFailed: (error) => {
-      void membership?.abandon()
-      onFailure(error)
-    },
   })
   programs.onWork = server.work.advance
   const http: HttpListener = await openServerHttpListener({
@@ -236,14 +229,13 @@ async function startParts(
   const compactor = new Compactor(server)
   const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
   const watch = watchersOf(guard, server, compactor)
-  membership = new ClusterMembershipAgent({
+  wiring.join(incarnation, {
     server,
-    clusterId: cluster.clusterId,
+    data,
     memory,
     coordinators: options.coordinators,
     sessionTimeoutMs: options.sessionTimeoutMs,
-    registration: registrationOf(options, { server, redis, dataId: data.dataId, copyId: copy.copyId }),
-    nextIncarnation: () => data.nextIncarnationAside(),
+    registration: registrationOf(options, { server, redis, copyId: copy.copyId }),
     onSession: (session) => {
       watch(session)
       answerCloneChallenges(session, copy, (host) => logger.warn(`a clone of ${id} at ${host} was refused`))
@@ -252,16 +244,15 @@ async function startParts(
       const original = await findRunningOriginal(session, copy)
       if (original === null) return
       const message = markAsClone(data.path, original)
-      await membership?.abandon()
+      await wiring.agent?.abandon()
       options.onClone?.(message)
+    },
+    onOptions: ({ plainRedis }) => {
+      if (plainRedis === false) redis?.closePlainConnections()
     },
     ports,
   })
-  memory.onOptions = (changed) => {
-    server.durability.follow(changed)
-    if (changed.plainRedis === false) redis?.closePlainConnections()
-  }
-  membership.start(incarnation)
+  const membership = wiring.agent
   logger.info(
     { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
     'data server is up',
@@ -291,33 +282,20 @@ function checkOptions(options: ServerProcessOptions): void {
 }
 
 function registrationOf(
-  { id, host, zone, site, binding = BIND_AS_ADVERTISED }: ServerProcessOptions,
-  parts: Pick<Parts, 'server' | 'redis'> & { readonly dataId: string; readonly copyId: string },
-): MembershipOptions['registration'] {
-  const { server, redis, dataId, copyId } = parts
+  { host, zone, site, binding = BIND_AS_ADVERTISED }: ServerProcessOptions,
+  parts: Pick<Parts, 'server' | 'redis'> & { readonly copyId: string },
+) {
+  const { server, redis, copyId } = parts
   return {
-    server: asServerId(id),
     host,
     zone,
     ...(site !== undefined && { site }),
-    dataId,
     copyId,
     port: server.address?.port ?? 0,
     httpPort: server.httpPort,
     redisPort: advertisedPort(binding, redis?.port ?? 0),
     redisReplicaPort: advertisedPort(binding, redis?.replicaPort ?? 0),
     ...(redis?.proxies && { isRedisProxy: true }),
-    get bytes() {
-      const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
-      // A large disk keeps changes unwritten for seconds, and a small one does not. Without those changes,
-      // a member that has just left for lack of room would seem to hold more than the chain, and return.
-      return Object.fromEntries(
-        replicas.map(({ chain, store }) => [chain, store.storedBytes + store.unwrittenBytes]),
-      )
-    },
-    get durability() {
-      return server.durability.present
-    },
   }
 }
 
@@ -443,8 +421,7 @@ async function findCluster(
   ports: ControlPlaneEnvironment,
   data: DataDirectory,
 ) {
-  const memory = new SavedClusterState(data.path)
-  memory.beforeStoring = (stored) => data.raiseFormatFor(stored)
+  const memory = openSavedClusterState(data)
   const cluster = await clusterOptions(options, ports, memory.options)
   data.adoptCluster(cluster.clusterId)
   memory.learnOptions(cluster)

@@ -2,14 +2,17 @@
  * Some damage makes LMDB end the process, so that a server would die again after every restart. A server that
  * has died twice in a row therefore reads its stores in a child process first (docs/architecture/damage.md).
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { asChainId } from '../protocol/ids.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { diskSpaceAt } from '../runtime/storage/disk-space.ts'
+import { nodeStorage } from '../runtime/storage/node-storage.ts'
 import { DamageFiles } from '../server/storage/damage-files.ts'
 import { seemsCutShort } from '../server/storage/lmdb/file-options.ts'
+import { lmdbStoreFiles } from '../server/storage/lmdb/file-replacement.ts'
 import { resolvePackageFilePath } from './package-file.ts'
 
 /** `unknown` means that the store was not read, for a reason that does not blame its file. */
@@ -62,7 +65,8 @@ async function checkStores(
   const chainsPath = join(dataPath, 'chains')
   const storePath = (chain: string) => join(chainsPath, chain)
   const disk = () => diskSpaceAt(dataPath)
-  const files = new DamageFiles({ path: dataPath, storePath, startOver: () => {}, disk })
+  const stores = lmdbStoreFiles(storePath, () => {})
+  const files = new DamageFiles({ environment: nodeStorage, path: dataPath, stores, disk })
   let child: ChildProcess | null = null
   for (const chain of fs.existsSync(chainsPath) ? fs.readdirSync(chainsPath).sort().map(asChainId) : []) {
     if (!hasDiedTwice && !seemsCutShort(storePath(chain))) continue

@@ -1,6 +1,6 @@
 /**
- * The interfaces through which a data server uses clock, disk and network. `openDataServer` provides real
- * ones, and the simulator virtual ones.
+ * The interfaces through which a data server uses clock, disk and network. `recoverDataServer` builds them
+ * on a real machine, or on a simulated one.
  */
 import type { WriteAheadLogRecord } from '../chain/events.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
@@ -44,8 +44,8 @@ export interface DataServerEnvironment {
   deleteStore(chain: ChainId): void
   /** Keeps damage marks and replaced stores. If absent, neither is kept. */
   readonly damage?: DamageStorage
-  /** Describes the disk that holds all data. Absent: there is always room. */
-  readonly disk?: (() => DiskSpace) | undefined
+  /** Describes the disk that holds all data. If absent or undefined, there is always room. */
+  disk?(): DiskSpace | undefined
   /** The size of the write-ahead log on the disk. Default: 0. */
   logBytes?(): number
   /** Writes and syncs a few bytes in the background, to test the disk. Absent: the disk is not probed. */

@@ -72,8 +72,11 @@ export interface SimClusterAndWorkloadSpec {
    * limit, a lagging replica needs a snapshot less often.
    */
   readonly retainedBytesMax: number
-  /** A chain may hold a server's log back by this many bytes. Default: as in production. */
-  readonly logLagBytes?: number
+  /**
+   * The size of a segment of each log. A chain may hold a server's log back by as much. Default: as in
+   * production.
+   */
+  readonly segmentBytes?: number
   /** The rate of reads at which a chain counts as busy, so that its head collects writes. */
   readonly busyReadsPerSecond: number
   /**

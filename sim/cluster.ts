@@ -308,6 +308,7 @@ export class SimCluster extends SimWorld {
       network: this.network,
       members: joins ? [name] : this.coordinatorNames,
       diskModel: this.diskModel,
+      segmentBytes: this.shape.segmentBytes,
       harsh: this.harsh,
       onLeading: (term) => this.managers.get(name)?.onHostLeads(term),
       settings: { tickMs: TICK_MS * pace, zookeeperTickMs: ZOOKEEPER_TICK_MS * pace, snapshotEntries, joins },
@@ -324,6 +325,7 @@ export class SimCluster extends SimWorld {
       network: this.network,
       process,
       diskModel: this.diskModel,
+      segmentBytes: this.shape.segmentBytes,
       coordinators: this.coordinatorNames,
       sessionTimeoutMs,
       steadyLeaseMs: this.shape.steadyLeaseMs,
@@ -340,7 +342,6 @@ export class SimCluster extends SimWorld {
         tickMs: TICK_MS * pace,
         rests: this.shape.rests,
         hasFastPath: this.shape.hasFastPath,
-        logLagBytes: this.shape.logLagBytes,
         limits: {
           ...CHAIN_LIMITS,
           delegationMs: this.shape.delegationMs,

@@ -170,6 +170,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
     codec: rng.chance(0.05) || edges.chance(0.15),
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
+    segmentBytes: rng.fork('segments').pick([1_024, 4_096, 4_096]),
     busyReadsPerSecond: rng.fork('group commit').pick([1, SMALL_CLUSTER_SPEC.busyReadsPerSecond]),
     ...drawZnodeClients(rng.fork('znode clients')),
     iterationUs: rng.pick([0, 0, 0, 20, 200]),

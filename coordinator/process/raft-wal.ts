@@ -1,9 +1,11 @@
+import type { StorageEnvironment } from '../../runtime/storage/storage-environment.ts'
 import { type FsyncPolicy, openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
 import type { DiskWriteId } from '../raft/ids.ts'
 import { RaftStorage, type StoredRaftState } from './raft-storage.ts'
 
 interface RaftWalOptions {
+  readonly environment: StorageEnvironment
   readonly directory: string
   readonly owner: string
   readonly fsync: FsyncPolicy

@@ -1,11 +1,13 @@
 // Snapshots on disk, one per file: a header, then the state machine's bytes. A file gets its final name only
 // when it is complete and durable. A follower that needs a snapshot receives the same bytes, header included,
 // and verifies them like its own files.
+
 import { createHash, type Hash } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
+import { syncPath } from '../../runtime/storage/directories.ts'
 import { FormatError } from '../../runtime/storage/format-error.ts'
-import { createDirectoryDurably, syncDirectory } from '../../runtime/storage/wal/segments.ts'
+import { createDirectoryDurably, nodeFiles } from '../../runtime/storage/node-storage.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../raft/events.ts'
 import { asLogIndex, asTerm } from '../raft/ids.ts'
@@ -98,7 +100,7 @@ export class SnapshotFiles {
 
   #publish(temporary: string, meta: SnapshotMeta): void {
     fs.renameSync(temporary, this.#file(meta))
-    syncDirectory(this.#directory)
+    syncPath(nodeFiles, this.#directory)
     if (meta.lastIndex > this.#newest.lastIndex) this.#newest = meta
     for (const old of this.#list().slice(KEPT)) fs.unlinkSync(this.#file(old))
   }

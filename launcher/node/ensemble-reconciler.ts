@@ -22,7 +22,7 @@ import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 import { directoryFormatFor } from '../../runtime/storage/directory-format.ts'
-import { createDirectoryDurably } from '../../runtime/storage/wal/segments.ts'
+import { createDirectoryDurably } from '../../runtime/storage/node-storage.ts'
 import type { CoordinatorChildProcess } from './coordinator-child.ts'
 import {
   chooseEnsembleReconcileAction,

@@ -2,21 +2,24 @@
  * The data directory of a node. `node.json` is written last, so a directory without it belongs to no node
  * yet. The data server and the coordinator have ordinary data directories inside.
  */
+
 import { createHash, randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { parseJsonOrThrow, portSchema, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
 import { asError } from '../../runtime/as-error.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
 import { formatSecretFileText, parseSecretFileText, readSecretFile } from '../../runtime/security/secret.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
 import { hasWrongChecksum, withChecksum } from '../../runtime/storage/checked-json.ts'
-import { KEEP_DIRECTORY_ADVICE } from '../../runtime/storage/data-directory.ts'
+import { syncPath } from '../../runtime/storage/directories.ts'
 import { checkDirectoryFormat, READABLE_DIRECTORY_FORMATS } from '../../runtime/storage/directory-format.ts'
+import { KEEP_DIRECTORY_ADVICE } from '../../runtime/storage/directory-identity.ts'
 import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
+import { createDirectoryDurably, nodeFiles, nodeStorage } from '../../runtime/storage/node-storage.ts'
 import { restrictToOwner } from '../../runtime/storage/private-files.ts'
-import { createDirectoryDurably, syncDirectory } from '../../runtime/storage/wal/segments.ts'
 import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
 import { formatJoinToken, type TokenRecord, tokenRecordSchema } from './token.ts'
 
@@ -203,7 +206,7 @@ export class NodeDirectory {
         if (file.replace(/\.[0-9a-f]{12}\.tmp$/, '') === this.secretFile) rmSync(file)
       }
       if (token.startsWith(join(this.path, '/'))) rmSync(token, { force: true })
-      syncDirectory(this.path)
+      syncPath(nodeFiles, this.path)
     })
   }
 
@@ -249,7 +252,7 @@ export class NodeDirectory {
     this.writeSecret(secret, tls)
     for (const { name } of state.coordinator === 'founding' ? FIRST_USERS : []) {
       const file = this.passwordFile(name)
-      writeFileAtomically(file, `${readTrimmedFile(file) || randomBytes(16).toString('hex')}\n`)
+      writeFileAtomically(nodeStorage, file, `${readTrimmedFile(file) || randomBytes(16).toString('hex')}\n`)
     }
     this.#write({ ...state, secretHash: this.hashSecret() })
   }
@@ -265,7 +268,7 @@ export class NodeDirectory {
   }
 
   #write(state: PersistedNodeState): void {
-    writeFileAtomically(this.#stateFile, `${JSON.stringify(withChecksum(state), null, 2)}\n`)
+    writeFileAtomically(nodeStorage, this.#stateFile, `${JSON.stringify(withChecksum(state), null, 2)}\n`)
     this.#state = state
   }
 
@@ -274,7 +277,7 @@ export class NodeDirectory {
     const refuse = (problem: string) =>
       new Error(`${this.#stateFile} is damaged: ${problem}. ${KEEP_DIRECTORY_ADVICE}`)
     const text = this.#attempt(() => readFileSync(this.#stateFile, 'utf8'))
-    checkDirectoryFormat(this.path, text)
+    checkDirectoryFormat({ path: this.path, version: packageVersion() }, text)
     if (hasWrongChecksum(text)) throw refuse('its checksum does not match')
     this.#state = parseJsonOrThrow(stateSchema, text, refuse)
   }
@@ -290,7 +293,7 @@ export class NodeDirectory {
 }
 
 function writeIfDifferent(file: string, text: string): void {
-  if (readTrimmedFile(file) !== text.trim()) writeFileAtomically(file, text)
+  if (readTrimmedFile(file) !== text.trim()) writeFileAtomically(nodeStorage, file, text)
 }
 
 /** Reads a file with one word in it, such as the secret. Returns null if there is no such file. */

@@ -19,6 +19,7 @@ import { readSecretFile } from '../../runtime/security/secret.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
+import { nodeStorage } from '../../runtime/storage/node-storage.ts'
 import { startDataServerInThisProcess } from '../server-process.ts'
 import { joinRequestRoute } from './admission.ts'
 import { CoordinatorChildProcess, type CoordinatorChildProcessOptions } from './coordinator-child.ts'
@@ -258,7 +259,7 @@ function keepTokenFile(
     try {
       await retryOnSessionLossOrMissingZnode(() => recordToken(client, { ...record, host }))
       if (directory.state.isRemoved) return
-      writeFileAtomically(tokenFile, `${directory.token(record)}\n`)
+      writeFileAtomically(nodeStorage, tokenFile, `${directory.token(record)}\n`)
     } catch (error) {
       if (isCoordinatorError(error, 'CLOSED')) return
       logger.error({ reason: asError(error).message }, `--token-file ${tokenFile} cannot be written`)

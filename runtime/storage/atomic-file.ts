@@ -1,37 +1,40 @@
-import { randomBytes } from 'node:crypto'
-import fs from 'node:fs'
-import { dirname } from 'node:path'
-import { promisify } from 'node:util'
-import { syncDirectory, syncDirectoryAsync } from './wal/segments.ts'
+import { parentPath, syncPath, syncPathAsync } from './directories.ts'
+import type { FileSystem, OpenMode, StorageEnvironment } from './storage-environment.ts'
 
 /**
  * Replaces a file atomically, and makes it durable before returning. After a power cut, the file has either
  * all of its old content or all of its new content. A failed write leaves no temporary file, because callers
  * try again while a disk is full.
  */
-export function writeFileAtomically(path: string, content: string): void {
-  const temporary = temporaryFor(path)
+export function writeFileAtomically(environment: StorageEnvironment, path: string, content: string): void {
+  const { files } = environment
+  const temporary = temporaryFor(environment, path)
   try {
-    writeAndSync(temporary, content)
-    fs.renameSync(temporary, path)
+    writeAndSync(files, temporary, content)
+    files.rename(temporary, path)
   } catch (error) {
-    removeIfPossible(temporary)
+    removeIfPossible(files, temporary)
     throw error
   }
-  syncDirectory(dirname(path))
+  syncPath(files, parentPath(path))
 }
 
 /** Replaces a file like `writeFileAtomically`, but does not block the event loop. */
-export async function writeFileAtomicallyAsync(path: string, content: string): Promise<void> {
-  const temporary = temporaryFor(path)
+export async function writeFileAtomicallyAsync(
+  environment: StorageEnvironment,
+  path: string,
+  content: string,
+): Promise<void> {
+  const { files } = environment
+  const temporary = temporaryFor(environment, path)
   try {
-    await writeAndSyncAside(temporary, 'wx', content)
-    await fs.promises.rename(temporary, path)
+    await writeAndSyncAside(files, temporary, 'new', content)
+    await files.renameAsync(temporary, path)
   } catch (error) {
-    removeIfPossible(temporary)
+    removeIfPossible(files, temporary)
     throw error
   }
-  await syncDirectoryAsync(dirname(path))
+  await syncPathAsync(files, parentPath(path))
 }
 
 /** A disk writes a sector whole or not at all. PostgreSQL's control file relies on that, too. */
@@ -42,36 +45,51 @@ const SECTOR_BYTES = 512
  * disk sector, because a disk writes a sector atomically. Later writes can then overwrite the file in place.
  * That takes one fast sync, whereas writing a new file and renaming it takes two slow ones.
  */
-export async function writeJsonAtomicallyAsync(path: string, content: unknown): Promise<void> {
+export async function writeJsonAtomicallyAsync(
+  environment: StorageEnvironment,
+  path: string,
+  content: unknown,
+): Promise<void> {
   const json = JSON.stringify(content)
-  const room = SECTOR_BYTES - 1 - Buffer.byteLength(json)
+  const room = SECTOR_BYTES - 1 - toBytes(json).length
   const text = `${json}${' '.repeat(Math.max(0, room))}\n`
-  if (room < 0 || fs.statSync(path, { throwIfNoEntry: false })?.size !== SECTOR_BYTES)
-    return writeFileAtomicallyAsync(path, text)
-  await writeAndSyncAside(path, 'r+', text)
+  if (room < 0 || environment.files.size(path) !== SECTOR_BYTES)
+    return writeFileAtomicallyAsync(environment, path, text)
+  await writeAndSyncAside(environment.files, path, 'existing', text)
 }
 
 /** Overwrites the start of a file, or creates it, and syncs it in the background. This is not atomic. */
-export const overwriteFileStartAsync = (path: string, content: string | Uint8Array): Promise<void> =>
-  writeAndSyncAside(path, fs.constants.O_WRONLY | fs.constants.O_CREAT, content)
+export const overwriteFileStartAsync = (
+  files: FileSystem,
+  path: string,
+  content: string | Uint8Array,
+): Promise<void> => writeAndSyncAside(files, path, 'any', content)
 
-const temporaryFor = (path: string): string => `${path}.${randomBytes(6).toString('hex')}.tmp`
+/** Reads a file as UTF-8. */
+export const readTextFile = (files: Pick<FileSystem, 'read'>, path: string): string =>
+  new TextDecoder().decode(files.read(path))
 
-function removeIfPossible(path: string): void {
+const temporaryFor = (environment: StorageEnvironment, path: string): string =>
+  `${path}.${environment.randomId().slice(-12)}.tmp`
+
+const toBytes = (content: string | Uint8Array) =>
+  typeof content === 'string' ? new TextEncoder().encode(content) : content
+
+function removeIfPossible(files: FileSystem, path: string): void {
   try {
-    fs.unlinkSync(path)
+    files.remove(path)
   } catch {
     // The caller reports the error of the write, which says more.
   }
 }
 
-function writeAndSync(path: string, content: string): void {
-  const fd = fs.openSync(path, 'wx')
+function writeAndSync(files: FileSystem, path: string, content: string): void {
+  const file = files.open(path, 'new')
   try {
-    fs.writeFileSync(fd, content)
-    fs.fsyncSync(fd)
+    file.write([toBytes(content)], 0)
+    file.sync()
   } finally {
-    fs.closeSync(fd)
+    file.close()
   }
 }
 
@@ -79,15 +97,16 @@ function writeAndSync(path: string, content: string): void {
  * Only the sync runs in a pool thread. The write fills the page cache, which is quicker than the handover.
  */
 async function writeAndSyncAside(
+  files: FileSystem,
   path: string,
-  flags: 'r+' | 'wx' | number,
+  mode: OpenMode,
   content: string | Uint8Array,
 ): Promise<void> {
-  const fd = fs.openSync(path, flags)
+  const file = files.open(path, mode)
   try {
-    fs.writeFileSync(fd, content)
-    await promisify(flags === 'wx' ? fs.fsync : fs.fdatasync)(fd)
+    file.write([toBytes(content)], 0)
+    await file.syncAsync(mode === 'new' ? 'all' : 'data')
   } finally {
-    fs.closeSync(fd)
+    file.close()
   }
 }

@@ -2,7 +2,7 @@
  * Gives the small JSON files of a data directory a field `checksum`, because a flipped bit may leave valid
  * JSON with another epoch or id. A file without that field is accepted, so that an operator can correct one.
  */
-import { crc32 } from 'node:zlib'
+import { crc32 } from './crc32.ts'
 
 export const withChecksum = (content: object): object => ({ ...content, checksum: checksumOf(content) })
 
@@ -17,5 +17,5 @@ export function hasWrongChecksum(json: string): boolean {
 }
 
 function checksumOf(content: object): number {
-  return crc32(JSON.stringify({ ...content, checksum: undefined }))
+  return crc32(new TextEncoder().encode(JSON.stringify({ ...content, checksum: undefined })))
 }

@@ -1,9 +1,11 @@
 /** Tells a data directory from its copies, and keeps a copy that has proved to be a clone from starting. */
+
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { writeFileAtomically } from './atomic-file.ts'
+import { nodeStorage } from './node-storage.ts'
 
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id'
 const CLONE_FILE = 'clone'
@@ -32,7 +34,7 @@ export function markAsClone(
     '  To add this machine to the cluster, start it with an empty directory.',
     `  If this is the original, stop the other one for good, and delete ${file}.`,
   ].join('\n')
-  writeFileAtomically(file, `${message}\n`)
+  writeFileAtomically(nodeStorage, file, `${message}\n`)
   return message
 }
 

@@ -4,7 +4,6 @@ import * as v from 'valibot'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
 import { mayGoBackToRelease03, RELEASE_0_3_DIRECTORY_FORMAT } from '../../protocol/release-0-3.ts'
-import { packageVersion } from '../package-version.ts'
 
 /**
  * The format of all data directories. Raise it with every change of what the files hold, or of what a log
@@ -34,11 +33,15 @@ const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknow
 /**
  * Checks the format's number. Call this before anything in the directory is written, even its lock.
  *
+ * @param options.version - the release of this build.
  * @param json - the text of `identity.json` or `node.json`. If it has no number, this function accepts it, and
  * the caller's parser reports the damage.
  * @throws if the directory has an older or a newer format.
  */
-export function checkDirectoryFormat(path: string, json: string): void {
+export function checkDirectoryFormat(
+  { path, version }: { readonly path: string; readonly version: string },
+  json: string,
+): void {
   const found = parseJsonWithSchema(formatSchema, json)
   if (found === null || READABLE_DIRECTORY_FORMATS.some((format) => format === found.format)) return
   const writer = typeof found.version === 'string' ? ` from version ${found.version}` : ''
@@ -48,7 +51,7 @@ export function checkDirectoryFormat(path: string, json: string): void {
         'directories, and run `catenary restore`. "Upgrading" in docs/OPERATIONS.md has the steps.'
       : 'Start the newer version that has written it. The data is not damaged.'
   throw new Error(
-    `data directory ${path} has format ${found.format}${writer}, and this build of version ${packageVersion()} ` +
+    `data directory ${path} has format ${found.format}${writer}, and this build of version ${version} ` +
       `reads only the formats ${READABLE_DIRECTORY_FORMATS.join(' and ')}. Nothing was changed. ${advice}`,
   )
 }

@@ -1,5 +1,4 @@
 import fs from 'node:fs'
-import { join } from 'node:path'
 import { RESERVE_BYTES_MAX, reserveBytesForDisk } from './reserve.ts'
 
 export interface DiskSpace {
@@ -15,15 +14,6 @@ export function diskSpaceAt(path: string): DiskSpace {
   // Some file systems, such as a tmpfs without a limit, state no size at all.
   if (totalBytes === 0) return { freeBytes: Number.MAX_SAFE_INTEGER, reserveBytes: RESERVE_BYTES_MAX }
   return { freeBytes: bavail * bsize, reserveBytes: reserveBytesForDisk(totalBytes) }
-}
-
-/** Returns the size of the files in a directory, without its subdirectories. It is 0 if that is unknown. */
-export function directoryBytes(path: string): number {
-  try {
-    return fs.readdirSync(path).reduce((sum, name) => sum + fs.statSync(join(path, name)).size, 0)
-  } catch {
-    return 0
-  }
 }
 
 /** With less free space than this, a failed write is blamed on a full disk. */

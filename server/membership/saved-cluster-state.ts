@@ -4,22 +4,25 @@
  * have lost their data. A server also starts from it when no coordinator answers.
  */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { crashOnBug } from '../../client/crash-on-bug.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { chainConfigFromJson, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
-import { writeFileAtomicallyAsync, writeJsonAtomicallyAsync } from '../../runtime/storage/atomic-file.ts'
+import {
+  readTextFile,
+  writeFileAtomicallyAsync,
+  writeJsonAtomicallyAsync,
+} from '../../runtime/storage/atomic-file.ts'
 import { hasWrongChecksum, withChecksum } from '../../runtime/storage/checked-json.ts'
-import { syncDirectoryAsync } from '../../runtime/storage/wal/segments.ts'
+import { joinPath, namesIn, syncPath, syncPathAsync } from '../../runtime/storage/directories.ts'
+import type { FileSystem, StorageEnvironment } from '../../runtime/storage/storage-environment.ts'
 
 const OPTIONS = 'cluster.json'
 const CONFIGURATIONS = 'configurations'
 
 export class SavedClusterState {
+  readonly #environment: StorageEnvironment
   readonly #directory: string
   readonly #chains = new Map<ChainId, ChainConfig>()
   #options: ClusterOptions | null = null
@@ -37,18 +40,14 @@ export class SavedClusterState {
    * @param directory - the data directory. A damaged file counts as missing, because the
    * coordinators or the other members have the same information.
    */
-  constructor(directory: string) {
+  constructor(environment: StorageEnvironment, directory: string) {
+    const { files } = environment
+    this.#environment = environment
     this.#directory = directory
-    const options = join(directory, OPTIONS)
-    if (existsSync(options)) this.#options = clusterOptionsFromJson(readChecked(options))
-    const configurations = join(directory, CONFIGURATIONS)
-    for (const name of existsSync(configurations) ? readdirSync(configurations) : []) {
-      const chain = asChainId(name.replace(/\.json$/, ''))
-      const config = name.endsWith('.json')
-        ? chainConfigFromJson(chain, readChecked(join(configurations, name)))
-        : null
-      if (config !== null) this.#chains.set(chain, config)
-    }
+    syncSavedFiles(files, directory)
+    const options = joinPath(directory, OPTIONS)
+    if (files.size(options) !== null) this.#options = clusterOptionsFromJson(readChecked(files, options))
+    for (const config of readSavedConfigurations(files, directory)) this.#chains.set(config.chain, config)
   }
 
   get options(): ClusterOptions | null {
@@ -65,7 +64,7 @@ export class SavedClusterState {
     const json = JSON.stringify(withChecksum(options))
     this.#write(async () => {
       this.beforeStoring(options)
-      await writeFileAtomicallyAsync(join(this.#directory, OPTIONS), `${json}\n`)
+      await writeFileAtomicallyAsync(this.#environment, joinPath(this.#directory, OPTIONS), `${json}\n`)
     })
     this.#options = options
     this.onOptions(options)
@@ -74,15 +73,20 @@ export class SavedClusterState {
   /** Stores a configuration if it is the newest of its chain, and calls `onStored` when that is durable. */
   learn(config: ChainConfig, onStored: () => void = () => {}): void {
     const { chain, epoch } = config
-    const directory = join(this.#directory, CONFIGURATIONS)
+    const directory = joinPath(this.#directory, CONFIGURATIONS)
     this.#write(async () => {
       if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
       this.beforeStoring(config)
-      if (!existsSync(directory)) {
-        mkdirSync(directory)
-        await syncDirectoryAsync(this.#directory)
+      const { files } = this.#environment
+      if (files.size(directory) === null) {
+        files.createDirectory(directory)
+        await syncPathAsync(files, this.#directory)
       }
-      await writeJsonAtomicallyAsync(join(directory, `${chain}.json`), withChecksum(config))
+      await writeJsonAtomicallyAsync(
+        this.#environment,
+        joinPath(directory, `${chain}.json`),
+        withChecksum(config),
+      )
       this.#chains.set(chain, config)
     }, onStored)
   }
@@ -102,12 +106,36 @@ export class SavedClusterState {
           this.onFailure(this.#failure)
         })
       })
-      .catch(crashOnBug)
+      .catch(this.#environment.onBug)
   }
 }
 
+/**
+ * A killed process may have left its last write only in the page cache. Without this sync:
+ * 1. The next process reads that configuration, takes it for stored, and obeys it.
+ * 2. The power fails, and the disk has the older configuration.
+ */
+function syncSavedFiles(files: FileSystem, directory: string): void {
+  const folder = joinPath(directory, CONFIGURATIONS)
+  const paths = namesIn(files, folder).map((name) => joinPath(folder, name))
+  for (const path of [...paths, folder, directory]) if (files.size(path) !== null) syncPath(files, path)
+}
+
+/** Returns the configurations in a data directory, without the damaged ones. */
+export function readSavedConfigurations(
+  files: Pick<FileSystem, 'list' | 'read'>,
+  directory: string,
+): ChainConfig[] {
+  const folder = joinPath(directory, CONFIGURATIONS)
+  return namesIn(files, folder).flatMap((name) => {
+    if (!name.endsWith('.json')) return []
+    const chain = asChainId(name.replace(/\.json$/, ''))
+    return chainConfigFromJson(chain, readChecked(files, joinPath(folder, name))) ?? []
+  })
+}
+
 /** Returns the JSON of a file without its checksum, or an empty text if the file is damaged. */
-function readChecked(file: string): string {
-  const json = readFileSync(file, 'utf8')
+function readChecked(files: Pick<FileSystem, 'read'>, file: string): string {
+  const json = readTextFile(files, file)
   return hasWrongChecksum(json) ? '' : json.replace(/,"checksum":\d+}/, '}')
 }

@@ -13,30 +13,20 @@ import { packageVersion } from '../../runtime/package-version.ts'
 import { residentBytes } from '../../runtime/resident-bytes.ts'
 import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
-import { overwriteFileStartAsync } from '../../runtime/storage/atomic-file.ts'
-import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
-import { type DiskSpace, directoryBytes, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
+import { type DiskSpace, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { reserveShares } from '../../runtime/storage/reserve.ts'
-import type { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
-import { openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
-import type { DataServerOptions } from '../context.ts'
-import { DataServer } from '../data-server.ts'
-import type { ChainWalRecord, DataServerEnvironment, WalCallbacks } from '../environment.ts'
-import type { SavedClusterState } from '../membership/saved-cluster-state.ts'
+import type { DataServer } from '../data-server.ts'
 import { createMessageSender, type SentTrafficCounters } from '../network/outgoing.ts'
-import { createChainRecordWriter, decodeWalRecord } from '../storage/chain-records.ts'
-import { createAsideFolder, DamageFiles } from '../storage/damage-files.ts'
 import { PAGE_BYTES } from '../storage/lmdb/file-options.ts'
+import { lmdbStoreFiles } from '../storage/lmdb/file-replacement.ts'
 import { isAnyStoreWritingToDisk } from '../storage/lmdb/writer-thread.ts'
 import { type LmdbStore, openLmdbStore } from '../storage/lmdb-store.ts'
+import { recoverDataServer, type ServerMachine, type WiredServerOptions } from '../wiring.ts'
 
-interface OpenDataServerOptions extends DataServerOptions {
-  readonly data: DataDirectory
-  /** Stores what the server knows about its cluster. Default: none. */
-  readonly memory?: SavedClusterState
+interface OpenDataServerOptions extends WiredServerOptions {
   /** Returns the free disk space. Default: asks the system about the disk of the data directory. */
   readonly disk?: () => DiskSpace
   readonly store?: { readonly batchDelayMs: number }
@@ -55,12 +45,7 @@ interface OpenDataServerOptions extends DataServerOptions {
    */
   readonly certificates?: CertificateAuthenticator | null
   readonly logger: Logger
-  /** Records the duration of each fdatasync of the log. */
-  readonly syncTimes?: { add(ms: number): void }
 }
-
-/** The file in the data directory that probe syncs write. Its content has no meaning. */
-const PROBE_FILE = 'sync-probe'
 
 /** Rate limit for log lines about broken links, because a link may break again and again. */
 const LINK_LINES_PER_SECOND = 1
@@ -70,11 +55,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   const { id, transport, clusterName, listen, proof, tls: secure = null, certificates, logger } = options
   const { binding = BIND_AS_ADVERTISED } = options
   const sent = { messages: 0, payloads: 0, bytes: 0 }
-  const { logLagBytes = sharesOfReserve(options).segmentBytes } = options
-  const server = options.data.read(
-    () => new DataServer({ ...options, logLagBytes }, nodePorts(options, sent)),
-  )
-  if (options.memory !== undefined) options.memory.onFailure = (error) => server.failStorage(error)
+  const server = recoverDataServer(options, nodeMachine(options, sent))
   const linkBroke = createClosedConnectionLogger(
     logger,
     'the link with another server broke',
@@ -110,24 +91,15 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   return server
 }
 
-/** The sizes of segments and batches depend on the size of the disk when the server starts. */
+/** The size of batches depends on the size of the disk when the server starts. */
 const sharesOfReserve = ({ disk, data }: OpenDataServerOptions) =>
   reserveShares((disk?.() ?? diskSpaceAt(data.path)).reserveBytes)
 
-function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): DataServerEnvironment {
+function nodeMachine(options: OpenDataServerOptions, sent: SentTrafficCounters): ServerMachine {
   const version = packageVersion()
-  let wal: Wal | null = null
   const chainsPath = join(options.data.path, 'chains')
   const storePath = (chain: ChainId) => join(chainsPath, chain)
   const stores = new Map<ChainId, LmdbStore>()
-  const disk = options.disk ?? (() => diskSpaceAt(options.data.path))
-  const storedChains = () => (existsSync(chainsPath) ? readdirSync(chainsPath).map(asChainId) : [])
-  const damage = new DamageFiles({
-    path: options.data.path,
-    storePath,
-    startOver: (chain) => stores.get(chain)?.startOver(),
-    disk,
-  })
   const { batchBytes, batchPageBytes } = sharesOfReserve(options)
   const batch = { batchBytes, batchKeys: Math.floor(batchPageBytes / PAGE_BYTES) }
   return {
@@ -137,12 +109,7 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
     logger: options.logger,
     atIterationEnd: setImmediate,
     onBug: crashOnBug,
-    openWal: (events) => {
-      const opened = openServerWal(options, events, { storedChains, damage })
-      wal = opened.wal
-      return opened
-    },
-    storedChains,
+    storedChains: () => (existsSync(chainsPath) ? readdirSync(chainsPath).map(asChainId) : []),
     openStore: (chain, events) => {
       const store = openLmdbStore({ path: storePath(chain), ...batch, ...options.store, ...events })
       stores.set(chain, store)
@@ -152,60 +119,18 @@ function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): D
       stores.delete(chain)
       rmSync(storePath(chain), { recursive: true, force: true })
     },
-    damage,
-    disk,
-    logBytes: () => directoryBytes(options.data.wal.directory),
-    probeDisk: (onEnded) => {
-      // A failure is left to the next real write, which reports it.
-      overwriteFileStartAsync(join(options.data.path, PROBE_FILE), `${Date.now()}\n`).then(onEnded, onEnded)
-    },
+    storeFiles: lmdbStoreFiles(storePath, (chain) => stores.get(chain)?.startOver()),
+    disk: options.disk ?? (() => diskSpaceAt(options.data.path)),
     isStoreWriting: isAnyStoreWritingToDisk,
     cpuMs: () => {
       const { user, system } = process.cpuUsage()
       return (user + system) / 1000
     },
-    ...(options.memory !== undefined && { memory: options.memory }),
-    resources: () => ({
+    resources: (syncs) => ({
       version,
       residentBytes: residentBytes(),
       uptimeMs: Math.round(performance.now()),
-      traffic: { ...sent, syncs: wal?.syncs ?? 0 },
+      traffic: { ...sent, syncs },
     }),
   }
-}
-
-function openServerWal(
-  { data, fsync, logger, syncTimes, protocol }: OpenDataServerOptions,
-  { onDamage, ...events }: WalCallbacks,
-  { storedChains, damage }: { readonly storedChains: () => ChainId[]; readonly damage: DamageFiles },
-) {
-  const loggedChains = new Set<ChainId>()
-  /** Nothing shows whose records are lost, so all chains of this server count as damaged. */
-  const markAllChains = ({ finding }: WalCorruptError): string => {
-    for (const chain of new Set([...storedChains(), ...loggedChains])) {
-      onDamage(chain, finding)
-      // The log is about to look whole. So a mark that could not be stored must stop the start.
-      if (!damage.marks().some(([marked]) => marked === chain)) damage.mark(chain, finding)
-    }
-    const path = createAsideFolder(data.path, 'log')
-    logger.error({ event: 'set-aside', path }, `${finding}. The damaged log is kept in ${path}`)
-    return path
-  }
-  const { wal, replay } = openWal({
-    ...data.wal,
-    fsync,
-    ...(syncTimes !== undefined && { syncTimes }),
-    ...(protocol.rebuildsDamagedMembers === true && { onDamage: markAllChains }),
-    ...events,
-  })
-  function* records(): Generator<ChainWalRecord> {
-    for (const record of replay())
-      for (const decoded of decodeWalRecord(record)) {
-        loggedChains.add(decoded.chain)
-        yield decoded
-      }
-    if (wal.tornTail !== null)
-      logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was removed')
-  }
-  return { wal, writer: createChainRecordWriter(wal), records: records() }
 }

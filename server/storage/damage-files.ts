@@ -3,88 +3,104 @@
  * reason. `aside/<time>.<cause>.<chain>/` holds a store that was replaced, and `aside/<time>.log/` a damaged
  * write-ahead log.
  */
-import fs from 'node:fs'
-import { join } from 'node:path'
+import { toBase64 } from '../../protocol/base64.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, type ChainId } from '../../protocol/ids.ts'
 import type { FilesSetAside } from '../../protocol/status.ts'
-import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
+import { readTextFile, writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
+import {
+  createFolderDurably,
+  directoryBytes,
+  joinPath,
+  namesIn,
+  syncPath,
+} from '../../runtime/storage/directories.ts'
 import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
-import { createFolderDurably, syncDirectory } from '../../runtime/storage/wal/segments.ts'
+import type { FileSystem, StorageEnvironment } from '../../runtime/storage/storage-environment.ts'
 import type { DamageStorage, SetAsideCause } from '../environment.ts'
-import { storeFileBytes } from './lmdb/file-options.ts'
-import { orderFileReplacement } from './lmdb/file-replacement.ts'
 
 const MARKS = 'damaged'
 const ASIDE = 'aside'
 const ENTRIES_FILE = 'entries.ndjson'
 const ASIDE_NAME = /^[^.]+\.(?:log|(damaged|unopenable|diverged)\.(.+))$/
 
+/** The files of a server's stores: those of LMDB, or simulated ones. */
+export interface StoreFiles {
+  bytes(chain: ChainId): number
+  /**
+   * Makes a chain's store, open or not, go on with a new, empty file.
+   *
+   * @param keepIn - the folder for the old file, or null to delete it.
+   */
+  replace(chain: ChainId, keepIn: string | null): void
+}
+
 export interface DamageFilesOptions {
+  readonly environment: StorageEnvironment
   /** The data directory. */
   readonly path: string
-  readonly storePath: (chain: ChainId) => string
-  /** Makes the chain's store go on with a new, empty file, if that store is open. */
-  readonly startOver: (chain: ChainId) => void
+  readonly stores: StoreFiles
   readonly disk: () => DiskSpace
 }
 
 export class DamageFiles implements DamageStorage {
   readonly #options: DamageFilesOptions
+  readonly #files: FileSystem
 
   constructor(options: DamageFilesOptions) {
     this.#options = options
+    this.#files = options.environment.files
   }
 
-  marks(): [ChainId, string][] {
-    const folder = join(this.#options.path, MARKS)
-    return namesIn(folder)
-      .filter((name) => !name.endsWith('.tmp'))
-      .map((name) => [asChainId(name), fs.readFileSync(join(folder, name), 'utf8').trim() || 'unknown'])
+  marks(): Map<ChainId, string> {
+    const folder = joinPath(this.#options.path, MARKS)
+    const reasonIn = (name: string) => readTextFile(this.#files, joinPath(folder, name)).trim() || 'unknown'
+    const names = namesIn(this.#files, folder).filter((name) => !name.endsWith('.tmp'))
+    return new Map(names.map((name) => [asChainId(name), reasonIn(name)]))
   }
 
   mark(chain: ChainId, reason: string): void {
-    writeFileAtomically(join(createFolder(this.#options.path, MARKS), chain), `${reason}\n`)
+    const { environment, path } = this.#options
+    writeFileAtomically(environment, joinPath(createFolder(this.#files, path, MARKS), chain), `${reason}\n`)
   }
 
   /** The mark is deleted last. So a crash in between leaves no old files that nobody would delete. */
   clear(chain: ChainId): void {
-    const isLastMark = this.marks().every(([marked]) => marked === chain)
+    const isLastMark = [...this.marks().keys()].every((marked) => marked === chain)
     for (const { path, cause, chain: owner } of this.listAside())
-      if (cause === 'log' ? isLastMark : owner === chain && cause !== 'diverged')
-        fs.rmSync(path, { recursive: true, force: true })
-    const folder = createFolder(this.#options.path, MARKS)
-    fs.rmSync(join(folder, chain), { force: true })
-    syncDirectory(folder)
+      if (cause === 'log' ? isLastMark : owner === chain && cause !== 'diverged') this.#files.remove(path)
+    const folder = createFolder(this.#files, this.#options.path, MARKS)
+    this.#files.remove(joinPath(folder, chain))
+    syncPath(this.#files, folder)
   }
 
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[]): string | null {
-    const { path, storePath, startOver, disk } = this.#options
+    const { environment, path, stores, disk } = this.#options
     const lines = entries.map(entryAsLine).join('')
     const { freeBytes, reserveBytes } = disk()
     // Moving a file needs no room. The snapshot that follows does, and is about as large.
-    const hasRoom = freeBytes - reserveBytes >= storeFileBytes(storePath(chain)) + lines.length
+    const hasRoom = freeBytes - reserveBytes >= stores.bytes(chain) + lines.length
     if (!hasRoom && cause === 'diverged') return null
     // After a rebuild that a crash has cut off, the store is only a part of a snapshot. The first one counts.
     const isKeptAlready = this.listAside().some(
       (files) => files.chain === chain && files.cause !== 'diverged',
     )
     const keeps = cause === 'damaged' ? hasRoom && !isKeptAlready : true
-    const folder = keeps ? createAsideFolder(path, `${cause}.${chain}`) : null
-    if (folder !== null && lines !== '') writeFileAtomically(join(folder, ENTRIES_FILE), lines)
-    orderFileReplacement(storePath(chain), folder)
-    startOver(chain)
+    const folder = keeps ? createAsideFolder(environment, path, `${cause}.${chain}`) : null
+    if (folder !== null && lines !== '')
+      writeFileAtomically(environment, joinPath(folder, ENTRIES_FILE), lines)
+    stores.replace(chain, folder)
     return folder
   }
 
   listAside(): FilesSetAside[] {
-    const folder = join(this.#options.path, ASIDE)
-    return namesIn(folder).flatMap((name): FilesSetAside[] => {
+    const folder = joinPath(this.#options.path, ASIDE)
+    return namesIn(this.#files, folder).flatMap((name): FilesSetAside[] => {
       const match = ASIDE_NAME.exec(name)
       if (match === null) return []
       const [, cause = 'log', chain] = match
-      const path = join(folder, name)
-      const bytes = namesIn(path).reduce((sum, file) => sum + storeFileBytes(path, file), 0)
+      const path = joinPath(folder, name)
+      const bytes = directoryBytes(this.#files, path)
       return [
         {
           path,
@@ -102,35 +118,29 @@ export class DamageFiles implements DamageStorage {
  *
  * @param what - `log`, or `<cause>.<chain>`.
  */
-export function createAsideFolder(dataPath: string, what: string): string {
-  const parent = createFolder(dataPath, ASIDE)
-  for (let atMs = Date.now(); ; atMs++) {
-    const name = `${new Date(atMs).toISOString().replace(/[-:.]/g, '')}.${what}`
-    if (!fs.existsSync(join(parent, name))) return createFolder(parent, name)
+export function createAsideFolder(
+  { files, wallMs, timeInName }: StorageEnvironment,
+  dataPath: string,
+  what: string,
+): string {
+  const parent = createFolder(files, dataPath, ASIDE)
+  for (let atMs = wallMs(); ; atMs++) {
+    const name = `${timeInName(atMs)}.${what}`
+    if (files.size(joinPath(parent, name)) === null) return createFolder(files, parent, name)
   }
 }
 
-function createFolder(parent: string, name: string): string {
-  const path = join(parent, name)
-  createFolderDurably(path)
+function createFolder(files: FileSystem, parent: string, name: string): string {
+  const path = joinPath(parent, name)
+  createFolderDurably(files, path)
   return path
-}
-
-/** An operator may remove a folder at any time, so a missing one counts as empty. */
-function namesIn(folder: string): string[] {
-  try {
-    return fs.readdirSync(folder).sort()
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return []
-    throw error
-  }
 }
 
 /** Keys and values are in base64, because they are bytes. A null value is a deletion. */
 function entryAsLine({ epoch, seq, writes }: Entry): string {
   const changes = writes.map(({ key, value, expiresAtWallMs }) => ({
-    key: Buffer.from(key, 'latin1').toString('base64'),
-    value: value === null ? null : Buffer.from(value).toString('base64'),
+    key: toBase64(Uint8Array.from(key, (byte) => byte.charCodeAt(0))),
+    value: value === null ? null : toBase64(value),
     expiresAtWallMs,
   }))
   return `${JSON.stringify({ epoch, seq, writes: changes })}\n`

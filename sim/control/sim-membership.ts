@@ -1,5 +1,4 @@
 import type { ReplicaReport } from '../../protocol/cluster.ts'
-import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import { ClusterMembershipAgent } from '../../server/membership/membership.ts'
 import type { MembershipOptions } from '../../server/membership/membership-ports.ts'
@@ -33,21 +32,8 @@ export class SimMembershipAgent {
     this.#membership.report(chain, report)
   }
 
-  reportHealth(report: HealthReport): boolean {
-    this.#incarnation.promised()
-    return this.#membership.reportHealth(report)
-  }
-
-  get isHealthReported(): boolean {
-    return this.#membership.isHealthReported
-  }
-
   noteReader(isCaching: boolean): void {
     if (this.#membership.noteReader(isCaching)) this.#incarnation.promised()
-  }
-
-  keepAlive(): void {
-    this.#membership.keepAlive()
   }
 
   meet(server: ServerId): void {
@@ -61,11 +47,5 @@ export class SimMembershipAgent {
   stop(): void {
     this.#incarnation.promised()
     this.#membership.stop().catch(this.#incarnation.onBug)
-  }
-
-  /** Called after the server's disk has failed and the server has left every chain. */
-  abandon(): void {
-    this.#incarnation.promised()
-    this.#membership.abandon().catch(this.#incarnation.onBug)
   }
 }

@@ -2,19 +2,21 @@ import { CoordinatorMember } from '../../coordinator/process/member.ts'
 import type { CoordinatorMemberEnvironment } from '../../coordinator/process/member-environment.ts'
 import { type CoordinatorMemberSettings, findOwnMember } from '../../coordinator/process/options.ts'
 import type { CoordinatorMessage, CoordinatorMessageBatch } from '../../coordinator/process/peer-messages.ts'
+import { openRaftWal } from '../../coordinator/process/raft-wal.ts'
 import { asRaftMemberId } from '../../coordinator/raft/ids.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { FrameError } from '../../protocol/frame.ts'
+import type { DataDirectory } from '../../runtime/storage/directory-identity.ts'
+import type { Wal } from '../../runtime/storage/wal/wal.ts'
 import { traceLogger } from '../control/control-ports.ts'
 import { COORDINATOR_CLIENT_LISTENER_NAME, type SimProcessAndNetwork } from '../control/session-platform.ts'
-import { CorruptSimLogError, type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
+import { isReasonNotToStart, SimDataDirectory } from '../kernel/data-directory.ts'
+import { type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
 import { type MessageFaultRates, SimTransport } from '../kernel/transport.ts'
 import type { ObservedCoordinator } from '../observer/view.ts'
 import { acceptCoordinatorClient } from './client-socket.ts'
-import { SimCoordinatorIdentityFile } from './identity-disk.ts'
 import { type RaftPeerMessageCodec, SimRaftPeerTransport, unpackRaftPeerMessages } from './peers.ts'
-import { SimRaftLogStorage } from './raft-log-disk.ts'
 import { createFakeCrypto } from './sim-secrets.ts'
 import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-disk.ts'
 
@@ -30,6 +32,8 @@ export interface SimCoordinatorOptions extends SimProcessAndNetwork {
   readonly members: readonly string[]
   readonly settings?: Omit<Partial<CoordinatorMemberSettings>, 'id' | 'members'>
   readonly diskModel?: DiskLatencyModel
+  /** The size of a segment of the log. Default: as in production. */
+  readonly segmentBytes?: number | undefined
   /** Makes messages between members get lost, duplicated or delayed. Default: links as reliable as TCP. */
   readonly harsh?: MessageFaultRates | null
   /** If set, members exchange encoded bytes. Default: null, which passes messages by reference. */
@@ -57,9 +61,9 @@ export class SimCoordinator implements ObservedCoordinator {
   readonly disk: SimDisk
   readonly #options: SimCoordinatorOptions
   readonly #settings: CoordinatorMemberSettings
-  readonly #log: SimRaftLogStorage
+  readonly #directory: SimDataDirectory
   readonly #snapshots: SimSnapshotStorage
-  readonly #identity: SimCoordinatorIdentityFile
+  #wal: Wal | null = null
   #member: CoordinatorMember | null = null
   #failure: Error | null = null
   #refusal: Error | null = null
@@ -70,9 +74,8 @@ export class SimCoordinator implements ObservedCoordinator {
     this.#settings = { ...settings, id: process.name, members: members.map((id) => ({ id })) }
     findOwnMember(this.#settings)
     this.disk = new SimDisk(process, diskModel)
-    this.#log = new SimRaftLogStorage(this.disk)
+    this.#directory = new SimDataDirectory(this.disk, 'coordinator', options.segmentBytes)
     this.#snapshots = new SimSnapshotStorage(this.disk)
-    this.#identity = new SimCoordinatorIdentityFile(this.disk)
   }
 
   get name(): string {
@@ -89,11 +92,11 @@ export class SimCoordinator implements ObservedCoordinator {
 
   /** Whether its directory is bound to an ensemble. This is also known while the process is down. */
   get knowsEnsemble(): boolean {
-    return this.#identity.clusterId !== null
+    return this.#directory.inspect().clusterId !== null
   }
 
   get dataId(): string {
-    return this.#identity.dataId
+    return this.#directory.atRest.dataId
   }
 
   /** The last index of the newest snapshot on its disk. */
@@ -117,14 +120,14 @@ export class SimCoordinator implements ObservedCoordinator {
     return this.#failure
   }
 
-  /** Why the last start failed: the disk is corrupt, and the operator must `wipe` it. */
+  /** Why the last start failed: the disk is full, or it is corrupt and the operator must `wipe` it. */
   get refusal(): Error | null {
     return this.#refusal
   }
 
   /**
-   * Starts the process with only the coordinator in it, and no chain manager. @returns false if the disk is
-   * corrupt.
+   * Starts the process with only the coordinator in it, and no chain manager. @returns false if it
+   * refuses to start.
    */
   start(): boolean {
     this.#options.process.start(() => this.boot())
@@ -134,7 +137,7 @@ export class SimCoordinator implements ObservedCoordinator {
   /**
    * Builds the member from its disk. Call it when an incarnation of the process starts.
    *
-   * @returns false if the disk is corrupt. The process has then exited.
+   * @returns false if the disk is corrupt or full. The process has then exited.
    */
   boot(): boolean {
     const { process } = this.#options
@@ -143,7 +146,7 @@ export class SimCoordinator implements ObservedCoordinator {
     try {
       this.#member = this.#recover()
     } catch (error) {
-      if (!(error instanceof CorruptSimLogError || error instanceof CorruptSimSnapshotError)) throw error
+      if (!(isReasonNotToStart(error) || error instanceof CorruptSimSnapshotError)) throw error
       this.#refusal = error
       process.crash('refuses to start')
       return false
@@ -175,12 +178,19 @@ export class SimCoordinator implements ObservedCoordinator {
       return member === null ? null : acceptCoordinatorClient(process, member.listener, link, from)
     })
     const snapshot = this.#snapshots.load()
-    const { storage, stored } = this.#log.open(this.#snapshots.newest, {
-      onDurable: (write) => this.#member?.onDurable(write),
-      onFailure: (error) => this.#member?.fail(error),
-    })
+    const data = this.#directory.open()
+    const { storage, stored, wal } = openRaftWal(
+      {
+        ...data.wal,
+        fsync: 'sync',
+        onDurable: (write) => this.#member?.onDurable(write),
+        onFailure: (error) => this.#member?.fail(error),
+      },
+      this.#snapshots.newest,
+    )
+    this.#wal = wal
     const peers = new SimRaftPeerTransport(transport, (to) => member.headerFor(to), codec)
-    const member: CoordinatorMember = new CoordinatorMember(this.#settings, this.#ports(peers), {
+    const member: CoordinatorMember = new CoordinatorMember(this.#settings, this.#ports(peers, data), {
       storage,
       stored,
       snapshot,
@@ -188,7 +198,7 @@ export class SimCoordinator implements ObservedCoordinator {
     return member
   }
 
-  #ports(peers: SimRaftPeerTransport): CoordinatorMemberEnvironment {
+  #ports(peers: SimRaftPeerTransport, identity: DataDirectory): CoordinatorMemberEnvironment {
     const { process } = this.#options
     const rng = process.rng.fork(`member ${process.incarnation}`)
     return {
@@ -197,7 +207,7 @@ export class SimCoordinator implements ObservedCoordinator {
       atIterationEnd: (run) => process.atIterationEnd(run),
       rng,
       secrets: createFakeCrypto(rng),
-      identity: this.#identity,
+      identity,
       peers: {
         send: (to, message) => peers.send(to, message),
         flush: () => (this.#failure === null ? peers.flush() : []),
@@ -238,7 +248,7 @@ export class SimCoordinator implements ObservedCoordinator {
       member?.handOver(() => {
         member.stop()
         const looks = process.timers.every(STOP_LOOK_MS, () => {
-          if (!this.#log.isSynced && this.#failure === null) return
+          if (this.#wal?.syncedPosition !== this.#wal?.lastPosition && this.#failure === null) return
           looks.cancel()
           process.crash('stop')
         })
@@ -249,7 +259,7 @@ export class SimCoordinator implements ObservedCoordinator {
   /** Flips a bit on the disk, in the log or in the newest snapshot. The next start then fails. */
   rot(where: 'log' | 'snapshot'): boolean {
     if (where === 'snapshot') return this.#snapshots.rot()
-    this.#log.rot()
+    this.#directory.flipLogBit('provably-synced')
     return true
   }
 
@@ -260,7 +270,7 @@ export class SimCoordinator implements ObservedCoordinator {
    * it has acknowledged since the backup.
    */
   copy(): () => void {
-    const copies = [this.#log.copy(), this.#snapshots.copy(), this.#identity.copy()]
+    const copies = [this.#directory.copy().all, this.#snapshots.copy()]
     return () => {
       for (const putBack of copies) putBack()
       this.#options.process.note('restored from an old copy')
@@ -270,9 +280,8 @@ export class SimCoordinator implements ObservedCoordinator {
   /** Empties the data directory of a stopped process, as an operator would. The directory gets a new id. */
   wipe(): void {
     if (this.#options.process.alive) throw new Error(`${this.name} still uses its disk`)
-    this.#log.wipe()
+    this.#directory.wipe()
     this.#snapshots.wipe()
-    this.#identity.wipe()
     this.#options.process.note('wiped')
   }
 }

@@ -19,15 +19,14 @@ export type CopyOfFiles = ReturnType<SimDataServer['copyFiles']>
 /** @param copy - the old copy that is put back, if the loss needs one. */
 export function loseFiles(server: SimDataServer, loss: FileLoss, copy: CopyOfFiles, rng: Rng): void {
   server.process.note(loss)
+  const extent = () => rng.pick(['kept', 'lost'] as const)
   switch (loss) {
     case 'cut-log':
-      return server.cutLogShort(rng.pick([rng.fraction(), 0.9, 0.99]))
+      return server.damageLog((log) => log.cutLogShort(rng.pick([rng.fraction(), 0.9, 0.99]), extent()))
     case 'rotten-log':
-      // The real log finds the bad record at the next start. The server then counts as damaged in each chain.
-      for (const chain of server.stores.keys()) server.damage.mark(chain, 'its log is damaged')
-      return server.cutLogShort(rng.fraction())
+      return server.damageLog((log) => log.flipLogBit('anywhere'))
     case 'delete-log':
-      return server.cutLogShort(0)
+      return server.damageLog((log) => log.deleteLog(extent()))
     case 'delete-stores':
       for (const store of server.stores.values()) store.wipe()
       return

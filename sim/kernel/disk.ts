@@ -1,4 +1,3 @@
-import { CrashableLog } from './crashable-log.ts'
 import type { SimProcess } from './process.ts'
 
 /** How long a disk takes, in microseconds. */
@@ -21,9 +20,6 @@ const EMPTY_BYTES = 2 ** 40
 
 export const SSD_LATENCY_MODEL: DiskLatencyModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
 
-/** A log is corrupt. The process must not start with it. */
-export class CorruptSimLogError extends Error {}
-
 /**
  * The disk that all files of a machine share: its speed, and whether it is full. It survives restarts of its
  * process.
@@ -36,8 +32,8 @@ export class SimDisk {
   /** The room that the disk reports, or null if it has never been filled. */
   space: { readonly freeBytes: number; readonly reserveBytes: number } | null = null
   /**
-   * Which unsynced writes survive a crash. `all`: only the process dies. `some` and `none`: a power cut,
-   * before which part or none of the page cache was written out.
+   * Which unsynced writes survive a crash. `all`: only the process dies. `none`: a power cut before which
+   * nothing of the page cache was written out. `some`: anything between these.
    */
   keeps: 'all' | 'some' | 'none' = 'some'
   /** Every sync takes this many times as long. */
@@ -103,107 +99,5 @@ export class SimDisk {
     const waiting = this.#waiting ?? []
     this.#waiting = null
     for (const done of waiting) done()
-  }
-}
-
-interface LogEvents {
-  onDurable(position: number): void
-  onFailure(error: Error): void
-  /** Called when a sync begins. It returns the function to call when the sync has ended. */
-  readonly beginSync?: () => () => void
-}
-
-/**
- * A write-ahead log on a simulated disk, whose syncs take virtual time. A crash keeps the synced records, and
- * a random prefix of the unsynced ones. This models that the operating system may have written some of them
- * already, and that recovery drops a half-written record.
- */
-export class SimLog<Record> extends CrashableLog<Record> {
-  readonly #disk: SimDisk
-  #syncing = false
-  #again = false
-  #rotten = false
-  #events: LogEvents | null = null
-
-  constructor(disk: SimDisk) {
-    super()
-    this.#disk = disk
-  }
-
-  /**
-   * Opens the log for a new incarnation.
-   *
-   * @returns the records that survived, in order.
-   * @throws {CorruptSimLogError} a record is corrupt.
-   */
-  open(events: LogEvents): readonly Record[] {
-    if (this.#rotten) throw new CorruptSimLogError('a record does not match its checksum')
-    this.#events = events
-    this.#syncing = false
-    this.#again = false
-    this.#disk.process.onCrash(() => this.#crash())
-    return this.records
-  }
-
-  /**
-   * Group commit: one sync covers all records that were appended before it begins. Only one sync runs at a
-   * time.
-   */
-  sync(): void {
-    if (this.#disk.full) {
-      const { process } = this.#disk
-      const events = this.#events
-      process.kernel.scheduler.after(1, () =>
-        process.run(() => events?.onFailure(new Error('no space left on device'))),
-      )
-      return
-    }
-    if (this.unsynced === 0) return
-    if (this.#syncing) {
-      this.#again = true
-      return
-    }
-    this.#syncing = true
-    this.#again = false
-    const { process } = this.#disk
-    const { incarnation } = process
-    const upTo = this.lastPosition
-    const events = this.#events
-    const onEnded = events?.beginSync?.()
-    this.#disk.afterSync(() => {
-      if (process.incarnation !== incarnation || !process.alive) return
-      // The records are durable now, even if the process is paused and is notified only later.
-      this.onSynced(upTo)
-      this.#syncing = false
-      process.run(() => {
-        onEnded?.()
-        events?.onDurable(upTo)
-      })
-      if (this.#again) this.sync()
-    })
-  }
-
-  #crash(): void {
-    this.#events = null
-    this.forget(this.#disk.survivors(this.unsynced))
-    this.#syncing = false
-  }
-
-  /** Flips a bit in a synced record. The next `open` finds it. */
-  rot(): void {
-    this.#rotten = true
-  }
-
-  override copy(): () => void {
-    const putBack = super.copy()
-    return () => {
-      putBack()
-      this.#rotten = false
-    }
-  }
-
-  override wipe(): void {
-    super.wipe()
-    this.#rotten = false
   }
 }

@@ -220,6 +220,31 @@ export class SimProcess {
     })
   }
 
+  /**
+   * Does work in a pool thread, which goes on while the process is paused or busy. The process gets the result
+   * as soon as it runs. If the incarnation ends first, the promise never settles.
+   *
+   * @param wait - calls `end` at the moment when the work takes effect.
+   */
+  async inPoolThread<Result>(work: () => Result, wait: (end: () => void) => void): Promise<Result> {
+    const { incarnation } = this
+    const isOver = () => this.incarnation !== incarnation || !this.#alive
+    const outcome = await new Promise<{ result: Result } | { error: unknown }>((resolve) =>
+      wait(() => {
+        if (isOver()) return
+        const done = attempt(work)
+        this.run(() => {
+          resolve(done)
+          this.kernel.scheduler.promised(() => isOver() || this.kernel.ran?.(this))
+        })
+      }),
+    )
+    // The event that has resolved the promise may have gone on to crash the process.
+    if (isOver()) return new Promise(() => {})
+    if ('error' in outcome) throw outcome.error
+    return outcome.result
+  }
+
   // Running actions.
 
   /**
@@ -375,6 +400,14 @@ export class SimProcess {
 
   note(what: string, details?: () => string): void {
     this.kernel.trace.add(this.kernel.scheduler.nowUs, this.name, what, details)
+  }
+}
+
+function attempt<Result>(work: () => Result): { result: Result } | { error: unknown } {
+  try {
+    return { result: work() }
+  } catch (error) {
+    return { error }
   }
 }
 

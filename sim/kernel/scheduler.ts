@@ -34,6 +34,7 @@ export class VirtualTimeScheduler {
   #nowUs = 0
   #order = 0
   #promised = false
+  #afterPromises: (() => void)[] = []
   readonly #heap: Occurrence[] = []
   /** Number of events so far. */
   count = 0
@@ -63,9 +64,12 @@ export class VirtualTimeScheduler {
 
   /**
    * Signals that the current event may have settled promises. Their continuations run before the next event.
+   *
+   * @param then - is called after them.
    */
-  promised(): void {
+  promised(then?: () => void): void {
     this.#promised = true
+    if (then !== undefined) this.#afterPromises.push(then)
   }
 
   /**
@@ -106,8 +110,9 @@ export class VirtualTimeScheduler {
 
   async runPromises(): Promise<void> {
     this.#promised = false
-    if (this.settle !== null) return this.settle()
-    for (let hop = 0; hop < HOPS; hop++) await null
+    if (this.settle !== null) await this.settle()
+    else for (let hop = 0; hop < HOPS; hop++) await null
+    if (this.#afterPromises.length > 0) for (const then of this.#afterPromises.splice(0)) then()
   }
 
   /**

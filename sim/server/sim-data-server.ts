@@ -10,39 +10,43 @@ import { encodePeerPayloads, type PeerMessageWithChainId } from '../../protocol/
 import { encodeServerToClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
-import {
-  asIncarnation,
-  asServerId,
-  type ChainId,
-  type Incarnation,
-  type LogPosition,
-  type ServerId,
-} from '../../protocol/ids.ts'
+import { asServerId, type ChainId, type LogPosition, type ServerId } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { isChainMessage, NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
 import type { ReplicationProtocolName } from '../../protocol/replication.ts'
 import { getChainReplica } from '../../replication/chain/host.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
-import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { DataServerOptions } from '../../server/context.ts'
-import { DataServer } from '../../server/data-server.ts'
-import type { ChainWalRecord, DataServerEnvironment, MessageSender } from '../../server/environment.ts'
+import type { DataServer } from '../../server/data-server.ts'
+import type { ChainWalRecord, MessageSender } from '../../server/environment.ts'
 import type { ReplicaHost, ReplicaHostFactory } from '../../server/hosting/replica-host.ts'
+import type { ClusterMembershipAgent } from '../../server/membership/membership.ts'
+import {
+  readSavedConfigurations,
+  type SavedClusterState,
+} from '../../server/membership/saved-cluster-state.ts'
+import { FSYNC_BY_DURABILITY } from '../../server/storage/chain-log.ts'
+import { DamageFiles, type StoreFiles } from '../../server/storage/damage-files.ts'
+import {
+  MembershipWiring,
+  openSavedClusterState,
+  recoverDataServer,
+  type ServerMachine,
+} from '../../server/wiring.ts'
 import { runKvOperationProgram } from '../client/programs.ts'
-import { traceLogger } from '../control/control-ports.ts'
+import { createSimControlPlaneEnvironment, traceLogger } from '../control/control-ports.ts'
 import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
-import { SimMembershipAgent } from '../control/sim-membership.ts'
-import { CorruptSimLogError, type DiskLatencyModel, SimDisk, SimLog } from '../kernel/disk.ts'
+import { isReasonNotToStart, SimDataDirectory } from '../kernel/data-directory.ts'
+import { type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
+import { LogFileReader } from '../kernel/log-file-reader.ts'
 import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
 import type { SentEarlyAnswer } from '../rules/early-answers.ts'
+import { DurableEntryIndex, readChainRecords } from './durable-entries.ts'
 import type { SimServerExtension } from './extension.ts'
-import { SimConfigStorage } from './sim-config-storage.ts'
-import { SimDamageStorage } from './sim-damage-storage.ts'
 import { SimStore } from './sim-store.ts'
-import { DurableEntryIndex, SimWal } from './sim-wal.ts'
 import { addLeasesToTrace, describeMessageBatch } from './trace-lines.ts'
 import { createSimUserPrincipal, INTRUDER_USER_NAME, maybeForgeRequestInOthersSession } from './users.ts'
 
@@ -75,10 +79,7 @@ interface SimDataServerOptions {
    * that loses unsynced writes may lose committed entries.
    */
   readonly durability?: Durability
-  readonly settings?: Pick<
-    DataServerOptions,
-    'limits' | 'tickMs' | 'rests' | 'hasFastPath' | 'logLagBytes'
-  > & {
+  readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests' | 'hasFastPath'> & {
     readonly replication?: ReplicationProtocolName
   }
   /**
@@ -86,12 +87,11 @@ interface SimDataServerOptions {
    * start.
    */
   readonly makeHost?: (process: SimProcess) => ReplicaHostFactory
+  /** The size of a segment of the log. Default: as in production. */
+  readonly segmentBytes?: number | undefined
   /** A store's batch goes to the disk after this time. Default: as in production. */
   readonly batchDelayMs?: number
-  /**
-   * Whether messages and log records are encoded to bytes and decoded again, instead of being passed as
-   * objects. Default: false.
-   */
+  /** Whether messages are encoded to bytes and decoded again, instead of being passed as objects. Default: false. */
   readonly codec?: boolean
   /**
    * If true, clients count as having the cluster's secret. If false (the default), each client is a separate
@@ -132,11 +132,6 @@ interface ServerHooks {
   onMessage?(server: SimDataServer): void
 }
 
-const FSYNC = { sync: 'sync', interval: 'interval', memory: 'never' } as const satisfies Record<
-  Durability,
-  FsyncPolicy
->
-
 /** The real data server on a simulated machine. The content of its disk survives restarts of its process. */
 export class SimDataServer {
   readonly process: SimProcess
@@ -146,18 +141,14 @@ export class SimDataServer {
   readonly clusterId: string
   readonly #options: SimDataServerOptions
   readonly #hooks: ServerHooks
-  readonly #fsync: FsyncPolicy
-  readonly #log: SimLog<ChainWalRecord>
+  readonly #directory: SimDataDirectory
   readonly #index: DurableEntryIndex
   readonly #guesses: Rng
-  #memory: SimConfigStorage
-  #damage: SimDamageStorage
-  #lastIncarnation = 0
-  /** The number of the data directory, and how many the server has had. */
-  #directory = 1
-  #directories = 1
+  /** The newest epoch of each chain that was found on the disk in this incarnation. */
+  readonly #storedEpochs = new Map<ChainId, number>()
+  #memory: SavedClusterState | null = null
   #server: DataServer | null = null
-  #membership: SimMembershipAgent | null = null
+  #membership: ClusterMembershipAgent | null = null
   #extension: SimServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
@@ -176,18 +167,16 @@ export class SimDataServer {
     this.clusterId = options.clusterId ?? DEFAULT_SIM_CLUSTER_ID
     this.#options = options
     this.#hooks = options.hooks ?? {}
-    this.#fsync = FSYNC[options.durability ?? 'sync']
-    this.#memory = new SimConfigStorage(this.disk)
-    this.#damage = new SimDamageStorage(this.disk, this.stores)
-    this.#log = new SimLog(this.disk)
-    this.#index = new DurableEntryIndex(this.#log)
+    this.#directory = new SimDataDirectory(this.disk, 'server', options.segmentBytes)
+    this.#index = new DurableEntryIndex(this.#directory)
     this.#guesses = options.process.rng.fork('guesses')
   }
 
   // Operator actions and faults. Crashes, pauses and slowness are in `process`; a full disk is in the disk.
 
   /**
-   * Starts an incarnation from the contents of the disk. If the log is corrupt, the process exits at once.
+   * Starts an incarnation from the contents of the disk. If the disk is full, or the log is corrupt and the
+   * protocol cannot rebuild a member, the process exits at once.
    */
   boot(): void {
     this.process.start(() => {
@@ -195,9 +184,10 @@ export class SimDataServer {
       try {
         this.#begin()
       } catch (error) {
-        if (!(error instanceof CorruptSimLogError)) throw error
+        if (!isReasonNotToStart(error)) throw error
         this.process.crash('refuses to start')
       }
+      this.#index.reset()
     })
   }
 
@@ -214,7 +204,8 @@ export class SimDataServer {
     const server = this.#server
     if (server === null) return
     server.loseSession()
-    this.#membership?.stop()
+    this.process.kernel.scheduler.promised()
+    this.#membership?.stop().catch(server.ports.onBug)
     this.process.timers.after(STOP_MS, () => this.process.crash('stop'))
   }
 
@@ -222,32 +213,23 @@ export class SimDataServer {
   wipe(): void {
     if (this.process.alive) throw new Error(`${this.id} runs: only the disk of one that is down is emptied`)
     this.process.note('wipe')
-    this.#log.wipe()
+    this.#directory.wipe()
     this.#index.reset()
     for (const store of this.stores.values()) store.wipe()
     this.stores.clear()
-    this.#memory = new SimConfigStorage(this.disk)
-    this.#damage = new SimDamageStorage(this.disk, this.stores)
-    this.#lastIncarnation = 0
-    this.#directory = ++this.#directories
   }
 
-  /** Cuts the log of a process that is down short. It looks as if its end was torn, or it was never written. */
-  cutLogShort(keptShare: number): void {
-    this.#log.cutShort(keptShare)
+  /** Damages the log of a process that is down. */
+  damageLog(damage: (directory: SimDataDirectory) => void): void {
+    damage(this.#directory)
     this.#index.reset()
   }
 
   /** Copies the files as they are on the disk now. Each function puts some back, while the process is down. */
   copyFiles(): Readonly<Record<'log' | 'stores' | 'machine', () => void>> {
-    const putLogBack = this.#log.copy()
+    const files = this.#directory.copy()
     const putStoresBack = [...this.stores].map(([chain, store]) => ({ chain, store, putBack: store.copy() }))
-    const [memory, marks] = [this.#memory.copy(), [...this.#damage.marks()]]
-    const [lastIncarnation, directory] = [this.#lastIncarnation, this.#directory]
-    const log = () => {
-      putLogBack()
-      this.#index.reset()
-    }
+    const log = () => this.damageLog(files.log)
     const stores = () => {
       for (const store of this.stores.values()) store.wipe()
       for (const { chain, store, putBack } of putStoresBack) {
@@ -257,12 +239,8 @@ export class SimDataServer {
     }
     const machine = () => {
       this.wipe()
-      log()
+      files.all()
       stores()
-      for (const [chain, reason] of marks) this.#damage.mark(chain, reason)
-      this.#memory = memory.copy()
-      this.#lastIncarnation = lastIncarnation
-      this.#directory = directory
     }
     return { log, stores, machine }
   }
@@ -270,23 +248,27 @@ export class SimDataServer {
   /** Flips a bit in the log. The next start detects the corruption. */
   rot(): void {
     this.process.note('rot')
-    this.#log.rot()
+    this.damageLog((directory) => directory.flipLogBit('provably-synced'))
   }
 
   // Observers use the following members.
 
-  get memory(): SimConfigStorage {
-    return this.#memory
+  /** What the server has stored about its cluster. */
+  get memory(): SavedClusterState {
+    return this.#memory ?? openSavedClusterState(this.#directory.inspect())
   }
 
-  /** The damage marks on the disk, and the stores that lie aside. */
-  get damage(): SimDamageStorage {
-    return this.#damage
+  /** The damage marks on the disk, and the files that lie aside. */
+  get damage(): Pick<DamageFiles, 'marks' | 'listAside'> {
+    const { environment, path } = this.#directory.atRest
+    const disk = () => ({ freeBytes: 0, reserveBytes: 0 })
+    return new DamageFiles({ environment, path, stores: this.#storeFiles, disk })
   }
 
-  /** The records that the write-ahead log holds, oldest first. */
+  /** The records that were written to the log's files, oldest first. */
   get logRecords(): readonly ChainWalRecord[] {
-    return this.#log.records
+    const { environment, wal } = this.#directory.atRest
+    return [...readChainRecords(new LogFileReader(environment.files, wal))]
   }
 
   get name(): string {
@@ -348,30 +330,31 @@ export class SimDataServer {
     const { network, process, coordinators, sessionTimeoutMs, settings, makeHost } = this.#options
     const site = { network, process }
     const running = new SimIncarnationTimersAndLinks(site)
-    const incarnation = this.#nextIncarnation()
+    const data = this.#directory.open()
+    const memory = openSavedClusterState(data)
+    data.adoptCluster(this.clusterId)
+    const incarnation = data.nextIncarnation()
+    const wiring = new MembershipWiring()
     this.#extension = this.#options.extend?.(site)
     const protocol = replicationProtocolByName(settings?.replication ?? 'craq', (label) =>
       process.rng.fork(`${label} ${process.incarnation}`),
     )
-    const server: DataServer = new DataServer(
+    const server: DataServer = recoverDataServer(
       {
+        data,
+        memory,
         id: this.id,
         incarnation,
         clusterId: this.clusterId,
-        fsync: this.#fsync,
+        fsync: FSYNC_BY_DURABILITY[this.#options.durability ?? 'sync'],
         programRunner: this.#extension?.programRunner ?? runKvOperationProgram,
         ...settings,
         protocol: makeHost === undefined ? protocol : { ...protocol, makeHost: makeHost(process) },
-        onReader: (isCaching) => this.#membership?.noteReader(isCaching),
-        onUnknownServer: (server) => this.#membership?.meet(server),
-        onReport: (chain, report) => this.#membership?.report(chain, report),
-        onHealth: (report) => this.#membership?.reportHealth(report) === true,
+        ...wiring.callbacks(running.onBug),
         noticesCutOff: this.#options.noticesCutOff ?? true,
-        isHealthReported: () => this.#membership?.isHealthReported === true,
-        onStorageFailed: () => this.#membership?.abandon(),
         // Only the work of an extension takes time.
         ...(this.#extension && {
-          onWorkSign: () => process.inWork(() => this.#membership?.keepAlive()),
+          onWorkSign: () => process.inWork(() => wiring.agent?.keepAlive()),
           workSignCarrier: {
             send: (to, message) =>
               process.inWork(() => server.outgoing.carrier.toServer(to, [{ chain: NO_CHAIN_ID, message }])),
@@ -380,7 +363,7 @@ export class SimDataServer {
           },
         }),
       },
-      this.#ports(running),
+      this.#machine(running),
     )
     const transport = new SimTransport({
       network,
@@ -393,45 +376,47 @@ export class SimDataServer {
       },
     })
     this.#server = server
+    this.#memory = memory
     addLeasesToTrace(server, process)
     server.listen(this.#carrier(transport), null)
     this.#extension?.open(server)
-    this.#membership = new SimMembershipAgent(site, {
+    wiring.join(incarnation, {
       server,
       coordinators,
-      clusterId: this.clusterId,
-      memory: this.#memory,
+      data,
+      memory,
       sessionTimeoutMs,
       steadyLeaseMs: this.#options.steadyLeaseMs,
       registration: {
-        server: this.id,
         host: this.id,
         port: 1,
         httpPort: 1,
         zone: this.#options.zone ?? 'zone',
         ...(this.#options.site !== undefined && { site: this.#options.site }),
-        dataId: `${this.id}-${this.#directory}`,
         ...this.#extension?.registration,
       },
-      nextIncarnation: () => this.#nextIncarnation(),
+      ports: createSimControlPlaneEnvironment(site, running),
     })
-    this.#membership.start(incarnation)
+    this.#membership = wiring.agent
   }
 
   #ended(): void {
     this.#wrongVersions.clear()
     this.#server = null
     this.#membership = null
+    this.#memory = null
+    this.#storedEpochs.clear()
     this.#replicas = new Map()
     this.#index.reset()
   }
 
-  #nextIncarnation(): Incarnation {
-    this.#lastIncarnation = Math.max(this.process.wallMs(), this.#lastIncarnation + 1)
-    return asIncarnation(this.#lastIncarnation)
+  /** The simulated stores take no room, and one that is replaced is not kept. */
+  readonly #storeFiles: StoreFiles = {
+    bytes: () => 0,
+    replace: (chain) => this.stores.get(chain)?.startOver(),
   }
 
-  #ports(running: SimIncarnationTimersAndLinks): DataServerEnvironment {
+  #machine(running: SimIncarnationTimersAndLinks): ServerMachine {
     const { process, disk } = this
     return {
       clock: process.newClock(),
@@ -440,17 +425,13 @@ export class SimDataServer {
       logger: traceLogger(process),
       atIterationEnd: (run) => process.atIterationEnd(run),
       onBug: running.onBug,
-      openWal: (events) => {
-        const wal = new SimWal({
-          disk,
-          log: this.#log,
-          fsync: this.#fsync,
-          codec: this.#options.codec ?? false,
-          events,
-          onAppend: (chain, record) => this.#hooks.onAppended?.(this, chain, record),
-        })
-        return { wal, writer: wal, records: wal.records }
-      },
+      watchWriter: (writer) => ({
+        ...writer,
+        append: (chain, records) => {
+          for (const record of records) this.#hooks.onAppended?.(this, chain, record)
+          return writer.append(chain, records)
+        },
+      }),
       storedChains: () => this.stores.keys(),
       openStore: (chain, events) => {
         let store = this.stores.get(chain)
@@ -465,18 +446,10 @@ export class SimDataServer {
         this.stores.delete(chain)
         this.#replicas.delete(chain)
       },
-      get disk() {
-        const { space } = disk
-        return space === null ? undefined : () => space
-      },
-      probeDisk: (onEnded) => {
-        const { incarnation } = process
-        disk.afterSync(() => process.incarnation === incarnation && process.run(onEnded))
-      },
+      storeFiles: this.#storeFiles,
+      disk: () => disk.space ?? undefined,
       isStoreWriting: () => [...this.stores.values()].some(({ sealed }) => sealed.length > 0),
       cpuMs: () => process.cpuMs(),
-      damage: this.#damage,
-      memory: this.#memory,
       resources: () => ({ residentBytes: 0, uptimeMs: Math.round(process.nowMs()) }),
     }
   }
@@ -597,12 +570,12 @@ export class SimDataServer {
 
   #checkStored(): void {
     for (const [chain, { config }] of this.replicas ?? []) {
-      if (config === null || config.epoch <= this.#memory.epochOf(chain)) continue
-      invariant(
-        'StoredBeforeObeyed',
-        findMember(config, this.id) === null,
-        () => `${this.id} obeys epoch ${config.epoch} of ${chain}`,
-      )
+      if (config === null || findMember(config, this.id) === null) continue
+      const isStored = () => config.epoch <= (this.#storedEpochs.get(chain) ?? -1)
+      if (isStored()) continue
+      for (const stored of readSavedConfigurations(this.#directory.durableFiles, this.#directory.atRest.path))
+        this.#storedEpochs.set(stored.chain, stored.epoch)
+      invariant('StoredBeforeObeyed', isStored(), () => `${this.id} obeys epoch ${config.epoch} of ${chain}`)
     }
   }
 

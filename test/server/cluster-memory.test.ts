@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
+import { nodeStorage } from '../../runtime/storage/node-storage.ts'
 import { SavedClusterState } from '../../server/membership/saved-cluster-state.ts'
 
 const OPTIONS: ClusterOptions = {
@@ -31,14 +32,14 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 test('a restarted server remembers the options of its cluster and the newest configuration of each chain', async () => {
-  const first = new SavedClusterState(directory)
+  const first = new SavedClusterState(nodeStorage, directory)
   expect([first.options, first.configurations]).toEqual([null, []])
   first.learnOptions(OPTIONS)
   first.learn(config('c0', 4))
   first.learn(config('c1', 1))
   first.learn(config('c0', 3))
   await first.flush()
-  const next = new SavedClusterState(directory)
+  const next = new SavedClusterState(nodeStorage, directory)
   expect(next.options).toEqual(OPTIONS)
   expect([...next.configurations].sort((a, b) => (a.chain < b.chain ? -1 : 1))).toEqual([
     config('c0', 4),
@@ -47,7 +48,7 @@ test('a restarted server remembers the options of its cluster and the newest con
 })
 
 test('configurations of any length replace each other', async () => {
-  const memory = new SavedClusterState(directory)
+  const memory = new SavedClusterState(nodeStorage, directory)
   const ranges = (count: number) => Array.from({ length: count }, (_, i) => [2 * i, 2 * i] as const)
   // The sizes lie on both sides of a limit: a configuration of up to 49 slot ranges fits into one disk
   // sector, and is overwritten in place.
@@ -55,24 +56,28 @@ test('configurations of any length replace each other', async () => {
     const next = { ...config('c0', epoch + 1), slots: ranges(count) }
     memory.learn(next)
     await memory.flush()
-    expect(new SavedClusterState(directory).configurations).toEqual([next])
+    expect(new SavedClusterState(nodeStorage, directory).configurations).toEqual([next])
   }
 })
 
 test('a configuration with a changed digit is not remembered', async () => {
-  await new Promise<void>((stored) => new SavedClusterState(directory).learn(config('c0', 4), stored))
+  await new Promise<void>((stored) =>
+    new SavedClusterState(nodeStorage, directory).learn(config('c0', 4), stored),
+  )
   const file = join(directory, 'configurations', 'c0.json')
   writeFileSync(file, readFileSync(file, 'utf8').replace('"epoch":4', '"epoch":6'))
-  expect(new SavedClusterState(directory).configurations).toEqual([])
+  expect(new SavedClusterState(nodeStorage, directory).configurations).toEqual([])
 })
 
 test('what cannot be read is not remembered, and is learnt anew', async () => {
-  await new Promise<void>((stored) => new SavedClusterState(directory).learn(config('c0', 4), stored))
+  await new Promise<void>((stored) =>
+    new SavedClusterState(nodeStorage, directory).learn(config('c0', 4), stored),
+  )
   writeFileSync(join(directory, 'configurations', 'c0.json'), '{"chain":"c0","ep')
   writeFileSync(join(directory, 'cluster.json'), 'x')
-  const memory = new SavedClusterState(directory)
+  const memory = new SavedClusterState(nodeStorage, directory)
   expect([memory.options, memory.configurations]).toEqual([null, []])
   memory.learn(config('c0', 5))
   await memory.flush()
-  expect(new SavedClusterState(directory).configurations).toEqual([config('c0', 5)])
+  expect(new SavedClusterState(nodeStorage, directory).configurations).toEqual([config('c0', 5)])
 })

@@ -5,13 +5,13 @@
 
 import { expect, test, vi } from 'vitest'
 import type { HealthReport } from '../../protocol/health.ts'
+import { ClusterMembershipAgent } from '../../server/membership/membership.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import { FAULT_FREE_ENVIRONMENT } from '../../sim/cluster-shape.ts'
-import { SimMembershipAgent } from '../../sim/control/sim-membership.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
 
-const published = vi.spyOn(SimMembershipAgent.prototype, 'reportHealth')
+const published = vi.spyOn(ClusterMembershipAgent.prototype, 'reportHealth')
 
 async function begin() {
   published.mockClear()

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { SimDisk, SimLog } from '../../sim/kernel/disk.ts'
 import { Network } from '../../sim/kernel/network.ts'
 import { type SimKernelServices, SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -334,38 +333,6 @@ describe('links', () => {
     a.send('far', 1)
     await w.scheduler.runUntil(10_000)
     expect(a.heard).toEqual(['down down: refused', 'far down: no answer'])
-  })
-})
-
-describe('logs', () => {
-  test('a crash keeps all that was synced, and of the rest a beginning', async () => {
-    const kept = new Set<number>()
-    for (let seed = 0; seed < 50; seed++) {
-      const scheduler = new VirtualTimeScheduler()
-      const kernel: SimKernelServices = { scheduler, trace: new HashedEventTrace(), onBug: () => {} }
-      const it = new SimProcess(kernel, 'it', new Rng(seed))
-      const log = new SimLog<number>(new SimDisk(it))
-      let durable = 0
-      const open = () => log.open({ onDurable: (position) => (durable = position), onFailure: () => {} })
-      it.start(() => {
-        open()
-        for (let i = 1; i <= 5; i++) log.append(i)
-        log.sync()
-      })
-      await scheduler.runUntil(1_000_000)
-      expect(durable).toBe(5)
-      for (let i = 6; i <= 10; i++) log.append(i)
-      log.sync()
-      it.crash()
-      let records: readonly number[] = []
-      it.start(() => {
-        records = open()
-      })
-      expect(records.slice(0, 5)).toEqual([1, 2, 3, 4, 5])
-      expect([...records]).toEqual(Array.from({ length: records.length }, (_, i) => i + 1))
-      kept.add(records.length)
-    }
-    expect([...kept].sort((a, b) => a - b)).toEqual([5, 6, 7, 8, 9, 10])
   })
 })
 

@@ -13,7 +13,7 @@ const [QUIET, BUSY] = [asChainId('c0'), asChainId('c1')]
 const KEYS = Array.from({ length: 20 }, (_, i) => asKey(`key ${i}`))
 
 async function begin(replication: ReplicationProtocolName) {
-  const shape = { replication, chains: 2, clients: 0, codec: true, logLagBytes: 2000 }
+  const shape = { replication, chains: 2, clients: 0, codec: true, segmentBytes: 2000 }
   const cluster = new SimCluster({ rng: new Rng(1), shape })
   expect(await cluster.begin()).toBe(true)
   const client = new SimClient({

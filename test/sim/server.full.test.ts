@@ -108,7 +108,7 @@ describe('a chain of simulated servers', () => {
     await expectWell(cluster)
   })
 
-  test('drops a server whose disk is full; a rotten log does not start until it is wiped', async () => {
+  test('drops a server whose disk is full; with a rotten log it is rebuilt', async () => {
     const cluster = await begun(8)
     const n2 = cluster.server('n2')
     n2.disk.full = true
@@ -118,10 +118,9 @@ describe('a chain of simulated servers', () => {
     n2.disk.full = false
     n2.rot()
     n2.boot()
-    expect(n2.process.alive).toBe(false)
-    n2.wipe()
-    n2.boot()
+    expect(n2.damage.listAside().map(({ cause }) => cause)).toEqual(['log'])
     await expectWhole(cluster)
+    expect([n2.server?.damage.status.repairs, n2.damage.listAside()]).toEqual([1, []])
     await expectWell(cluster)
   })
 

@@ -1,15 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import type { ChainWalRecord } from '../../server/environment.ts'
 import { CommittedWritesByKey, WeakReadChecker, WeakReadViolation } from '../../sim/client/weak-reads.ts'
-import { SimDisk, SimLog } from '../../sim/kernel/disk.ts'
+import { SimDisk } from '../../sim/kernel/disk.ts'
 import { SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
 import { HashedEventTrace } from '../../sim/kernel/trace.ts'
 import { SimStore } from '../../sim/server/sim-store.ts'
-import { DurableEntryIndex, SimWal } from '../../sim/server/sim-wal.ts'
 
 const C0 = asChainId('c0')
 const KEY = asKey('k')
@@ -112,115 +110,6 @@ describe('a simulated store', () => {
     await scheduler.runUntil(2_000_000)
     expect(failures).toHaveLength(1)
     expect(flushed).toEqual([])
-  })
-})
-
-describe('a simulated log', () => {
-  const wal = (seed: number, fsync: 'sync' | 'interval' | 'never') => {
-    const { disk, process, scheduler } = machine(seed)
-    const log = new SimLog<ChainWalRecord>(disk)
-    const events: number[] = []
-    const failures: string[] = []
-    const open = () => {
-      let opened: SimWal | null = null
-      process.start(() => {
-        opened = new SimWal({
-          disk,
-          log,
-          fsync,
-          codec: true,
-          onAppend: () => {},
-          events: {
-            beginSync: () => () => {},
-            onDamage: () => {},
-            onDurable: () => events.push(scheduler.nowUs),
-            onFailure: ({ message }) => failures.push(message),
-          },
-        })
-      })
-      return opened as unknown as SimWal
-    }
-    return { disk, process, scheduler, log, events, failures, open, index: new DurableEntryIndex(log) }
-  }
-
-  test('syncs as its policy says', async () => {
-    const waits: Record<string, number | undefined> = {}
-    for (const fsync of ['sync', 'interval', 'never'] as const) {
-      const { scheduler, events, open } = wal(1, fsync)
-      const opened = open()
-      opened.append(C0, [{ type: 'entry', entry: entry(1) }])
-      expect(opened.durablePosition).toBe(0)
-      opened.write()
-      await scheduler.runUntil(1_000_000)
-      expect(opened.durablePosition).toBe(1)
-      waits[fsync] = events[0]
-    }
-    expect(waits['never']).toBe(0)
-    expect(waits['sync']).toBeGreaterThan(0)
-    expect(waits['interval']).toBe(0)
-  })
-
-  test('hints alone cause no sync', async () => {
-    const { scheduler, events, open } = wal(1, 'sync')
-    const opened = open()
-    opened.appendHint(C0, { type: 'commit', position: entry(1) })
-    opened.write()
-    await scheduler.runUntil(1_000_000)
-    expect(events).toEqual([])
-  })
-
-  test('brings back a prefix that has at least what was durable, as it was written', async () => {
-    for (let seed = 1; seed <= 20; seed++) {
-      const { scheduler, process, open } = wal(seed, 'sync')
-      const opened = open()
-      opened.append(C0, [{ type: 'entry', entry: entry(1) }])
-      opened.write()
-      await scheduler.runUntil(1_000_000)
-      opened.append(C0, [{ type: 'entry', entry: entry(2) }])
-      opened.append(C0, [{ type: 'truncate', to: entry(1) }])
-      opened.write()
-      process.crash()
-      const { records } = open()
-      expect(records.length).toBeGreaterThanOrEqual(1)
-      expect(records.map(({ walPosition }) => walPosition)).toEqual(records.map((_, i) => i + 1))
-      expect(records[0]?.record).toEqual({ type: 'entry', entry: entry(1) })
-    }
-  })
-
-  test('tells what a power cut would leave of each chain', async () => {
-    const { scheduler, open, index } = wal(1, 'sync')
-    const opened = open()
-    const settle = async () => {
-      opened.write()
-      await scheduler.runUntil(scheduler.nowUs + 1_000_000)
-    }
-    for (const seq of [1, 2, 3]) opened.append(C0, [{ type: 'entry', entry: entry(seq) }])
-    expect(index.holds(C0, entry(1))).toBeNull()
-    await settle()
-    expect(index.holds(C0, entry(3))).toBe('entry')
-    expect(index.holds(C0, entry(3, 2))).toBeNull()
-    opened.append(C0, [{ type: 'truncate', to: entry(1) }])
-    opened.append(C0, [{ type: 'entry', entry: entry(2, 2) }])
-    await settle()
-    expect(index.holds(C0, entry(2))).toBeNull()
-    expect(index.holds(C0, entry(2, 2))).toBe('entry')
-    expect(index.holds(C0, entry(3))).toBeNull()
-    opened.append(C0, [{ type: 'reset', to: entry(9) }])
-    await settle()
-    expect(index.holds(C0, entry(2, 2))).toBe('state')
-  })
-
-  test('a full disk is told once', async () => {
-    const { scheduler, disk, failures, open } = wal(1, 'sync')
-    const opened = open()
-    disk.full = true
-    for (const seq of [1, 2]) {
-      opened.append(C0, [{ type: 'entry', entry: entry(seq) }])
-      opened.write()
-    }
-    await scheduler.runUntil(1_000_000)
-    expect(failures).toHaveLength(1)
-    expect(opened.durablePosition).toBe(0)
   })
 })
 

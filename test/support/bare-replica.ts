@@ -14,7 +14,7 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
 import { asIncarnation, asMillis, type RequestId, type ServerId } from '../../protocol/ids.ts'
-import { ManualSyncWal } from '../../sim/server/manual-sync-wal.ts'
+import { ManualSyncWal } from './manual-sync-wal.ts'
 
 export const FAR_FUTURE_MS = asMillis(1e15)
 

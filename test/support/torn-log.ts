@@ -1,6 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Durability } from '../../protocol/cluster.ts'
+import { crc32 } from '../../runtime/storage/crc32.ts'
+import { nodeFiles } from '../../runtime/storage/node-storage.ts'
 import { findValidRecordEnd, isSyncMark } from '../../runtime/storage/wal/format.ts'
 import { listSegmentNumbers, segmentFile } from '../../runtime/storage/wal/segments.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
@@ -10,7 +12,7 @@ const SECTOR_BYTES = 512
 /** Returns the path of the newest segment of the log in a data directory. */
 export function lastLogSegment(dataPath: string): string {
   const directory = join(dataPath, 'wal')
-  return segmentFile(directory, Math.max(...listSegmentNumbers(directory)))
+  return segmentFile(directory, Math.max(...listSegmentNumbers(nodeFiles, directory)))
 }
 
 /**
@@ -23,13 +25,13 @@ export function lastLogSegment(dataPath: string): string {
 export function tearLogEnd(dataPath: string, rng: Rng, durability: Durability): void {
   const file = lastLogSegment(dataPath)
   const bytes = readFileSync(file)
-  const salt = bytes.readUInt32LE(12)
+  const checksum = { salt: bytes.readUInt32LE(12), crc32 }
   const first = 30 + bytes.readUInt16LE(24)
   let [afterMark, end] = [first, first]
   for (
-    let next = findValidRecordEnd(bytes, end, salt);
+    let next = findValidRecordEnd(bytes, end, checksum);
     next !== -1;
-    next = findValidRecordEnd(bytes, end, salt)
+    next = findValidRecordEnd(bytes, end, checksum)
   ) {
     if (isSyncMark(bytes, end)) afterMark = next
     end = next

@@ -6,11 +6,11 @@
 // torn says nothing.
 //
 // Its bytes: firstSegment(f64) lastSegment(f64) syncedPosition(f64) crc(u32), little-endian.
-import fs from 'node:fs'
-import { dirname } from 'node:path'
-import { crc32 } from 'node:zlib'
 import { overwriteFileStartAsync } from '../atomic-file.ts'
-import { syncDirectory, writeFully } from './segments.ts'
+import { crc32 } from '../crc32.ts'
+import { parentPath, syncPath } from '../directories.ts'
+import { type FileSystem, hasErrorCode } from '../storage-environment.ts'
+import { viewOf } from './format.ts'
 
 export interface WalExtent {
   /** The segments with these numbers, and all between them, exist. */
@@ -23,59 +23,63 @@ export interface WalExtent {
 const FIELD_BYTES = 24
 
 export class WalExtentFile {
+  readonly #files: FileSystem
   readonly #path: string
   /** Begins the checksum, so that the file of another log is ignored. */
   readonly #seed: number
 
-  constructor({ path, owner }: { readonly path: string; readonly owner: string }) {
+  constructor(files: FileSystem, { path, owner }: { readonly path: string; readonly owner: string }) {
+    this.#files = files
     this.#path = path
-    this.#seed = crc32(owner)
+    this.#seed = crc32(new TextEncoder().encode(owner))
   }
 
   read(): WalExtent | null {
-    let bytes: Buffer
+    let bytes: Uint8Array
     try {
-      bytes = fs.readFileSync(this.#path)
+      bytes = this.#files.read(this.#path)
     } catch (error) {
-      if (['ENOENT', 'EIO'].includes((error as NodeJS.ErrnoException).code ?? '')) return null
+      if (hasErrorCode(error, 'ENOENT', 'EIO')) return null
       throw error
     }
-    if (bytes.length < FIELD_BYTES + 4 || this.#checksum(bytes) !== bytes.readUInt32LE(FIELD_BYTES))
+    const view = viewOf(bytes)
+    if (bytes.length < FIELD_BYTES + 4 || this.#checksum(bytes) !== view.getUint32(FIELD_BYTES, true))
       return null
     return {
-      firstSegment: bytes.readDoubleLE(0),
-      lastSegment: bytes.readDoubleLE(8),
-      syncedPosition: bytes.readDoubleLE(16),
+      firstSegment: view.getFloat64(0, true),
+      lastSegment: view.getFloat64(8, true),
+      syncedPosition: view.getFloat64(16, true),
     }
   }
 
   /** Writes the file durably. It is overwritten in place, which also works on a full disk. */
   write(extent: WalExtent): void {
-    const fd = fs.openSync(this.#path, fs.constants.O_WRONLY | fs.constants.O_CREAT)
+    const file = this.#files.open(this.#path, 'any')
     try {
-      writeFully(fd, [this.#encode(extent)], 0)
-      fs.fsyncSync(fd)
+      file.write([this.#encode(extent)], 0)
+      file.sync()
     } finally {
-      fs.closeSync(fd)
+      file.close()
     }
-    syncDirectory(dirname(this.#path))
+    syncPath(this.#files, parentPath(this.#path))
   }
 
   /** Does what `write` does, but does not block the event loop. Calls must not overlap. */
   writeAsync(extent: WalExtent): Promise<void> {
-    return overwriteFileStartAsync(this.#path, this.#encode(extent))
+    return overwriteFileStartAsync(this.#files, this.#path, this.#encode(extent))
   }
 
-  #encode({ firstSegment, lastSegment, syncedPosition }: WalExtent): Buffer {
-    const bytes = Buffer.alloc(FIELD_BYTES + 4)
-    bytes.writeDoubleLE(firstSegment, 0)
-    bytes.writeDoubleLE(lastSegment, 8)
-    bytes.writeDoubleLE(syncedPosition, 16)
-    bytes.writeUInt32LE(this.#checksum(bytes), FIELD_BYTES)
+  #encode({ firstSegment, lastSegment, syncedPosition }: WalExtent): Uint8Array {
+    const bytes = new Uint8Array(FIELD_BYTES + 4)
+    const view = viewOf(bytes)
+    view.setFloat64(0, firstSegment, true)
+    view.setFloat64(8, lastSegment, true)
+    view.setFloat64(16, syncedPosition, true)
+    view.setUint32(FIELD_BYTES, this.#checksum(bytes), true)
     return bytes
   }
 
-  #checksum(bytes: Buffer): number {
+  #checksum(bytes: Uint8Array): number {
     return crc32(bytes.subarray(0, FIELD_BYTES), this.#seed)
   }
 }

@@ -11,11 +11,11 @@
 // Numbers are little-endian. The salt is random for each log and is part of every checksum, so a payload that
 // contains log bytes (a client may store anything) is never mistaken for a record. The length has a check of
 // its own, so that a scan for the next valid record costs a comparison for each byte, not a checksum.
-import { crc32 } from 'node:zlib'
+import { type Crc32, crc32 } from '../crc32.ts'
 import { FormatError } from '../format-error.ts'
 import { WalCorruptError, WalForeignError } from './errors.ts'
 
-const MAGIC = Buffer.from('CATENWAL', 'latin1')
+const MAGIC = new TextEncoder().encode('CATENWAL')
 /**
  * The format of a segment. Raise it whenever an older release would misread a new record, even if only the
  * payload has changed.
@@ -40,19 +40,28 @@ interface SegmentHeader {
   readonly firstPosition: number
 }
 
-export function encodeSegmentHeader(header: SegmentHeader): Buffer {
-  const owner = Buffer.from(header.owner, 'utf8')
+/** How the records of one log are checked. */
+export interface RecordChecksum {
+  readonly salt: number
+  readonly crc32: Crc32
+}
+
+export const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+
+export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
+  const owner = new TextEncoder().encode(header.owner)
   if (owner.length > OWNER_BYTES_MAX)
     throw new RangeError(`the owner of a log has at most ${OWNER_BYTES_MAX} bytes`)
-  const bytes = Buffer.alloc(FIXED_HEADER_BYTES + owner.length + 4)
-  MAGIC.copy(bytes, 0)
-  bytes.writeUInt32LE(FORMAT_VERSION, 8)
-  bytes.writeUInt32LE(header.salt, 12)
-  bytes.writeDoubleLE(header.firstPosition, 16)
-  bytes.writeUInt16LE(owner.length, 24)
-  owner.copy(bytes, FIXED_HEADER_BYTES)
   const end = FIXED_HEADER_BYTES + owner.length
-  bytes.writeUInt32LE(crc32(bytes.subarray(0, end)), end)
+  const bytes = new Uint8Array(end + 4)
+  const view = viewOf(bytes)
+  bytes.set(MAGIC)
+  view.setUint32(8, FORMAT_VERSION, true)
+  view.setUint32(12, header.salt, true)
+  view.setFloat64(16, header.firstPosition, true)
+  view.setUint16(24, owner.length, true)
+  bytes.set(owner, FIXED_HEADER_BYTES)
+  view.setUint32(end, crc32(bytes.subarray(0, end)), true)
   return bytes
 }
 
@@ -62,20 +71,21 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
  */
 export function decodeSegmentHeader(
   file: string,
-  bytes: Buffer,
+  bytes: Uint8Array,
   owner: string,
 ): { header: SegmentHeader; headerBytes: number } {
   if (bytes.length < FIXED_HEADER_BYTES + 4) throw new WalCorruptError(file, 0, 'the header is incomplete')
-  const end = FIXED_HEADER_BYTES + bytes.readUInt16LE(24)
+  const view = viewOf(bytes)
+  const end = FIXED_HEADER_BYTES + view.getUint16(24, true)
   if (bytes.length < end + 4) throw new WalCorruptError(file, 0, 'the header is incomplete')
-  if (!bytes.subarray(0, 8).equals(MAGIC) || crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end))
+  if (MAGIC.some((byte, i) => bytes[i] !== byte) || crc32(bytes.subarray(0, end)) !== readUint32(bytes, end))
     throw new WalCorruptError(file, 0, 'the checksum of the header does not match')
-  const version = bytes.readUInt32LE(8)
+  const version = readUint32(bytes, 8)
   if (version !== FORMAT_VERSION) throw new FormatError(`log segment ${file}`, version, FORMAT_VERSION)
   const header = {
-    owner: bytes.toString('utf8', FIXED_HEADER_BYTES, end),
-    salt: bytes.readUInt32LE(12),
-    firstPosition: bytes.readDoubleLE(16),
+    owner: new TextDecoder().decode(bytes.subarray(FIXED_HEADER_BYTES, end)),
+    salt: readUint32(bytes, 12),
+    firstPosition: view.getFloat64(16, true),
   }
   if (header.owner !== owner)
     throw new WalForeignError(file, `it belongs to "${header.owner}", not to "${owner}"`)
@@ -84,10 +94,10 @@ export function decodeSegmentHeader(
 
 /** Writes one record at `offset` and returns the offset after it. The caller has made room. */
 export function encodeRecord(
-  target: Buffer,
+  target: Uint8Array,
   offset: number,
   record: { type: number; prefix: Uint8Array; payload: Uint8Array },
-  salt: number,
+  { salt, crc32 }: RecordChecksum,
 ): number {
   const { type, prefix, payload } = record
   const length = prefix.length + payload.length
@@ -96,37 +106,57 @@ export function encodeRecord(
   target[offset + 12] = type
   target.set(prefix, offset + RECORD_HEADER_BYTES)
   target.set(payload, offset + RECORD_HEADER_BYTES + prefix.length)
-  target.writeUInt32LE(crc32(target.subarray(offset + 12, end), salt), offset + 8)
+  writeUint32(target, offset + 8, crc32(target.subarray(offset + 12, end), salt))
   return end
 }
 
-function encodeLength(target: Buffer, offset: number, length: number, salt: number): void {
-  target.writeUInt32LE(length, offset)
-  target.writeUInt32LE((length ^ salt) >>> 0, offset + 4)
+function encodeLength(target: Uint8Array, offset: number, length: number, salt: number): void {
+  writeUint32(target, offset, length)
+  writeUint32(target, offset + 4, length ^ salt)
 }
 
 /** Fills `target`, which has `SYNC_MARK_BYTES`, with a mark that says how far the log is synced. */
-export function encodeSyncMark(target: Buffer, syncedPosition: number, salt: number): void {
+export function encodeSyncMark(
+  target: Uint8Array,
+  syncedPosition: number,
+  { salt, crc32 }: RecordChecksum,
+): void {
   encodeLength(target, 0, SYNC_MARK_BIT + SYNC_MARK_BYTES - RECORD_HEADER_BYTES, salt)
   target[12] = 0
-  target.writeDoubleLE(syncedPosition, RECORD_HEADER_BYTES)
-  target.writeUInt32LE(crc32(target.subarray(12), salt), 8)
+  viewOf(target).setFloat64(RECORD_HEADER_BYTES, syncedPosition, true)
+  writeUint32(target, 8, crc32(target.subarray(12), salt))
 }
 
 /** Whether the valid record at `offset` is a sync mark. */
-export const isSyncMark = (bytes: Buffer, offset: number): boolean =>
-  bytes.readUInt32LE(offset) >= SYNC_MARK_BIT
+export const isSyncMark = (bytes: Uint8Array, offset: number): boolean =>
+  readUint32(bytes, offset) >= SYNC_MARK_BIT
 
-export const syncedPositionOfMark = (bytes: Buffer, offset: number): number =>
-  bytes.readDoubleLE(offset + RECORD_HEADER_BYTES)
+export const syncedPositionOfMark = (bytes: Uint8Array, offset: number): number =>
+  viewOf(bytes).getFloat64(offset + RECORD_HEADER_BYTES, true)
 
 /** Returns the offset after the record at `offset`, or -1 if no valid record begins there. */
-export function findValidRecordEnd(bytes: Buffer, offset: number, salt: number): number {
+export function findValidRecordEnd(
+  bytes: Uint8Array,
+  offset: number,
+  { salt, crc32 }: RecordChecksum,
+): number {
   if (offset + RECORD_HEADER_BYTES > bytes.length) return -1
-  const guarded = bytes.readUInt32LE(offset)
-  if ((guarded ^ salt) >>> 0 !== bytes.readUInt32LE(offset + 4)) return -1
+  const guarded = readUint32(bytes, offset)
+  if ((guarded ^ salt) >>> 0 !== readUint32(bytes, offset + 4)) return -1
   const length = guarded & LENGTH
   const end = offset + RECORD_HEADER_BYTES + length
   if (length > RECORD_PAYLOAD_BYTES_MAX || end > bytes.length) return -1
-  return crc32(bytes.subarray(offset + 12, end), salt) === bytes.readUInt32LE(offset + 8) ? end : -1
+  return crc32(bytes.subarray(offset + 12, end), salt) === readUint32(bytes, offset + 8) ? end : -1
+}
+
+// Records are too many for a `DataView` each.
+
+function readUint32(bytes: Uint8Array, offset: number): number {
+  let value = 0
+  for (let i = 0; i < 4; i++) value |= (bytes[offset + i] ?? 0) << (8 * i)
+  return value >>> 0
+}
+
+function writeUint32(target: Uint8Array, offset: number, value: number): void {
+  for (let i = 0; i < 4; i++) target[offset + i] = value >>> (8 * i)
 }

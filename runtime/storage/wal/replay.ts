@@ -1,4 +1,4 @@
-import fs from 'node:fs'
+import { type FileSystem, hasErrorCode, type StorageEnvironment } from '../storage-environment.ts'
 import { WalCorruptError } from './errors.ts'
 import type { WalExtent } from './extent.ts'
 import {
@@ -6,6 +6,7 @@ import {
   findValidRecordEnd,
   isSyncMark,
   RECORD_HEADER_BYTES,
+  type RecordChecksum,
   syncedPositionOfMark,
 } from './format.ts'
 import { listSegmentNumbers, type Segment, segmentFile } from './segments.ts'
@@ -48,19 +49,21 @@ export interface WalEndPosition {
  * @throws {WalForeignError} for another owner's segments. {@link FormatError} for another format.
  */
 export function* replaySegments(
+  { files, crc32 }: StorageEnvironment,
   { directory, owner }: { readonly directory: string; readonly owner: string },
   extent: WalExtent | null,
 ): Generator<WalRecord, WalEndPosition> {
-  const numbers = listSegmentNumbers(directory)
+  const numbers = listSegmentNumbers(files, directory)
   if (extent !== null) numbers.push(extent.firstSegment, extent.lastSegment)
   const lastNumber = Math.max(...numbers)
   const end: WalEndPosition = { segments: [], lastPosition: 0, lastBytes: 0, tornTail: null, damage: null }
   try {
     for (let number = Math.min(...numbers); number <= lastNumber; number++) {
       const file = segmentFile(directory, number)
-      const bytes = readSegment(file)
+      const bytes = readSegment(files, file)
       const { header, headerBytes } = decodeSegmentHeader(file, bytes, owner)
       const { firstPosition, salt } = header
+      const checksum = { salt, crc32 }
       const previous = end.segments.at(-1)
       if (previous === undefined) end.lastPosition = firstPosition - 1
       else if (firstPosition !== end.lastPosition + 1) {
@@ -70,7 +73,7 @@ export function* replaySegments(
       end.segments.push({ number, file, firstPosition, salt })
       let offset = headerBytes
       for (;;) {
-        const next = findValidRecordEnd(bytes, offset, salt)
+        const next = findValidRecordEnd(bytes, offset, checksum)
         if (next === -1) break
         if (!isSyncMark(bytes, offset)) {
           const payload = new Uint8Array(bytes.subarray(offset + RECORD_HEADER_BYTES, next))
@@ -82,7 +85,7 @@ export function* replaySegments(
       if (number < lastNumber) continue
       const rest = bytes.subarray(offset)
       const restBytes = lengthWithoutTrailingZeros(rest)
-      const synced = Math.max(extent?.syncedPosition ?? 0, highestSyncMark(rest, restBytes, salt))
+      const synced = Math.max(extent?.syncedPosition ?? 0, highestSyncMark(rest, restBytes, checksum))
       if (synced > end.lastPosition) {
         const what = `record ${end.lastPosition + 1} cannot be read, but the log was synced up to ${synced}`
         throw new WalCorruptError(file, offset, what)
@@ -96,22 +99,21 @@ export function* replaySegments(
   return end
 }
 
-function readSegment(file: string): Buffer {
+function readSegment(files: FileSystem, file: string): Uint8Array {
   try {
-    return fs.readFileSync(file)
+    return files.read(file)
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException
-    if (code === 'ENOENT') throw new WalCorruptError(file, 0, 'this segment is missing')
-    if (code === 'EIO') throw new WalCorruptError(file, 0, 'the disk cannot read this segment')
+    if (hasErrorCode(error, 'ENOENT')) throw new WalCorruptError(file, 0, 'this segment is missing')
+    if (hasErrorCode(error, 'EIO')) throw new WalCorruptError(file, 0, 'the disk cannot read this segment')
     throw error
   }
 }
 
 /** Returns the highest position that a valid sync mark names, among those that begin before `to`; or 0. */
-function highestSyncMark(bytes: Buffer, to: number, salt: number): number {
+function highestSyncMark(bytes: Uint8Array, to: number, checksum: RecordChecksum): number {
   let highest = 0
   for (let offset = 0; offset < to; ) {
-    const next = findValidRecordEnd(bytes, offset, salt)
+    const next = findValidRecordEnd(bytes, offset, checksum)
     if (next !== -1 && isSyncMark(bytes, offset))
       highest = Math.max(highest, syncedPositionOfMark(bytes, offset))
     offset = next === -1 ? offset + 1 : next
@@ -119,7 +121,7 @@ function highestSyncMark(bytes: Buffer, to: number, salt: number): number {
   return highest
 }
 
-function lengthWithoutTrailingZeros(bytes: Buffer): number {
+function lengthWithoutTrailingZeros(bytes: Uint8Array): number {
   let length = bytes.length
   while (length > 0 && bytes[length - 1] === 0) length--
   return length

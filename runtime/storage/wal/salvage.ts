@@ -1,8 +1,8 @@
-import fs from 'node:fs'
-import { basename, join } from 'node:path'
+import { baseName, joinPath, syncPath } from '../directories.ts'
+import type { FileSystem } from '../storage-environment.ts'
 import type { WalExtentFile } from './extent.ts'
 import type { WalEndPosition } from './replay.ts'
-import { listSegmentNumbers, segmentFile, syncDirectory } from './segments.ts'
+import { listSegmentNumbers, segmentFile } from './segments.ts'
 
 /**
  * Keeps all segments of a damaged log in the folder `aside`, and leaves in the log only those that were read.
@@ -15,32 +15,24 @@ import { listSegmentNumbers, segmentFile, syncDirectory } from './segments.ts'
  * @returns the number of the next segment.
  */
 export function keepDamagedLogAside(
+  files: FileSystem,
   { directory, aside }: { readonly directory: string; readonly aside: string },
   { segments, lastPosition }: WalEndPosition,
   extentFile: WalExtentFile,
 ): number {
-  const files = listSegmentNumbers(directory).map((number) => segmentFile(directory, number))
-  for (const file of files) fs.linkSync(file, join(aside, basename(file)))
-  syncDirectory(aside)
+  const paths = listSegmentNumbers(files, directory).map((number) => segmentFile(directory, number))
+  for (const file of paths) files.link(file, joinPath(aside, baseName(file)))
+  syncPath(files, aside)
   const last = segments.at(-1)
   // A killed process may have left the records that were read only in the page cache.
-  if (last !== undefined) syncFile(last.file)
+  if (last !== undefined) syncPath(files, last.file)
   const next = (last?.number ?? 0) + 1
   extentFile.write({
     firstSegment: segments[0]?.number ?? next,
     lastSegment: next,
     syncedPosition: lastPosition,
   })
-  for (const file of files) if (!segments.some((segment) => segment.file === file)) fs.unlinkSync(file)
-  syncDirectory(directory)
+  for (const file of paths) if (!segments.some((segment) => segment.file === file)) files.remove(file)
+  syncPath(files, directory)
   return next
-}
-
-function syncFile(file: string): void {
-  const fd = fs.openSync(file, 'r+')
-  try {
-    fs.fsyncSync(fd)
-  } finally {
-    fs.closeSync(fd)
-  }
 }

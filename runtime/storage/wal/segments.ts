@@ -1,20 +1,9 @@
-import { randomInt } from 'node:crypto'
-import fs from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
-import { promisify } from 'node:util'
-import { encodeSegmentHeader } from './format.ts'
+import { joinPath, syncPath, syncPathAsync } from '../directories.ts'
+import type { FileSystem, OpenFile, StorageEnvironment } from '../storage-environment.ts'
+import { encodeSegmentHeader, type RecordChecksum } from './format.ts'
 
-/**
- * The log file is extended with zeros before records are written there, which makes syncs faster. When fewer
- * than this many zero bytes are left, this many more are added.
- */
-const RESERVE_BYTES = 256 * 1024
-const ZEROS = Buffer.alloc(RESERVE_BYTES)
-const fsync = promisify((fd: number, done: (error: Error | null) => void) => fs.fsync(fd, done))
-const write = promisify(
-  (fd: number, bytes: Uint8Array, position: number, done: (error: Error | null, written: number) => void) =>
-    fs.write(fd, bytes, 0, bytes.length, position, done),
-)
+/** The log file is extended with zeros before records are written there, which makes syncs faster. */
+const ZEROS = new Uint8Array(256 * 1024)
 
 /** One file of the log that holds records. */
 export interface Segment {
@@ -25,8 +14,8 @@ export interface Segment {
 }
 
 /** The segment being written. */
-export interface WritableSegment extends Segment {
-  readonly fd: number
+export interface WritableSegment extends Segment, RecordChecksum {
+  readonly handle: OpenFile
   /** Size of the header and the records. */
   bytes: number
   /** Length of the file, which is filled with zeros after the records. */
@@ -45,34 +34,39 @@ export interface NewSegmentOptions {
  * Returns a random number for a new log, which is mixed into the checksum of every record. A segment
  * gets the salt of the one before it.
  */
-export const randomChecksumSalt = () => randomInt(1, 0xffffffff)
+export const randomChecksumSalt = (environment: StorageEnvironment): number =>
+  Number.parseInt(environment.randomId().slice(0, 8), 16) || 1
 
 const NAME = /^\d{8,}\.wal$/
 
 export const segmentFile = (directory: string, number: number): string =>
-  join(directory, `${String(number).padStart(8, '0')}.wal`)
+  joinPath(directory, `${String(number).padStart(8, '0')}.wal`)
 
 /** Deletes the temporary files that a crash has left. */
-export function deleteUnfinishedSegments(directory: string): void {
-  for (const name of fs.readdirSync(directory))
-    if (name.endsWith('.wal.tmp')) fs.unlinkSync(join(directory, name))
+export function deleteUnfinishedSegments(files: FileSystem, directory: string): void {
+  for (const name of files.list(directory))
+    if (name.endsWith('.wal.tmp')) files.remove(joinPath(directory, name))
 }
 
-export const listSegmentNumbers = (directory: string): number[] =>
-  fs.readdirSync(directory).flatMap((name) => (NAME.test(name) ? [Number.parseInt(name, 10)] : []))
+export const listSegmentNumbers = (files: Pick<FileSystem, 'list'>, directory: string): number[] =>
+  files.list(directory).flatMap((name) => (NAME.test(name) ? [Number.parseInt(name, 10)] : []))
 
 /**
  * Creates an empty segment. It gets its name only when its header and the directory are on the disk, so after
  * a power cut it is either whole or absent. The caller must have synced the previous segment.
  */
-export function createSegment(directory: string, options: NewSegmentOptions): WritableSegment {
-  const segment = beginSegment(directory, options)
+export function createSegment(
+  environment: StorageEnvironment,
+  directory: string,
+  options: NewSegmentOptions,
+): WritableSegment {
+  const segment = beginSegment(environment, directory, options)
   try {
-    fs.fsyncSync(segment.fd)
-    fs.renameSync(`${segment.file}.tmp`, segment.file)
-    syncDirectory(directory)
+    segment.handle.sync()
+    environment.files.rename(`${segment.file}.tmp`, segment.file)
+    syncPath(environment.files, directory)
   } catch (error) {
-    fs.closeSync(segment.fd)
+    segment.handle.close()
     throw error
   }
   return segment
@@ -80,16 +74,17 @@ export function createSegment(directory: string, options: NewSegmentOptions): Wr
 
 /** Creates a segment like `createSegment`, but does not block the event loop while it syncs. */
 export async function createSegmentAsync(
+  environment: StorageEnvironment,
   directory: string,
   options: NewSegmentOptions,
 ): Promise<WritableSegment> {
-  const segment = beginSegment(directory, options)
+  const segment = beginSegment(environment, directory, options)
   try {
-    await fsync(segment.fd)
-    fs.renameSync(`${segment.file}.tmp`, segment.file)
-    await syncDirectoryAsync(directory)
+    await segment.handle.syncAsync('all')
+    environment.files.rename(`${segment.file}.tmp`, segment.file)
+    await syncPathAsync(environment.files, directory)
   } catch (error) {
-    fs.closeSync(segment.fd)
+    segment.handle.close()
     throw error
   }
   return segment
@@ -97,35 +92,43 @@ export async function createSegmentAsync(
 
 /** Writes the header of a segment to a temporary file. */
 function beginSegment(
+  { files, crc32 }: StorageEnvironment,
   directory: string,
   { number, owner, firstPosition, salt }: NewSegmentOptions,
 ): WritableSegment {
   const file = segmentFile(directory, number)
   const header = encodeSegmentHeader({ owner, salt, firstPosition })
-  const fd = fs.openSync(`${file}.tmp`, 'w')
+  const handle = files.open(`${file}.tmp`, 'emptied')
   try {
-    writeFully(fd, [header], 0)
+    handle.write([header], 0)
   } catch (error) {
-    fs.closeSync(fd)
+    handle.close()
     throw error
   }
   const bytes = header.length
-  return { number, file, firstPosition, salt, fd, bytes, reservedBytes: bytes }
+  return { number, file, firstPosition, salt, crc32, handle, bytes, reservedBytes: bytes }
 }
 
 /**
  * Opens a segment for appending, and truncates it after its valid records. It is always synced, because the
  * records of a killed process may be only in the page cache.
  */
-export function reopenSegment(segment: Segment, validBytes: number): WritableSegment {
-  const fd = fs.openSync(segment.file, 'r+')
-  if (fs.fstatSync(fd).size !== validBytes) fs.ftruncateSync(fd, validBytes)
-  fs.fsyncSync(fd)
-  return { ...segment, fd, bytes: validBytes, reservedBytes: validBytes }
+export function reopenSegment(
+  { files, crc32 }: StorageEnvironment,
+  segment: Segment,
+  validBytes: number,
+): WritableSegment {
+  const handle = files.open(segment.file, 'existing')
+  if (files.size(segment.file) !== validBytes) handle.truncate(validBytes)
+  handle.sync()
+  return { ...segment, crc32, handle, bytes: validBytes, reservedBytes: validBytes }
 }
 
-export const needsPreallocation = (segment: WritableSegment): boolean =>
-  segment.reservedBytes - segment.bytes < RESERVE_BYTES
+/** Returns the zeros that a segment needs now, or null. When fewer than so many are left, as many are added. */
+export function zerosToPreallocate(segment: WritableSegment, segmentBytesMax: number): Uint8Array | null {
+  const count = Math.min(ZEROS.length, Math.ceil(segmentBytesMax / 4))
+  return segment.reservedBytes - segment.bytes < count ? ZEROS.subarray(0, count) : null
+}
 
 /**
  * Preallocates space by writing zeros ahead of the records. A record that overwrites zeros does not change
@@ -136,10 +139,10 @@ export const needsPreallocation = (segment: WritableSegment): boolean =>
  * The zeros are written in a pool thread, because a write that extends a file may block while the file system
  * commits its journal. Until this resolves, nothing may be written beyond `reservedBytes`.
  */
-export async function preallocate(segment: WritableSegment): Promise<void> {
+export async function preallocate(segment: WritableSegment, zeros: Uint8Array): Promise<void> {
   const from = Math.max(segment.reservedBytes, segment.bytes)
   try {
-    segment.reservedBytes = from + (await write(segment.fd, ZEROS, from))
+    segment.reservedBytes = from + (await segment.handle.writeAsync(zeros, from))
   } catch {
     // Ignore a failure to preallocate. A disk without room for the zeros may still have room for records. If
     // it has not, writing the next record will fail and report the error.
@@ -149,59 +152,6 @@ export async function preallocate(segment: WritableSegment): Promise<void> {
 /** Cuts the unused preallocated zeros off the end of a log file that will get no more records. */
 export function trimPreallocation(segment: WritableSegment): void {
   if (segment.reservedBytes <= segment.bytes) return
-  fs.ftruncateSync(segment.fd, segment.bytes)
+  segment.handle.truncate(segment.bytes)
   segment.reservedBytes = segment.bytes
-}
-
-/**
- * Writes all buffers at `position`. After a partial write the rest is retried, which throws if the disk is
- * full.
- */
-export function writeFully(fd: number, buffers: readonly Uint8Array[], position: number): void {
-  let rest = buffers.slice()
-  let at = position
-  while (rest.length > 0) {
-    let written = fs.writevSync(fd, rest, at)
-    at += written
-    while (rest[0] !== undefined && written >= rest[0].length) {
-      written -= rest[0].length
-      rest = rest.slice(1)
-    }
-    if (rest[0] !== undefined && written > 0) rest[0] = rest[0].subarray(written)
-  }
-}
-
-/** Creates a directory and its missing parents, so that they survive a power cut. */
-export function createDirectoryDurably(path: string, mode?: number): void {
-  const first = fs.mkdirSync(resolve(path), { recursive: true, mode })
-  if (first === undefined) return
-  for (let created = resolve(path); created.length >= first.length; created = dirname(created))
-    syncDirectory(dirname(created))
-}
-
-/** Creates a directory durably, unless it exists. @throws if its parent is missing. */
-export function createFolderDurably(path: string): void {
-  if (fs.existsSync(path)) return
-  fs.mkdirSync(path)
-  syncDirectory(dirname(path))
-}
-
-/** Makes creations, renames and deletions in a directory survive a power cut. */
-export function syncDirectory(directory: string): void {
-  const fd = fs.openSync(directory, 'r')
-  try {
-    fs.fsyncSync(fd)
-  } finally {
-    fs.closeSync(fd)
-  }
-}
-
-/** Syncs a directory like `syncDirectory`, but does not block the event loop. */
-export async function syncDirectoryAsync(directory: string): Promise<void> {
-  const fd = fs.openSync(directory, 'r')
-  try {
-    await fsync(fd)
-  } finally {
-    fs.closeSync(fd)
-  }
 }

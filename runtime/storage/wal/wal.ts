@@ -1,11 +1,9 @@
 // The write-ahead log: an append-only log for everything that must survive a power cut, namely the entries of
 // chains and of Raft. It does not interpret its records. Records are never changed: to cancel some, the
 // caller appends a record that says so. An appended record may be lost until `onDurable` has reported it.
-import fs from 'node:fs'
-import { join } from 'node:path'
-import { promisify } from 'node:util'
-import { diskSpaceAt } from '../disk-space.ts'
-import { reserveShares } from '../reserve.ts'
+import type { TimerHandle } from '../../../protocol/timers.ts'
+import { createFolderDurably, joinPath, syncPath, syncPathAsync } from '../directories.ts'
+import type { StorageEnvironment } from '../storage-environment.ts'
 import { type WalCorruptError, WalFailedError } from './errors.ts'
 import { type WalExtent, WalExtentFile } from './extent.ts'
 import {
@@ -18,25 +16,20 @@ import {
 import { replaySegments, type TornTail, type WalEndPosition, type WalRecord } from './replay.ts'
 import { keepDamagedLogAside } from './salvage.ts'
 import {
-  createDirectoryDurably,
-  createFolderDurably,
   createSegment,
   createSegmentAsync,
   deleteUnfinishedSegments,
   type NewSegmentOptions,
-  needsPreallocation,
   preallocate,
   randomChecksumSalt,
   reopenSegment,
   type Segment,
-  syncDirectory,
-  syncDirectoryAsync,
   trimPreallocation,
   type WritableSegment,
-  writeFully,
+  zerosToPreallocate,
 } from './segments.ts'
 
-const fdatasync = promisify((fd: number, done: (error: Error | null) => void) => fs.fdatasync(fd, done))
+export const SEGMENT_BYTES_MAX = 64 * 1024 * 1024
 const CHUNK_BYTES = 1024 * 1024
 const NOTHING = new Uint8Array(0)
 
@@ -49,7 +42,8 @@ const NOTHING = new Uint8Array(0)
 export type FsyncPolicy = 'sync' | 'interval' | 'never'
 
 export interface WalOptions {
-  /** The directory is created if absent. No other process may use it (see `openDataDirectory`). */
+  readonly environment: StorageEnvironment
+  /** The directory is created if absent, but not its parent. No other process may use it. */
   readonly directory: string
   /** The owner of the log. Segments of another owner are refused. */
   readonly owner: string
@@ -58,7 +52,7 @@ export interface WalOptions {
    * was lost. Default: `extent` in the directory.
    */
   readonly extentFile?: string
-  /** A new segment begins when the current one is this long. Default: 64 MiB, less on a small disk. */
+  /** A new segment begins when the current one is this long. Default: 64 MiB. */
   readonly segmentBytesMax?: number
   /** When records are reported durable. Default: `sync`. */
   readonly fsync?: FsyncPolicy
@@ -85,7 +79,7 @@ export interface WalOptions {
 
 /** Encoded records that wait to be written. */
 interface Chunk {
-  readonly bytes: Buffer
+  readonly bytes: Uint8Array
   used: number
   lastPosition: number
 }
@@ -104,19 +98,20 @@ interface Waiter {
  * @throws {WalForeignError} (from `replay`) another owner's log, or another format.
  *
  * @example
- * const { wal, replay } = openWal({ directory: 'data/wal', owner: 'n1/c0', onDurable: (p) => confirm(p) })
+ * const { wal, replay } = openWal({ ...dataDirectory.wal, onDurable: (p) => confirm(p) })
  * for (const { type, payload } of replay()) restore(type, payload)
  * wal.append(1, bytes)
  */
 export function openWal(options: WalOptions): { wal: Wal; replay: () => Generator<WalRecord, void> } {
-  createDirectoryDurably(options.directory)
-  deleteUnfinishedSegments(options.directory)
+  createFolderDurably(options.environment.files, options.directory)
+  deleteUnfinishedSegments(options.environment.files, options.directory)
   const wal = new Wal(options)
   return { wal, replay: () => wal.replay() }
 }
 
 export class Wal {
   readonly #options: WalOptions
+  readonly #environment: StorageEnvironment
   readonly #directory: string
   #policy: FsyncPolicy
   /** The fsync policy that `usePolicy` last requested. */
@@ -126,7 +121,7 @@ export class Wal {
   #closedSegments: Segment[] = []
   #segment: WritableSegment | null = null
   #chunks: Chunk[] = []
-  #spare: Buffer | null = null
+  #spare: Uint8Array | null = null
   #appended = 0
   /**
    * Position of the newest record that must be written soon. Any later records came from `appendHint`, and
@@ -137,7 +132,7 @@ export class Wal {
   #synced = 0
   /** The position that the newest sync mark names. */
   #marked = 0
-  readonly #mark = Buffer.alloc(SYNC_MARK_BYTES)
+  readonly #mark = new Uint8Array(SYNC_MARK_BYTES)
   /** The position of the newest record that `requireSync` covers. */
   #syncRequired = 0
   /** The last position reported to `onDurable`. */
@@ -157,7 +152,7 @@ export class Wal {
   #reserving: Promise<void> | null = null
   /** The background writes of the extent file and deletions of segments, one after the other. */
   #housekeeping: Promise<void> = Promise.resolve()
-  #timer: NodeJS.Timeout | null = null
+  #timer: TimerHandle | null = null
   #waiters: Waiter[] = []
   #failure: WalFailedError | null = null
   #closed = false
@@ -165,12 +160,12 @@ export class Wal {
 
   constructor(options: WalOptions) {
     this.#options = options
+    this.#environment = options.environment
     this.#directory = options.directory
     this.#policy = this.#nextPolicy = options.fsync ?? 'sync'
-    const { extentFile = join(options.directory, 'extent'), owner } = options
-    this.#extentFile = new WalExtentFile({ path: extentFile, owner })
-    this.#segmentBytesMax =
-      options.segmentBytesMax ?? reserveShares(diskSpaceAt(options.directory).reserveBytes).segmentBytes
+    const { extentFile = joinPath(options.directory, 'extent'), owner } = options
+    this.#extentFile = new WalExtentFile(options.environment.files, { path: extentFile, owner })
+    this.#segmentBytesMax = options.segmentBytesMax ?? SEGMENT_BYTES_MAX
   }
 
   /** All records up to this position are durable, as the fsync policy defines it. 0 if there are none. */
@@ -219,12 +214,16 @@ export class Wal {
 
   /** See {@link openWal}. */
   *replay(): Generator<WalRecord, void> {
-    const end: WalEndPosition = yield* replaySegments(this.#options, this.#extentFile.read())
+    const end: WalEndPosition = yield* replaySegments(
+      this.#environment,
+      this.#options,
+      this.#extentFile.read(),
+    )
     const segment = this.#segmentAt(end)
     this.#segment = segment
     this.#closedSegments = end.segments.filter(({ number }) => number !== segment.number)
     this.#tornTail = end.tornTail
-    syncDirectory(this.#directory)
+    syncPath(this.#environment.files, this.#directory)
     this.#appended = this.#wanted = this.#written = end.lastPosition
     this.#synced = this.#marked = this.#durable = end.lastPosition
     this.#extentFile.write(this.#extent(segment))
@@ -233,15 +232,17 @@ export class Wal {
 
   /** Opens or creates the segment in which the log goes on after the replay. */
   #segmentAt(end: WalEndPosition): WritableSegment {
-    const { directory, owner, onDamage } = this.#options
+    const { environment, directory, owner, onDamage } = this.#options
     const last = end.segments.at(-1)
     let number = 1
     if (end.damage !== null) {
       if (onDamage === undefined) throw end.damage
-      number = keepDamagedLogAside({ directory, aside: onDamage(end.damage) }, end, this.#extentFile)
-    } else if (last !== undefined) return reopenSegment(last, end.lastBytes)
+      const aside = onDamage(end.damage)
+      number = keepDamagedLogAside(environment.files, { directory, aside }, end, this.#extentFile)
+    } else if (last !== undefined) return reopenSegment(environment, last, end.lastBytes)
     const firstPosition = end.lastPosition + 1
-    return createSegment(directory, { owner, number, firstPosition, salt: randomChecksumSalt() })
+    const salt = randomChecksumSalt(environment)
+    return createSegment(environment, directory, { owner, number, firstPosition, salt })
   }
 
   #extent({ number }: Segment): WalExtent {
@@ -250,9 +251,10 @@ export class Wal {
   }
 
   #setTimer(): void {
-    if (this.#timer !== null) clearInterval(this.#timer)
+    this.#timer?.cancel()
     const { intervalMs = 100 } = this.#options
-    this.#timer = this.#policy === 'interval' ? setInterval(() => this.syncSoon(), intervalMs) : null
+    const { timers } = this.#environment
+    this.#timer = this.#policy === 'interval' ? timers.every(intervalMs, () => this.syncSoon()) : null
   }
 
   /**
@@ -305,7 +307,7 @@ export class Wal {
       chunk = { bytes: this.#buffer(bytes), used: 0, lastPosition: 0 }
       this.#chunks.push(chunk)
     }
-    chunk.used = encodeRecord(chunk.bytes, chunk.used, { type, prefix, payload }, this.#segment.salt)
+    chunk.used = encodeRecord(chunk.bytes, chunk.used, { type, prefix, payload }, this.#segment)
     chunk.lastPosition = this.#appended
   }
 
@@ -358,8 +360,8 @@ export class Wal {
       await this.#writeExtent()
       // Delete one at a time, oldest first, so that a power cut leaves no gap.
       for (const { file } of dropped) {
-        fs.rmSync(file, { force: true })
-        await syncDirectoryAsync(this.#existingDirectory())
+        this.#environment.files.remove(file)
+        await syncPathAsync(this.#environment.files, this.#existingDirectory())
       }
     })
   }
@@ -372,7 +374,7 @@ export class Wal {
    * @throws if the parent is gone, too. A data directory must not come back without its identity and its lock.
    */
   #existingDirectory(): string {
-    createFolderDurably(this.#directory)
+    createFolderDurably(this.#environment.files, this.#directory)
     return this.#directory
   }
 
@@ -404,10 +406,10 @@ export class Wal {
       await this.#run // the file must not be closed while an fdatasync is running
       await this.#aside
       await this.#reserving
-      if (this.#timer !== null) clearInterval(this.#timer)
+      this.#timer?.cancel()
       if (this.#segment !== null) {
         if (this.#failure === null) trimPreallocation(this.#segment)
-        fs.closeSync(this.#segment.fd)
+        this.#segment.handle.close()
       }
       this.#segment = null
     }
@@ -416,7 +418,7 @@ export class Wal {
   #schedule(): void {
     if (this.#running || this.#scheduled) return
     this.#scheduled = true
-    setImmediate(() => {
+    this.#environment.nextIteration(() => {
       this.#scheduled = false
       if (!this.#running && (this.#wanted > this.#written || this.#syncAsked))
         this.#run = this.#writePending()
@@ -470,14 +472,14 @@ export class Wal {
    * takes less time than passing the work to a pool thread and back.
    */
   #writeChunks(segment: WritableSegment): void {
-    const buffers: Buffer[] = []
+    const buffers: Uint8Array[] = []
     const position = segment.bytes
     let count = 0
     for (const chunk of this.#chunks) {
       if (count > 0 && segment.bytes >= this.#segmentBytesMax) break
       if (this.#marked < this.#synced) {
         this.#marked = this.#synced
-        encodeSyncMark(this.#mark, this.#marked, segment.salt)
+        encodeSyncMark(this.#mark, this.#marked, segment)
         buffers.push(this.#mark)
         segment.bytes += SYNC_MARK_BYTES
       }
@@ -486,7 +488,7 @@ export class Wal {
       count++
     }
     if (count === 0) return
-    writeFully(segment.fd, buffers, position)
+    segment.handle.write(buffers, position)
     const written = this.#chunks.splice(0, count)
     this.#written = written.at(-1)?.lastPosition ?? this.#written
     this.#spare = written.find((chunk) => chunk.bytes.length === CHUNK_BYTES)?.bytes ?? null
@@ -496,16 +498,16 @@ export class Wal {
   async #sync(segment: WritableSegment, when?: 'the last time'): Promise<void> {
     const written = this.#written
     this.#syncs++
-    const begunMs = performance.now()
+    const begunMs = this.#environment.timers.nowMs()
     const onEnded = this.#options.beginSync?.()
-    const done = fdatasync(segment.fd)
+    const done = segment.handle.syncAsync('data')
     if (when === undefined) this.#reserveAhead(segment)
     try {
       await done
     } finally {
       onEnded?.()
     }
-    this.#options.syncTimes?.add(performance.now() - begunMs)
+    this.#options.syncTimes?.add(this.#environment.timers.nowMs() - begunMs)
     this.#synced = Math.max(this.#synced, written)
     this.#reportDurable(written)
     this.#answerWaiters()
@@ -513,8 +515,9 @@ export class Wal {
 
   /** Preallocates space with zeros, if the policy is `sync` and little space is left. */
   #reserveAhead(segment: WritableSegment): void {
-    if (this.#policy !== 'sync' || !needsPreallocation(segment)) return
-    this.#reserving ??= preallocate(segment).finally(() => {
+    const zeros = this.#policy === 'sync' ? zerosToPreallocate(segment, this.#segmentBytesMax) : null
+    if (zeros === null) return
+    this.#reserving ??= preallocate(segment, zeros).finally(() => {
       this.#reserving = null
     })
   }
@@ -538,7 +541,8 @@ export class Wal {
     await this.#sync(segment, 'the last time')
     const onEnded = this.#options.beginSync?.()
     try {
-      const next = await createSegmentAsync(this.#existingDirectory(), this.#headerAfter(segment))
+      const directory = this.#existingDirectory()
+      const next = await createSegmentAsync(this.#environment, directory, this.#headerAfter(segment))
       return this.#replace(segment, next)
     } finally {
       onEnded?.()
@@ -562,7 +566,7 @@ export class Wal {
   /** Closes a full segment, and continues in the next one. */
   #replace(segment: WritableSegment, next: WritableSegment): WritableSegment {
     this.#segment = next
-    fs.closeSync(segment.fd)
+    segment.handle.close()
     this.#closedSegments.push(segment)
     this.#inBackground(() => this.#writeExtent())
     return next
@@ -571,7 +575,11 @@ export class Wal {
   #reportDurable(position: number): void {
     if (this.#failure !== null || position <= this.#durable) return
     this.#durable = position
-    this.#options.onDurable?.(position)
+    try {
+      this.#options.onDurable?.(position)
+    } catch (error) {
+      this.#environment.onBug(error) // our callers would take it for a failure of the disk
+    }
   }
 
   #answerWaiters(): void {
@@ -589,9 +597,9 @@ export class Wal {
     this.#options.onFailure?.(failure)
   }
 
-  #buffer(bytes: number): Buffer {
-    if (bytes > CHUNK_BYTES) return Buffer.allocUnsafeSlow(bytes)
-    const spare = this.#spare ?? Buffer.allocUnsafeSlow(CHUNK_BYTES)
+  #buffer(bytes: number): Uint8Array {
+    if (bytes > CHUNK_BYTES) return new Uint8Array(bytes)
+    const spare = this.#spare ?? new Uint8Array(CHUNK_BYTES)
     this.#spare = null
     return spare
   }

@@ -6,13 +6,15 @@
  * files are durable and have the same rows. The next batch waits until the rename is durable, too. So a crash
  * may leave either file. The copy is made in a folder of its own, which every start deletes.
  */
+
 import fs from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asError } from '../../../runtime/as-error.ts'
+import { syncPathAsync } from '../../../runtime/storage/directories.ts'
 import { isDiskFull } from '../../../runtime/storage/disk-space.ts'
-import { syncDirectoryAsync } from '../../../runtime/storage/wal/segments.ts'
+import { nodeFiles } from '../../../runtime/storage/node-storage.ts'
 import type { CompactionProgress } from '../durable-store.ts'
 import {
   buildLmdbOpenOptions,
@@ -107,7 +109,7 @@ async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): P
   try {
     await run({ type: 'adopt-copy', file })
     await fs.promises.rename(join(copyPath, LOCK_FILE), join(path, LOCK_FILE))
-    await syncDirectoryAsync(path)
+    await syncPathAsync(nodeFiles, path)
   } catch (error) {
     // A power cut may bring the old file back. So it stays whole, and no later batch may count as durable.
     store.onBroken(asError(error))

@@ -3,14 +3,30 @@
  * between two batches. So the order is first written to the disk. If the process dies before the store has
  * carried it out, the next start does.
  */
+
 import fs from 'node:fs'
 import { join, relative } from 'node:path'
+import type { ChainId } from '../../../protocol/ids.ts'
 import { writeFileAtomically } from '../../../runtime/storage/atomic-file.ts'
-import { syncDirectory } from '../../../runtime/storage/wal/segments.ts'
-import { createStoreDirectory, DATA_FILE, LOCK_FILE } from './file-options.ts'
+import { syncPath } from '../../../runtime/storage/directories.ts'
+import { nodeFiles, nodeStorage } from '../../../runtime/storage/node-storage.ts'
+import type { StoreFiles } from '../damage-files.ts'
+import { createStoreDirectory, DATA_FILE, LOCK_FILE, storeFileBytes } from './file-options.ts'
 
 /** Holds the folder for the old file, relative to the store's. It is empty if that file is to be deleted. */
 const ORDER_FILE = 'replace'
+
+/** @param startOver - makes the chain's store carry out the order, if that store is open. */
+export const lmdbStoreFiles = (
+  storePath: (chain: ChainId) => string,
+  startOver: (chain: ChainId) => void,
+): StoreFiles => ({
+  bytes: (chain) => storeFileBytes(storePath(chain)),
+  replace: (chain, keepIn) => {
+    orderFileReplacement(storePath(chain), keepIn)
+    startOver(chain)
+  },
+})
 
 /**
  * An earlier order that is not carried out yet stays, because it is about the same file.
@@ -20,7 +36,8 @@ const ORDER_FILE = 'replace'
 export function orderFileReplacement(path: string, keepIn: string | null): void {
   const order = join(path, ORDER_FILE)
   createStoreDirectory(path)
-  if (!fs.existsSync(order)) writeFileAtomically(order, keepIn === null ? '' : relative(path, keepIn))
+  if (!fs.existsSync(order))
+    writeFileAtomically(nodeStorage, order, keepIn === null ? '' : relative(path, keepIn))
 }
 
 /** Carries out the order in a store's directory, if there is one. The file must not be open. */
@@ -32,10 +49,10 @@ export function replaceFileIfOrdered(path: string): void {
     const folder = join(path, keepIn)
     fs.mkdirSync(folder, { recursive: true })
     fs.renameSync(file, join(folder, DATA_FILE))
-    syncDirectory(folder)
+    syncPath(nodeFiles, folder)
   }
   for (const name of [DATA_FILE, LOCK_FILE, ORDER_FILE]) {
     fs.rmSync(join(path, name), { force: true })
-    syncDirectory(path) // the order must outlast the old file, and must be gone before the new one exists
+    syncPath(nodeFiles, path) // the order must outlast the old file, and must be gone before the new one exists
   }
 }

@@ -7,6 +7,7 @@ import { SnapshotCorruptError, SnapshotFiles } from '../../../coordinator/proces
 import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
+import { nodeStorage } from '../../../runtime/storage/node-storage.ts'
 import { WalCorruptError, WalForeignError } from '../../../runtime/storage/wal/errors.ts'
 import { eventually } from './ensemble.ts'
 import { textOf, utf8 } from './raw-client.ts'
@@ -34,6 +35,7 @@ describe('the log', () => {
     let durable = 0
     const opened = openRaftWal(
       {
+        environment: nodeStorage,
         directory: join(directory, 'wal'),
         owner: options.owner ?? 'coordinator-1',
         fsync: 'sync',

@@ -2,11 +2,13 @@
  * Cuts the power of a write-ahead log at random moments: during writes, changes of policy, new and deleted
  * segments, a close, and the start after the last cut.
  */
+
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { nodeStorage } from '../../../runtime/storage/node-storage.ts'
 import { WalCorruptError } from '../../../runtime/storage/wal/errors.ts'
 import { openWal, type Wal } from '../../../runtime/storage/wal/wal.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
@@ -64,6 +66,7 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
     }
     let required = 0
     const { wal, replay } = openWal({
+      environment: nodeStorage,
       directory,
       owner: OWNER,
       fsync: rng.pick(POLICIES),
@@ -136,7 +139,13 @@ test('a power cut is never damage, loses nothing that was promised, and keeps a 
 
 test.each(POLICIES)('%s: a flipped bit in synced records is found without a clean close', async (fsync) => {
   const directory = directoryWith(new Map())
-  const { wal, replay } = openWal({ directory, owner: OWNER, fsync, intervalMs: 3_600_000 })
+  const { wal, replay } = openWal({
+    environment: nodeStorage,
+    directory,
+    owner: OWNER,
+    fsync,
+    intervalMs: 3_600_000,
+  })
   expect([...replay()]).toEqual([])
   wal.append(1, Buffer.from('synced'))
   const flushed = wal.flush()
@@ -151,7 +160,7 @@ test.each(POLICIES)('%s: a flipped bit in synced records is found without a clea
   await wal.close()
   const segment = image.get('00000001.wal') ?? Buffer.alloc(0)
   segment.write('r', segment.indexOf('synced'))
-  expect(() => [...openWal({ directory: directoryWith(image), owner: OWNER }).replay()]).toThrow(
-    WalCorruptError,
-  )
+  expect(() => [
+    ...openWal({ environment: nodeStorage, directory: directoryWith(image), owner: OWNER }).replay(),
+  ]).toThrow(WalCorruptError)
 })

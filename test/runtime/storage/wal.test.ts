@@ -4,6 +4,7 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { nodeStorage } from '../../../runtime/storage/node-storage.ts'
 import { WalCorruptError, WalFailedError, WalForeignError } from '../../../runtime/storage/wal/errors.ts'
 import { openWal, type Wal, type WalOptions } from '../../../runtime/storage/wal/wal.ts'
 
@@ -21,7 +22,7 @@ afterEach(async () => {
 })
 
 function start(options: Partial<WalOptions> = {}) {
-  const { wal, replay } = openWal({ directory, owner: 'n1/c0', ...options })
+  const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0', ...options })
   open.push(wal)
   return { wal, records: [...replay()] }
 }
@@ -70,7 +71,7 @@ describe('appending and replaying', () => {
   })
 
   test('appending before the replay has ended is refused', () => {
-    const { wal } = openWal({ directory, owner: 'n1/c0' })
+    const { wal } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
     expect(() => wal.append(1, bytes('x'))).toThrow('not open')
   })
 
@@ -318,7 +319,7 @@ describe('durability', () => {
     const synced: number[] = []
     const sync = vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void synced.push(fs.fstatSync(fd).ino))
     try {
-      const { wal, replay } = openWal({ directory, owner: 'n1/c0' })
+      const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
       open.push(wal)
       for (const _ of replay()) expect([wal.durablePosition, synced]).toEqual([0, []])
       expect(wal.durablePosition).toBe(1)
@@ -377,8 +378,8 @@ describe('zeros behind the records', () => {
    * Waits until the log has reserved space by extending this segment file with zeros. That happens in the
    * background, so a flush does not wait for it.
    */
-  const untilReserved = (number: number) =>
-    expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(110_000)
+  const untilReserved = (number: number, bytes = 110_000) =>
+    expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(bytes)
 
   /** Writes a log without closing it, as after a kill. */
   async function unclosed(...writes: (readonly Uint8Array[])[]) {
@@ -409,8 +410,8 @@ describe('zeros behind the records', () => {
       await wal.flush()
     }
     const first = fs.readFileSync(segment(1))
-    expect(first.length).toBeLessThan(1300)
-    await untilReserved(2)
+    expect([first.length < 1300, first.at(-1)]).toEqual([true, 1])
+    await untilReserved(2, 250) // a quarter of a segment
   })
 
   test('of records that were written together, one whose sector is missing is cut with those behind it', async () => {
@@ -571,6 +572,7 @@ describe('segments', () => {
 
   test('a log does not bring back a data directory that was deleted', async () => {
     const data = join(directory, 'data')
+    fs.mkdirSync(data)
     const { wal } = start({ directory: join(data, 'wal'), segmentBytesMax: 100 })
     wal.append(1, Buffer.alloc(200))
     await wal.flush()
@@ -631,7 +633,7 @@ describe('a failing disk', () => {
       expect(durable.at(-1)).toBe(durableAtFailure)
       await wal.close()
       refused?.mockRestore()
-      const { wal: again, replay } = openWal({ directory: path, owner: 'n1/c0' })
+      const { wal: again, replay } = openWal({ environment: nodeStorage, directory: path, owner: 'n1/c0' })
       let count = 0
       for (const record of replay()) expect(record.payload[0]).toBe(count++)
       expect(count).toBe(durableAtFailure)

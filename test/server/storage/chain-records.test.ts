@@ -2,6 +2,7 @@
  * The log of a data server on a real disk: appended entries come back, however they were combined into
  * records.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +10,7 @@ import { afterEach, describe, expect, test } from 'vitest'
 import type { WriteAheadLogRecord } from '../../../chain/events.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { nodeStorage } from '../../../runtime/storage/node-storage.ts'
 import { openWal } from '../../../runtime/storage/wal/wal.ts'
 import type { WalCopyForwardMarker } from '../../../server/environment.ts'
 import { ChainWalManager } from '../../../server/storage/chain-log.ts'
@@ -29,7 +31,7 @@ function entry(seq: number, bytes = 10): WriteAheadLogRecord {
 }
 
 function open() {
-  const { wal, replay } = openWal({ directory, owner: 'n1' })
+  const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1' })
   const records = [...replay()]
   return { wal, records }
 }

@@ -1,11 +1,14 @@
 /** Tests damage marks and stores that are set aside, on real files. */
+
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { emptyEntry } from '../../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { nodeStorage } from '../../../runtime/storage/node-storage.ts'
 import { createAsideFolder, DamageFiles } from '../../../server/storage/damage-files.ts'
+import { lmdbStoreFiles } from '../../../server/storage/lmdb/file-replacement.ts'
 import { type LmdbStore, openLmdbStore } from '../../../server/storage/lmdb-store.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
@@ -35,8 +38,11 @@ async function directory({ freeBytes = 2 ** 40, isOpen = true } = {}) {
   await (isOpen ? store.flush() : store.close())
   const files = new DamageFiles({
     path,
-    storePath: () => storePath,
-    startOver: () => isOpen && store.startOver(),
+    environment: nodeStorage,
+    stores: lmdbStoreFiles(
+      () => storePath,
+      () => isOpen && store.startOver(),
+    ),
     disk: () => ({ freeBytes, reserveBytes: 0 }),
   })
   return { path, storePath, store, files }
@@ -86,14 +92,14 @@ test('a rebuild that begins again keeps the first store aside, and no part of a 
 test('clearing a mark deletes its store, the last one also the log, and none a diverged store', async () => {
   const { path, files } = await directory({ isOpen: false })
   for (const chain of [C0, C1]) files.mark(chain, `${chain} is damaged`)
-  for (const what of ['log', 'damaged.c0', 'diverged.c0']) createAsideFolder(path, what)
+  for (const what of ['log', 'damaged.c0', 'diverged.c0']) createAsideFolder(nodeStorage, path, what)
   const causes = () =>
     files
       .listAside()
       .map(({ cause }) => cause)
       .sort()
   files.clear(C0)
-  expect([files.marks(), causes()]).toEqual([[[C1, 'c1 is damaged']], ['diverged', 'log']])
+  expect([[...files.marks()], causes()]).toEqual([[[C1, 'c1 is damaged']], ['diverged', 'log']])
   files.clear(C1)
-  expect([files.marks(), causes()]).toEqual([[], ['diverged']])
+  expect([[...files.marks()], causes()]).toEqual([[], ['diverged']])
 })

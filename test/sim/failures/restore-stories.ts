@@ -121,7 +121,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
   async 'a member whose log was cut short returns first, and waits for a second one'() {
     const { story, cluster, head, middle, tail } = await begin(replication, 12_000)
     await story.outage()
-    middle.cutLogShort(0.3)
+    middle.damageLog((log) => log.cutLogShort(0.3, 'lost'))
     middle.boot()
     await cluster.seconds(10)
     assert.equal(middle.hosted(C0)?.status.serving, false)
@@ -205,13 +205,14 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     middle.boot()
     await story.mustServe(middle)
     await story.put(10) // the chain's log is now longer than the joiners'
-    Object.assign(tail.damage, { setAside: () => null }) // as if its disk had no room
+    const tailFiles = tail.server?.ports.damage ?? {}
+    Object.assign(tailFiles, { setAside: () => null }) // as if its disk had no room
     for (const { process } of [head, tail]) process.resume()
     await story.mustServe(middle, head)
     const notes = () => JSON.stringify([...cluster.managers.values()].map((one) => one.status().waiting))
     await story.must('the manager says why the tail stays out', () => notes().includes('no room on its disk'))
     assert.equal(tail.hosted(C0)?.held?.last, 25)
-    Reflect.deleteProperty(tail.damage, 'setAside')
+    Reflect.deleteProperty(tailFiles, 'setAside')
     await story.mustServe(head, middle, tail)
     const causes = [head, middle, tail].map(({ damage }) => damage.listAside().map(({ cause }) => cause))
     assert.deepEqual(causes, [['diverged'], [], ['diverged']])

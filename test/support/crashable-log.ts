@@ -46,12 +46,6 @@ export class CrashableLog<Record> {
     this.#durable = this.lastPosition
   }
 
-  /** Drops the newest records, although they were synced. `keptShare` of all records remain. */
-  cutShort(keptShare: number): void {
-    this.#records.length = Math.floor(this.#records.length * keptShare)
-    this.#durable = this.lastPosition
-  }
-
   /** Drops the synced records before this position, because their content is stored elsewhere. */
   dropBefore(position: number): void {
     const count = Math.min(position - 1, this.#durable) - this.#dropped

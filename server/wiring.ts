@@ -1,0 +1,190 @@
+/**
+ * Connects a data server with its data directory and with its membership in the cluster. A real process and
+ * the simulator both use this file. They differ only in the machine: clock, files, stores and network.
+ */
+import type { ChainId, Incarnation } from '../protocol/ids.ts'
+import { overwriteFileStartAsync } from '../runtime/storage/atomic-file.ts'
+import { directoryBytes, joinPath } from '../runtime/storage/directories.ts'
+import type { DataDirectory } from '../runtime/storage/directory-identity.ts'
+import type { DiskSpace } from '../runtime/storage/disk-space.ts'
+import type { WalCorruptError } from '../runtime/storage/wal/errors.ts'
+import { openWal, type Wal } from '../runtime/storage/wal/wal.ts'
+import type { DataServerOptions } from './context.ts'
+import { DataServer } from './data-server.ts'
+import type { ChainRecordWriter, ChainWalRecord, DataServerEnvironment, WalCallbacks } from './environment.ts'
+import { ClusterMembershipAgent } from './membership/membership.ts'
+import type { MembershipOptions } from './membership/membership-ports.ts'
+import { SavedClusterState } from './membership/saved-cluster-state.ts'
+import { createChainRecordWriter, decodeWalRecord } from './storage/chain-records.ts'
+import { createAsideFolder, DamageFiles, type StoreFiles } from './storage/damage-files.ts'
+
+export interface WiredServerOptions extends DataServerOptions {
+  readonly data: DataDirectory
+  /** Stores what the server knows about its cluster. Default: none. */
+  readonly memory?: SavedClusterState
+  /** Records the duration of each fdatasync of the log. */
+  readonly syncTimes?: { add(ms: number): void }
+}
+
+/** The ports of a server that do not follow from its data directory. */
+export interface ServerMachine
+  extends Omit<
+    DataServerEnvironment,
+    'openWal' | 'damage' | 'logBytes' | 'probeDisk' | 'memory' | 'resources'
+  > {
+  readonly storeFiles: StoreFiles
+  /** @param syncs - the number of syncs of the log so far. */
+  resources(syncs: number): ReturnType<DataServerEnvironment['resources']>
+  /** Lets an observer see the records that are appended to the log. */
+  readonly watchWriter?: (writer: ChainRecordWriter) => ChainRecordWriter
+}
+
+/** The file in the data directory that probe syncs write. Its content has no meaning. */
+const PROBE_FILE = 'sync-probe'
+const ENDLESS_DISK: DiskSpace = { freeBytes: Number.POSITIVE_INFINITY, reserveBytes: 0 }
+
+/** Reads what a data directory knows about its cluster. */
+export function openSavedClusterState(data: DataDirectory): SavedClusterState {
+  const memory = new SavedClusterState(data.environment, data.path)
+  memory.beforeStoring = (stored) => data.raiseFormatFor(stored)
+  return memory
+}
+
+/** Recovers a server from its data directory. @throws if the log or a store cannot be opened. */
+export function recoverDataServer(options: WiredServerOptions, machine: ServerMachine): DataServer {
+  const { data, memory } = options
+  const { environment, path } = data
+  const disk = () => machine.disk?.() ?? ENDLESS_DISK
+  const damage = new DamageFiles({ environment, path, stores: machine.storeFiles, disk })
+  let wal: Wal | null = null
+  const ports: DataServerEnvironment = {
+    ...machine,
+    openWal: (events) => {
+      const opened = openServerWal(options, machine, damage, events)
+      wal = opened.wal
+      return opened
+    },
+    damage,
+    logBytes: () => directoryBytes(environment.files, data.wal.directory),
+    probeDisk: (onEnded) => {
+      const written = overwriteFileStartAsync(
+        environment.files,
+        joinPath(path, PROBE_FILE),
+        `${environment.wallMs()}\n`,
+      )
+      // A failure is left to the next real write, which reports it.
+      written.then(onEnded, onEnded).catch(machine.onBug)
+    },
+    ...(memory !== undefined && { memory }),
+    resources: () => machine.resources(wal?.syncs ?? 0),
+  }
+  const server = data.read(() => new DataServer({ logLagBytes: data.wal.segmentBytesMax, ...options }, ports))
+  if (memory !== undefined) memory.onFailure = (error) => server.failStorage(error)
+  return server
+}
+
+function openServerWal(
+  { data, fsync, syncTimes, protocol }: WiredServerOptions,
+  { storedChains, logger, watchWriter = (writer) => writer }: ServerMachine,
+  damage: DamageFiles,
+  { onDamage, ...events }: WalCallbacks,
+) {
+  const loggedChains = new Set<ChainId>()
+  /** Nothing shows whose records are lost, so all chains of this server count as damaged. */
+  const markAllChains = ({ finding }: WalCorruptError): string => {
+    for (const chain of new Set([...storedChains(), ...loggedChains])) {
+      onDamage(chain, finding)
+      // The log is about to look whole. So a mark that could not be stored must stop the start.
+      if (!damage.marks().has(chain)) damage.mark(chain, finding)
+    }
+    const path = createAsideFolder(data.environment, data.path, 'log')
+    logger.error({ event: 'set-aside', path }, `${finding}. The damaged log is kept in ${path}`)
+    return path
+  }
+  const { wal, replay } = openWal({
+    ...data.wal,
+    fsync,
+    ...(syncTimes !== undefined && { syncTimes }),
+    ...(protocol.rebuildsDamagedMembers === true && { onDamage: markAllChains }),
+    ...events,
+  })
+  function* records(): Generator<ChainWalRecord> {
+    for (const record of replay())
+      for (const decoded of decodeWalRecord(record)) {
+        loggedChains.add(decoded.chain)
+        yield decoded
+      }
+    if (wal.tornTail !== null)
+      logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was removed')
+  }
+  return { wal, writer: watchWriter(createChainRecordWriter(wal)), records: records() }
+}
+
+interface JoinOptions
+  extends Omit<MembershipOptions, 'server' | 'clusterId' | 'memory' | 'registration' | 'nextIncarnation'> {
+  readonly server: DataServer
+  readonly data: DataDirectory
+  readonly memory: SavedClusterState
+  /** The fields of the registration that only the caller knows, such as ports. */
+  readonly registration: Omit<MembershipOptions['registration'], 'server' | 'dataId' | 'bytes' | 'durability'>
+  /** Called after every change of the cluster's options. */
+  readonly onOptions?: SavedClusterState['onOptions']
+}
+
+/**
+ * A server and its membership need each other. So the server gets `callbacks` first, and they do nothing
+ * until `join` has created the membership.
+ */
+export class MembershipWiring {
+  #agent: ClusterMembershipAgent | null = null
+
+  get agent(): ClusterMembershipAgent | null {
+    return this.#agent
+  }
+
+  /** @param onStorageFailed - is also told when the disk has failed. */
+  callbacks(onBug: (error: unknown) => void, onStorageFailed: (error: Error) => void = () => {}) {
+    return {
+      onReport: (chain, report) => this.#agent?.report(chain, report),
+      onHealth: (report) => this.#agent?.reportHealth(report) === true,
+      isHealthReported: () => this.#agent?.isHealthReported === true,
+      onReader: (isCaching) => this.#agent?.noteReader(isCaching),
+      onUnknownServer: (server) => this.#agent?.meet(server),
+      onStorageFailed: (error) => {
+        this.#agent?.abandon().catch(onBug)
+        onStorageFailed(error)
+      },
+    } satisfies Partial<DataServerOptions>
+  }
+
+  /** Begins to register the server with the coordinators. */
+  join(incarnation: Incarnation, { data, registration, onOptions, ...options }: JoinOptions): void {
+    const { server, memory } = options
+    this.#agent = new ClusterMembershipAgent({
+      ...options,
+      clusterId: server.options.clusterId,
+      registration: {
+        ...registration,
+        server: server.id,
+        dataId: data.dataId,
+        get bytes() {
+          const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
+          // A large disk keeps changes unwritten for seconds, and a small one does not. Without those changes,
+          // a member that has just left for lack of room would seem to hold more than the chain, and return.
+          return Object.fromEntries(
+            replicas.map(({ chain, store }) => [chain, store.storedBytes + store.unwrittenBytes]),
+          )
+        },
+        get durability() {
+          return server.durability.present
+        },
+      },
+      nextIncarnation: () => data.nextIncarnationAside(),
+    })
+    memory.onOptions = (changed) => {
+      server.durability.follow(changed)
+      onOptions?.(changed)
+    }
+    this.#agent.start(incarnation)
+  }
+}
