@@ -161,13 +161,18 @@ export class ClusterMembershipAgent {
     try {
       next = await this.#options.nextIncarnation()
     } catch (error) {
-      this.#server.failStorage(error as Error)
+      this.#onIncarnationNotStored(error as Error)
       return null
     }
     if (this.#closed) return null
     this.#logger.warn({ incarnation: next }, 'rejoining as a new incarnation')
     this.#server.beginIncarnation(next)
     return next
+  }
+
+  // Mutant: full-disk-ends-process
+  #onIncarnationNotStored(error: Error): void {
+    this.#server.failStorage(error)
   }
 
   #endIncarnation(incarnation: IncarnationState): void {

@@ -14,7 +14,15 @@ export const BREAKABLE_SPACE_RULES = {
     rule: 'a member whose disk is nearly full leaves if two others have ample room',
     mutant: { change: () => null, noticed: { seed: 32, faults: 'filling-disk' } },
   },
+  'full-disk-ends-process': {
+    rule: 'a server that cannot store a new incarnation takes that for a failed disk, and not for a bug',
+    mutant: { change: rethrow, noticed: { seed: 88, faults: 'full-disk,cut-off' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>
+
+function rethrow(_real: unknown, error: unknown): never {
+  throw error
+}
 
 function withoutLimits(_real: unknown, _replica: unknown, ack: unknown): unknown {
   return ack

@@ -79,6 +79,8 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
   for (const kind of kinds) actions.push(...drawKind({ ...context, rng: rng.fork(kind) }, kind))
   if (kinds.includes('crash') || kinds.includes('pause'))
     actions.push(...aftershocks({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
+  if (kinds.includes('full-disk'))
+    actions.push(...fullDisksAtReturns({ ...context, rng: rng.fork('returns') }, actions))
   actions.push(...lastingFaults({ ...context, rng: rng.fork('lasting') }, kinds))
   actions.sort((a, b) => a.atMs - b.atMs)
   const { seed, durationMs, clients } = options
@@ -196,6 +198,29 @@ function aftershocks(
     if (at < durationMs * 0.95) shocks.push({ kind, atMs: at, fault: FAULTS[kind](context) })
   }
   return shocks
+}
+
+/**
+ * Fills the disks of some processes just before they return from a long absence. A server that has lost its
+ * session must then store a new incarnation. Two independent faults would meet there too rarely.
+ */
+function fullDisksAtReturns(context: DrawContext, actions: readonly ScheduledFault[]): ScheduledFault[] {
+  return actions.flatMap(({ kind, atMs, fault }): ScheduledFault[] => {
+    if ((kind !== 'long-pause' && kind !== 'cut-off') || !('forMs' in fault)) return []
+    const absent = 'shape' in fault ? fault.shape : fault
+    const returnMs = atMs + fault.forMs
+    // A role would name another process by then.
+    if (!('target' in absent) || absent.target.role !== 'process') return []
+    if (returnMs > context.durationMs * 0.95 || !context.rng.chance(0.5)) return []
+    const times = { forMs: forMs(context, 1_000, 10_000), downMs: forMs(context, 10, 3_000) }
+    return [
+      {
+        kind: 'full-disk',
+        atMs: returnMs - 1,
+        fault: { type: 'full-disk', target: absent.target, ...times },
+      },
+    ]
+  })
 }
 
 /**
