@@ -1,6 +1,8 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { CleanStore, ClientSessionRecord, StoredItem } from '../../chain/store/clean-store.ts'
@@ -10,6 +12,7 @@ import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 import { DeferredApplyStore } from '../../server/storage/deferred-store.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
+import { DATA_FILE, PAGE_BYTES } from '../../server/storage/lmdb/file-options.ts'
 import { openLmdbStore } from '../../server/storage/lmdb-store.ts'
 import { StoreModel } from '../server/storage/store-model.ts'
 
@@ -44,11 +47,14 @@ const memory = (): Subject => ({
 })
 
 let directories = 0
-function lmdb(wrap: (store: DurableStore) => DurableStore = (store) => store): Subject {
-  const directory = join(path, String(directories++))
+function lmdb(
+  wrap: (store: DurableStore) => DurableStore = (store) => store,
+  directory = join(path, String(directories++)),
+): Subject & { readonly directory: string } {
   const begin = () => wrap(openLmdbStore({ path: directory, batchDelayMs: 1 }))
   let store = begin()
   return {
+    directory,
     get store() {
       return store
     },
@@ -425,6 +431,75 @@ describe.each([
   })
 })
 
+describe.each([
+  { name: 'lmdb', wrap: (store: DurableStore) => store },
+  { name: 'lmdb, deferred', wrap: (store: DurableStore) => new DeferredApplyStore(store) },
+])('a store that crashes: $name', ({ wrap }) => {
+  const crash = fc.record({ type: fc.constant('crash' as const), afterMs: fc.constantFrom(0, 0, 1, 5) })
+  const steps = () =>
+    fc.array(fc.oneof({ weight: 8, arbitrary: step() }, crash), { maxLength: 60, size: 'max' })
+
+  test('comes back as the store in memory was after some step since the last flush', async () => {
+    let lostCount = 0
+    await fc.assert(
+      fc.asyncProperty(steps(), async (drawn) => {
+        let subject = lmdb(wrap)
+        let [done, flushedCount] = [[] as Step[], 0]
+        try {
+          for (const next of drawn) {
+            if (next.type !== 'crash') {
+              await run(subject, replayed(new StoreModel(), done), next)
+              done.push(next)
+              if (next.type === 'disturb' && next.how !== 'begin-batch') flushedCount = done.length
+              continue
+            }
+            if (next.afterMs > 0) await sleep(next.afterMs)
+            const crashed = subject
+            subject = lmdb(wrap, copyAsAfterCrash(crashed.directory))
+            await crashed.close()
+            const states = Array.from({ length: done.length + 1 }, (_, count) =>
+              contentOf(replayed(new MemoryStore(), done.slice(0, count))),
+            )
+            const found = contentOf(subject.store)
+            expect(states.slice(flushedCount)).toContainEqual(found)
+            flushedCount = states.findLastIndex((state) => isDeepStrictEqual(state, found))
+            lostCount += done.length - flushedCount
+            done = done.slice(0, flushedCount)
+            compare(subject.store, replayed(new StoreModel(), done))
+          }
+        } finally {
+          await subject.close()
+        }
+      }),
+      { numRuns: 10 },
+    )
+    expect(lostCount).toBeGreaterThan(0)
+  })
+})
+
+/**
+ * Copies a store's file as the death of its process would leave it, perhaps in the middle of a batch. The two
+ * root pages are read first, because the batch writes no page to which they refer.
+ */
+function copyAsAfterCrash(directory: string): string {
+  const [file, copy] = [join(directory, DATA_FILE), fs.mkdtempSync(join(path, 'crashed-'))]
+  if (!fs.existsSync(file)) return copy
+  const roots = fs.readFileSync(file).subarray(0, 2 * PAGE_BYTES)
+  const rest = roots.length < 2 * PAGE_BYTES ? [] : [fs.readFileSync(file).subarray(roots.length)]
+  fs.writeFileSync(join(copy, DATA_FILE), Buffer.concat([roots, ...rest]))
+  return copy
+}
+
+/** Returns all that a store holds, as plain data. */
+function contentOf(store: CleanStore): unknown {
+  const content = [all(store), store.sessionsAfter(asSessionId(0), 100), store.meta]
+  return JSON.parse(
+    JSON.stringify(content, function (this: Record<string, unknown>, field, value) {
+      return this[field] instanceof Uint8Array ? text(this[field]) : value
+    }),
+  )
+}
+
 const NAMES = [
   '',
   'a',
@@ -498,7 +573,12 @@ const encoder = new EntryEncoder()
 
 async function run(subject: Subject, model: StoreModel, next: Step): Promise<void> {
   if (next.type === 'disturb') await subject.disturb(next.how)
-  for (const store of [subject.store, model]) {
+  for (const store of [subject.store, model]) replayed(store, [next])
+  compare(subject.store, model)
+}
+
+function replayed<Store extends CleanStore>(store: Store, steps: readonly Step[]): Store {
+  for (const next of steps) {
     if (next.type === 'item') store.putSnapshotItem(next.item)
     if (next.type === 'clear') store.clear()
     if (next.type === 'session') {
@@ -516,7 +596,7 @@ async function run(subject: Subject, model: StoreModel, next: Step): Promise<voi
       store.apply(seq % 2 === 0 && store !== model ? encoder.encode(plain) : plain)
     }
   }
-  compare(subject.store, model)
+  return store
 }
 
 function compare(store: CleanStore, model: StoreModel): void {
