@@ -6,6 +6,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative } from 'node:path'
 import { build } from 'rolldown'
+import { keepUsedDeclarations } from './used-declarations.mjs'
 
 const SOURCES = join(import.meta.dirname, '..')
 const RELATIVE_IMPORT = /((?:from |import\()['"])(\.[^'"]*)\.[jt]s(?=['"])/g
@@ -42,15 +43,28 @@ function buildCode(format, extension) {
 }
 
 function buildTypes() {
-  const modules = new Set(entries.map((entry) => join('dist', entry)))
-  for (const entry of modules) writeFileSync(`${entry}.d.mts`, `export * from './${basename(entry)}.cjs'\n`)
-  for (const module of modules) {
+  const roots = new Set(entries.map((entry) => join('dist', entry)))
+  for (const entry of roots) writeFileSync(`${entry}.d.mts`, `export * from './${basename(entry)}.cjs'\n`)
+  const all = followImports(roots, (module) => readFileSync(`${module}.d.ts`, 'utf8'))
+  const used = keepUsedDeclarations(all, roots)
+  for (const [module, text] of followImports(roots, (module) => used.get(module))) {
     // `#private` would make the compiler take the copies of a class for different types. An application
     // could then not pass a `Client` of `catenary/testing` to code that imports `catenary-client`.
-    const types = readFileSync(`${module}.d.ts`, 'utf8').replace(/^ *#private;\n/gm, '')
+    const types = text.replace(/^ *#private;\n/gm, '')
     // Tabs, as in the code, keep the package smaller than the compiler's four spaces.
     const indented = types.replace(/^(?: {4})+/gm, (spaces) => '\t'.repeat(spaces.length / 4))
     writeFileSync(`${module}.d.cts`, indented.replace(RELATIVE_IMPORT, '$1$2.cjs'))
-    for (const [, , imported] of types.matchAll(RELATIVE_IMPORT)) modules.add(join(dirname(module), imported))
   }
+}
+
+/** Returns the text of the roots, and of every module that they import directly or indirectly. */
+function followImports(roots, read) {
+  const modules = new Set(roots)
+  const texts = new Map()
+  for (const module of modules) {
+    const text = read(module)
+    texts.set(module, text)
+    for (const [, , imported] of text.matchAll(RELATIVE_IMPORT)) modules.add(join(dirname(module), imported))
+  }
+  return texts
 }

@@ -58,4 +58,12 @@ test('the client is a small package of its own that works without the rest, impo
     'true false',
     'false true false',
   ])
+
+  // The build leaves out unused declarations. The compiler fails if one is missing that a public type needs.
+  const types = packed.files.flatMap(({ path }: { path: string }) =>
+    path.endsWith('.d.mts') ? [join(modules, 'package', path)] : [],
+  )
+  expect(types).toHaveLength(3)
+  const flags = '--ignoreConfig --noEmit --strict --module nodenext --lib esnext --types node'.split(' ')
+  run('npx', 'tsc', ...flags, ...types)
 })
