@@ -1,3 +1,5 @@
+import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
+import { directoryBytes } from '../../runtime/storage/directories.ts'
 import { crc32 } from '../../runtime/storage/crc32.ts'
 import type { DataDirectory } from '../../runtime/storage/directory-identity.ts'
 import { type LockedDirectoryOptions, openLockedDirectory } from '../../runtime/storage/directory-identity.ts'
@@ -84,6 +86,15 @@ export class SimDataDirectory {
   /** The files as a power cut would leave them now, if it kept nothing that is not synced. */
   get durableFiles(): SimFileReader {
     return new SimFileReader(this.#root, 'durable')
+  }
+
+  /** Returns the room that the other programs and the log leave, or undefined if the disk was never filled. */
+  space(): DiskSpace | undefined {
+    const { space } = this.#disk
+    if (space === null) return undefined
+    const { environment, wal } = this.#atRest
+    const logBytes = directoryBytes(environment.files, wal.directory)
+    return { ...space, freeBytes: Math.max(0, space.freeBytes - logBytes) }
   }
 
   #openWith(access: DiskAccess): DataDirectory {

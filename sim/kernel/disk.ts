@@ -29,7 +29,7 @@ export class SimDisk {
   readonly model: DiskLatencyModel
   /** Whether every write fails. */
   full = false
-  /** The room that the disk reports, or null if it has never been filled. */
+  /** The room that other programs leave, or null if it has never been filled. */
   space: { readonly freeBytes: number; readonly reserveBytes: number } | null = null
   /**
    * Which unsynced writes survive a crash. `all`: only the process dies. `none`: a power cut before which

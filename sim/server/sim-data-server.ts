@@ -417,7 +417,7 @@ export class SimDataServer {
   }
 
   #machine(running: SimIncarnationTimersAndLinks): ServerMachine {
-    const { process, disk } = this
+    const { process } = this
     return {
       clock: process.newClock(),
       ...(this.#extension && { stopwatchMs: this.#extension.stopwatchMs }),
@@ -436,7 +436,7 @@ export class SimDataServer {
       openStore: (chain, events) => {
         let store = this.stores.get(chain)
         if (store === undefined) {
-          store = new SimStore(disk, this.#options.batchDelayMs)
+          store = new SimStore(this.disk, this.#options.batchDelayMs)
           this.stores.set(chain, store)
         }
         const onApply = (entry: Entry) => this.#hooks.onCommitted?.(this, chain, entry)
@@ -447,7 +447,7 @@ export class SimDataServer {
         this.#replicas.delete(chain)
       },
       storeFiles: this.#storeFiles,
-      disk: () => disk.space ?? undefined,
+      disk: () => this.#directory.space(),
       isStoreWriting: () => [...this.stores.values()].some(({ sealed }) => sealed.length > 0),
       cpuMs: () => process.cpuMs(),
       resources: () => ({ residentBytes: 0, uptimeMs: Math.round(process.nowMs()) }),

@@ -2,6 +2,9 @@
 import { expect, test } from 'vitest'
 import { Bench, FOR_EVER, type Position } from './bench.ts'
 
+/** A sixteenth of the simulated reserve, as on a real disk. */
+const SEGMENT_BYTES = 4096
+
 function fill(bench: Bench, position: Position, isEverywhere: boolean): string {
   const target = bench.at(position)
   bench.inject({
@@ -26,7 +29,7 @@ test.for([
 ] as const)(
   '%s: a full %s leaves, no write is refused, and it returns with room',
   async ([replication, at]) => {
-    const bench = await Bench.begin({ shape: { servers: 3, replication } })
+    const bench = await Bench.begin({ shape: { servers: 3, replication, segmentBytes: SEGMENT_BYTES } })
     const name = fill(bench, at, false)
     await bench.seconds(4)
     const epoch = bench.cluster.config('c0')?.epoch
@@ -44,7 +47,7 @@ test.for([
 test.for(['craq', 'primary-backup'] as const)(
   '%s: with all disks full, growing writes are refused, and a head that has crashed returns',
   async (replication) => {
-    const bench = await Bench.begin({ shape: { servers: 3, replication } })
+    const bench = await Bench.begin({ shape: { servers: 3, replication, segmentBytes: SEGMENT_BYTES } })
     fill(bench, 'head', true)
     await bench.seconds(3)
     expect(bench.dropped).toEqual([])

@@ -100,9 +100,9 @@ class Story {
     for (const { name } of this.cluster.servers) if (name !== head.name) this.cluster.cut(head.name, name)
     await this.put(count)
     head.crash()
-    this.cluster.heal()
     await this.must('the head is dropped', () => !this.cluster.members().includes(head))
     await this.cluster.seconds(0.5)
+    this.cluster.heal() // not earlier, or what the head has sent could still arrive
   }
 }
 
