@@ -265,7 +265,10 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     assert.deepEqual(admitted(), [null, null, null])
     await session.ask((client) => client.setData(CLUSTER_ZNODE_PATHS.cluster, options(10)))
     await world.seconds(2)
-    assert.deepEqual(admitted(), [`${ONE}/1`, `${TWO}/1`, `${THREE}/1`])
+    assert.deepEqual(
+      admitted(),
+      [ONE, TWO, THREE].map((name) => world.at(name).dataId),
+    )
     await emptyBesideStale(world, 'refused')
   },
 }

@@ -76,6 +76,7 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
         'The version query to the tail, and its reply.',
       ],
       outcome: 'The read of y is answered at once. The read of x waits for one version query to the tail.',
+      options: { seed: 2 },
       actions: [
         timedPutAction(0, 'client-1', 'x', 'A'),
         timedPutAction(0, 'client-2', 'y', 'A'),

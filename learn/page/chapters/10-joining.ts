@@ -42,6 +42,9 @@ const story = [
   timedGetAction(18_000, 'client-2', 'x', 'n3'),
 ]
 
+/** With this seed, the manager makes n3 a member just after the links of n1 and n2 have become slow. */
+const SEED = 5
+
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
   pauseTutorialWhen(
@@ -88,7 +91,7 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
         'What does n3 have when it answers?',
       ],
       outcome: 'n3 answers B, although C was acknowledged before. This is not linearizable.',
-      options: { mutant: 'no-handoff' },
+      options: { seed: SEED, mutant: 'no-handoff' },
       actions: story,
       fromMs: SCENARIO_START_MS + 9500,
       untilMs: SCENARIO_START_MS + 20_000,
@@ -131,6 +134,7 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
         'The epoch changes with each step.',
       ],
       outcome: 'n3 refuses reads until it has everything. Then it answers C.',
+      options: { seed: SEED },
       actions: story,
       fromMs: SCENARIO_START_MS + 9500,
       untilMs: SCENARIO_START_MS + 20_000,

@@ -84,7 +84,11 @@ export const OPENING_FIGURE_SCENARIO = trial(
       'n1',
       messageIsInFlight('n1>n3', 'version-query'),
     ),
-    pauseTutorialWhen('The reader has B.', '', WRITTEN, operationReturnedValue('get x at n1', 'B')),
+    pauseTutorialWhen(
+      'The reader has B.',
+      '',
+      (view, verdict) => WRITTEN(view, verdict) && operationReturnedValue('get x at n1', 'B')(view, verdict),
+    ),
   ],
 )
 
