@@ -169,8 +169,9 @@ export class MembershipWiring {
         dataId: data.dataId,
         get bytes() {
           const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
-          // A large disk keeps changes unwritten for seconds, and a small one does not. Without those changes,
-          // a member that has just left for lack of room would seem to hold more than the chain, and return.
+          // A large disk keeps changes unwritten for seconds, and a small one does not. Without those
+          // changes, a member that has just left for lack of room would seem to hold more than the chain,
+          // and return.
           return Object.fromEntries(
             replicas.map(({ chain, store }) => [chain, store.storedBytes + store.unwrittenBytes]),
           )

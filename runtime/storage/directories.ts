@@ -8,7 +8,7 @@ export const parentPath = (path: string): string =>
 
 export const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
-/** Makes the content of a file survive a power cut, or the creations, renames and deletions in a directory. */
+/** Makes the content of a file, or the names in a directory, survive a power cut. */
 export function syncPath(files: FileSystem, path: string): void {
   const file = files.open(path, 'to-sync')
   try {
@@ -35,7 +35,7 @@ export function createFolderDurably(files: FileSystem, path: string): void {
   syncPath(files, parentPath(path))
 }
 
-/** Returns the sorted names in a folder. An operator may remove one at any time, so a missing one is empty. */
+/** Returns the sorted names in a folder. An operator may remove a folder, so a missing one is empty. */
 export function namesIn(files: Pick<FileSystem, 'list'>, folder: string): string[] {
   try {
     return files.list(folder).sort()

@@ -1,8 +1,11 @@
-import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
-import { directoryBytes } from '../../runtime/storage/directories.ts'
 import { crc32 } from '../../runtime/storage/crc32.ts'
-import type { DataDirectory } from '../../runtime/storage/directory-identity.ts'
-import { type LockedDirectoryOptions, openLockedDirectory } from '../../runtime/storage/directory-identity.ts'
+import { directoryBytes } from '../../runtime/storage/directories.ts'
+import {
+  type DataDirectory,
+  type LockedDirectoryOptions,
+  openLockedDirectory,
+} from '../../runtime/storage/directory-identity.ts'
+import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
 import { isOutOfSpaceError } from '../../runtime/storage/reserve.ts'
 import type { StorageEnvironment } from '../../runtime/storage/storage-environment.ts'
 import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
@@ -88,7 +91,7 @@ export class SimDataDirectory {
     return new SimFileReader(this.#root, 'durable')
   }
 
-  /** Returns the room that the other programs and the log leave, or undefined if the disk was never filled. */
+  /** Returns the room that other programs and the log leave, or undefined if the disk was never filled. */
   space(): DiskSpace | undefined {
     const { space } = this.#disk
     if (space === null) return undefined

@@ -57,7 +57,7 @@ export class SimFileReader implements Pick<FileSystem, 'read' | 'size' | 'list'>
   }
 }
 
-/** A file system on a simulated disk. A blocking call takes no time, so no crash falls between two of them. */
+/** A file system on a simulated disk. A blocking call takes no time, so no crash falls between two. */
 export class SimFileSystem extends SimFileReader implements FileSystem {
   readonly #access: DiskAccess
 

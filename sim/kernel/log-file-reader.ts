@@ -21,7 +21,7 @@ export interface LogFilePart {
 
 /**
  * Reads the bytes of a log, for observers and for faults. It knows only the format, and asks the running log
- * nothing. It stops before the first part that is invalid or missing, and goes on there when it is called again.
+ * nothing. It stops before the first part that is invalid or missing, and later goes on from there.
  */
 export class LogFileReader {
   readonly #files: Pick<FileSystem, 'read' | 'size' | 'list'>

@@ -221,8 +221,8 @@ export class SimProcess {
   }
 
   /**
-   * Does work in a pool thread, which goes on while the process is paused or busy. The process gets the result
-   * as soon as it runs. If the incarnation ends first, the promise never settles.
+   * Does work in a pool thread, which goes on while the process is paused or busy. The process gets the
+   * result as soon as it runs. If the incarnation ends first, the promise never settles.
    *
    * @param wait - calls `end` at the moment when the work takes effect.
    */

@@ -91,7 +91,7 @@ interface SimDataServerOptions {
   readonly segmentBytes?: number | undefined
   /** A store's batch goes to the disk after this time. Default: as in production. */
   readonly batchDelayMs?: number
-  /** Whether messages are encoded to bytes and decoded again, instead of being passed as objects. Default: false. */
+  /** Whether messages travel as encoded bytes, and not as objects. Default: false. */
   readonly codec?: boolean
   /**
    * If true, clients count as having the cluster's secret. If false (the default), each client is a separate

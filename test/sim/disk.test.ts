@@ -166,7 +166,7 @@ describe('the real log on a simulated disk', () => {
     expect([failures, wal.durablePosition]).toEqual([[expect.stringContaining('ENOSPC')], 0])
   })
 
-  test('a violation in `onDurable` ends the process, and does not count as a failure of the disk', async () => {
+  test('a violation in `onDurable` ends the process, and is no failure of the disk', async () => {
     const { world, startLog } = machine(1)
     const error = new Error('a broken invariant')
     const { wal } = startLog({
@@ -211,7 +211,7 @@ test('the index of durable entries believes the disk, and not the log', async ()
   expect(index.holds(C0, entry(2, 2))).toBe('state')
 })
 
-test('a configuration that a killed server has left in the page cache is synced before it counts', async () => {
+test('a configuration that a killed server left in the page cache is synced at the start', async () => {
   const cluster = new SimCluster({ rng: new Rng(1), shape: { clients: 0, znodeClients: 0 } })
   expect(await cluster.begin()).toBe(true)
   const config = cluster.config(C0)

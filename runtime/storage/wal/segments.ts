@@ -124,7 +124,7 @@ export function reopenSegment(
   return { ...segment, crc32, handle, bytes: validBytes, reservedBytes: validBytes }
 }
 
-/** Returns the zeros that a segment needs now, or null. When fewer than so many are left, as many are added. */
+/** Returns the zeros to add to a segment, or null while it has at least as many left. */
 export function zerosToPreallocate(segment: WritableSegment, segmentBytesMax: number): Uint8Array | null {
   const count = Math.min(ZEROS.length, Math.ceil(segmentBytesMax / 4))
   return segment.reservedBytes - segment.bytes < count ? ZEROS.subarray(0, count) : null

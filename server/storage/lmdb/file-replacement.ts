@@ -53,6 +53,7 @@ export function replaceFileIfOrdered(path: string): void {
   }
   for (const name of [DATA_FILE, LOCK_FILE, ORDER_FILE]) {
     fs.rmSync(join(path, name), { force: true })
-    syncPath(nodeFiles, path) // the order must outlast the old file, and must be gone before the new one exists
+    // The order must outlast the old file, and must be gone before the new one exists.
+    syncPath(nodeFiles, path)
   }
 }
