@@ -593,7 +593,7 @@ function replayed<Store extends CleanStore>(store: Store, steps: readonly Step[]
         next.request === null ? null : origin(next.request[0], seq, Math.max(1, seq - next.request[1]))
       const plain = { ...entry(seq, ...next.writes), origin: request, sessions: next.sessions }
       // A chain's entries are encoded, and those of the other protocols are not.
-      store.apply(seq % 2 === 0 && store !== model ? encoder.encode(plain) : plain)
+      store.apply(seq % 2 === 0 && !(store instanceof StoreModel) ? encoder.encode(plain) : plain)
     }
   }
   return store
