@@ -83,9 +83,11 @@ function findChain(
   const isMoved = chain !== request.chain || apart !== null
   // The key may have moved to another chain while an earlier attempt of this write is unanswered. The new
   // chain does not know that attempt, so it could apply the write a second time. So first send a `settle`
-  // command, which asks the old chain whether it has applied the write.
+  // command, which asks the old chain whether it has applied the write. A write that has begun to
+  // settle goes on with that, because the head may still hold its first attempt.
   // Mutant: retry-elsewhere
-  request.settles = isMoved && request.sessionId !== null && mayWriteHaveBeenApplied(request)
+  request.settles =
+    (isMoved || request.settles) && request.sessionId !== null && mayWriteHaveBeenApplied(request)
   if (request.settles && state.routing.endOf(request.chain) !== null) {
     const message = `${request.chain} was removed, so the result of an earlier try is unknown`
     failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)

@@ -223,4 +223,28 @@ export const FAST_CLIENT_STORIES = {
     const { message } = driver.takeOne()
     assert.equal(message.type === 'write' && message.command.type, 'settle')
   },
+
+  // Seed 670001136 sent the write again, over the connection that still carried it.
+  async 'a write goes on settling if the head refuses that, although numbers have become free'() {
+    const driver = Driver.inSession(MAP, 100, { limits: { sessionWindowMax: 16 }, mayLoseMessages: false })
+    const sent = Array.from({ length: 15 }, (_, i) => {
+      driver.put(`key${i}`)
+      return driver.takeOne()
+    })
+    const answer = (...indexes: number[]) => {
+      for (const index of indexes) answerPut(driver, sent[index] as Sent)
+    }
+    const held = identityOf(sent[5] as Sent)?.requestNumber
+    const nextAttempt = () => {
+      for (let i = 0; i < 5; i++) driver.after(20)
+      const attempt = driver.takeRequests().find((one) => identityOf(one)?.requestNumber === held)
+      assert.equal(attempt?.message.type === 'write' && attempt.message.command.type, 'settle')
+      return attempt as Sent
+    }
+    answer(1, 2, 3, 4, 14)
+    const first = nextAttempt()
+    answer(0)
+    driver.fails(first, 'OVERLOADED')
+    nextAttempt()
+  },
 }
