@@ -152,11 +152,11 @@ export class SimDataServer {
   #extension: SimServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
-   * Violations that the observer has found in version replies that are computed but not sent yet, by query
-   * (see `askedOf`). There can be several: after a pause, a process answers several version queries together,
-   * perhaps in two epochs.
+   * For each version query (see `askedOf`), how many unsent replies may name a commit point, and the
+   * violation if a further one does. A slow process may get a query twice in one iteration, first with a
+   * lease and then without.
    */
-  readonly #wrongVersions = new Map<string, unknown>()
+  readonly #versionAnswers = new Map<string, { allowedCount: number; violation?: unknown }>()
   /** The request of each `listen` message, by its client and call. */
   readonly #listens = new Map<string, Omit<SentEarlyAnswer, 'answer'>>()
 
@@ -401,7 +401,7 @@ export class SimDataServer {
   }
 
   #ended(): void {
-    this.#wrongVersions.clear()
+    this.#versionAnswers.clear()
     this.#server = null
     this.#membership = null
     this.#memory = null
@@ -504,11 +504,13 @@ export class SimDataServer {
   #checkVersion(replica: Replica, from: string, chain: ChainId, message: VersionQuery): void {
     if (this.#hooks.onVersionAnswered === undefined) return
     const asked = askedOf(chain, from, message)
-    this.#wrongVersions.delete(asked)
+    const answers = this.#versionAnswers.get(asked) ?? { allowedCount: 0 }
+    this.#versionAnswers.set(asked, answers)
     try {
       this.#hooks.onVersionAnswered(this, replica, message.epoch)
+      answers.allowedCount++
     } catch (violation) {
-      this.#wrongVersions.set(asked, violation)
+      answers.violation = violation
     }
   }
 
@@ -582,10 +584,10 @@ export class SimDataServer {
   #watchVersions(to: string, items: readonly PeerMessageWithChainId[]): void {
     for (const { chain, message } of items) {
       if (message.type !== 'version-reply' || message.commit === null) continue
-      const wrong = this.#wrongVersions.get(askedOf(chain, to, message))
-      if (wrong === undefined) continue
-      if (this.#hooks.onWrongVersion === undefined) throw wrong
-      this.#hooks.onWrongVersion(this, wrong)
+      const answers = this.#versionAnswers.get(askedOf(chain, to, message))
+      if (answers === undefined || answers.allowedCount-- > 0 || answers.violation === undefined) continue
+      if (this.#hooks.onWrongVersion === undefined) throw answers.violation
+      this.#hooks.onWrongVersion(this, answers.violation)
     }
   }
 }
