@@ -20,6 +20,8 @@ export interface LinkHealth {
   readonly roundTripMs: number
   /** The shortest round trip that was measured, in milliseconds. It shows the distance between the two. */
   readonly shortestMs: number
+  /** By how many milliseconds the round trip has lately fallen more than once. Absent if by little. */
+  readonly jitterMs?: number
 }
 
 /**
@@ -65,6 +67,7 @@ export const healthReportSchema: Schema<HealthReport> = v.object({
       state: v.picklist(['answers', 'silent', 'refuses']),
       roundTripMs: duration,
       shortestMs: duration,
+      jitterMs: v.exactOptional(duration),
     }),
   ),
 })

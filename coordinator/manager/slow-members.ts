@@ -89,7 +89,7 @@ function draggingAmong(
   if (members.length < 2 || withMs < limits.dragMs) return null
   for (const member of [...members].reverse()) {
     const others = members.filter((other) => other !== member)
-    const slowdown = slowdownOf(view, withMs, others)
+    const slowdown = slowdownOf(view, member.server, withMs, others)
     if (isDrag(limits, slowdown)) return { server: member.server, slowdown }
   }
   return slowestBesideBestPair(view, limits, members)
@@ -119,7 +119,9 @@ function slowestBesideBestPair(
       measured(view, quickest.server, other.server, 'roundTripMs') !== null,
   )
   const { server } = slowest
-  const slowdowns = partners.map((partner) => slowdownOf(view, ownDelayOf(view, server), [quickest, partner]))
+  const slowdowns = partners.map((partner) =>
+    slowdownOf(view, server, ownDelayOf(view, server), [quickest, partner]),
+  )
   const slowdown = slowdowns.find((one) => isDrag(limits, one))
   return slowdown === undefined ? null : { server, slowdown }
 }
@@ -146,10 +148,13 @@ export function wouldJoinerSlowChain(
   spare: ServerIncarnation,
 ): boolean {
   if (!isSlowMemberEvictionEnabled(view) || members.length === 0) return false
-  const inChain = slowdownOf(view, delayOf(view, [...members, spare]), members)
+  const inChain = slowdownOf(view, spare.server, delayOf(view, [...members, spare]), members)
   const inBestPair = {
     withMs: Math.min(...members.map((member) => delayOf(view, [member, spare]))),
-    withoutMs: Math.min(...members.map((member) => delayOf(view, [member]))),
+    withoutMs: Math.max(
+      sharedJitterBeside(view, spare.server),
+      Math.min(...members.map((member) => delayOf(view, [member]))),
+    ),
   }
   return isDrag(limits, inChain) || isDrag(limits, inBestPair)
 }
@@ -161,11 +166,25 @@ export function wouldJoinerSlowChain(
  */
 function slowdownOf(
   view: ManagerClusterView,
+  suspect: ServerId,
   delayMs: number,
   remaining: readonly ServerIncarnation[],
 ): WriteDelayWithAndWithoutServer {
   const distanceMs = sumOverLinks(remaining, (a, b) => distanceOf(view, a, b))
-  return { withMs: distanceMs + delayMs, withoutMs: distanceMs + delayOf(view, remaining) }
+  const remainingMs = Math.max(delayOf(view, remaining), sharedJitterBeside(view, suspect))
+  return { withMs: distanceMs + delayMs, withoutMs: distanceMs + remainingMs }
+}
+
+/**
+ * Returns the jitter that three quarters of the other servers' links have. No chain escapes it, although some
+ * always seem quick for a moment.
+ */
+function sharedJitterBeside({ health }: ManagerClusterView, suspect: ServerId): number {
+  const jitters: number[] = []
+  for (const [from, { links }] of health ?? [])
+    for (const [to, { state, jitterMs = 0 }] of Object.entries(links))
+      if (from !== suspect && to !== suspect && state === 'answers') jitters.push(jitterMs)
+  return jitters.sort((a, b) => a - b)[Math.floor((jitters.length - 1) / 4)] ?? 0
 }
 
 /** The factor keeps all members in a chain whose members are all slow. */

@@ -29,7 +29,8 @@ export function classifyHealthReportChange(
     hasChanged ||=
       link.incarnation !== old?.incarnation ||
       differ(link.roundTripMs, old.roundTripMs) ||
-      differ(link.shortestMs, old.shortestMs)
+      differ(link.shortestMs, old.shortestMs) ||
+      differ(link.jitterMs ?? 0, old.jitterMs ?? 0)
   }
   return hasChanged ? 'numbers' : 'nothing'
 }

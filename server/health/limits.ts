@@ -56,6 +56,8 @@ export const HEALTH_SENSOR_PARAMETERS = {
   /** A duration is reported again if it has changed by this many milliseconds, and by `newsFactor`. */
   newsMs: 10,
   newsFactor: 1.3,
+  /** The jitter of a link is reported from this size on. */
+  jitterMsMin: 50,
   /** The least time between two reports, unless a link or the disk has changed its state. */
   reportEveryMs: 500,
 } as const

@@ -19,6 +19,8 @@ export interface PeerLinkHealthSensorInput {
 }
 
 const SAMPLES = 5
+/** Jitter is remembered for longer, because it pauses by chance. */
+const JITTER_SAMPLES = 31
 /** The first samples may include the opening of connections, so only the shortest of them counts. */
 const FIRST_SAMPLES = 3
 /**
@@ -48,6 +50,8 @@ export class PeerLinkHealthSensor {
   #sampleCount = 0
   #shortestMs = Number.POSITIVE_INFINITY
   #roundTrips: RecentDurationSamples | null = null
+  /** By how much each round trip was shorter than the one before. Jitter falls often, and a fault ends once. */
+  readonly #falls = new RecentDurationSamples(JITTER_SAMPLES)
 
   constructor(incarnation: Incarnation, nowMs: number) {
     this.incarnation = incarnation
@@ -132,6 +136,7 @@ export class PeerLinkHealthSensor {
     if (wasQueued) return
     const ms = nowMs - sentAtMs
     this.#shortestMs = Math.min(this.#shortestMs, ms)
+    this.#falls.add(Math.max(0, (this.#roundTrips?.newest ?? 0) - ms))
     this.#roundTrips?.add(ms)
     if (++this.#sampleCount === FIRST_SAMPLES)
       this.#roundTrips = new RecentDurationSamples(SAMPLES, this.#shortestMs)
@@ -161,11 +166,13 @@ export class PeerLinkHealthSensor {
     const state = this.#state === 'answers' && this.#isUnheard ? 'silent' : this.#state
     if (state === 'answers' && this.#roundTrips === null) return null
     const isMeasured = this.#sampleCount > 0
+    const jitterMs = Math.round(this.#falls.secondLongest)
     return {
       incarnation: this.incarnation,
       state,
       roundTripMs: isMeasured ? Math.round(this.#roundTripMs) : 0,
       shortestMs: isMeasured ? Math.round(this.#shortestMs) : 0,
+      ...(jitterMs >= HEALTH_SENSOR_PARAMETERS.jitterMsMin && { jitterMs }),
     }
   }
 }

@@ -2,6 +2,7 @@
 export class RecentDurationSamples {
   readonly #samples: number[]
   #median = 0
+  #secondLongest = 0
 
   /** @param size - an odd number. The window begins full of `initial`. */
   constructor(size: number, initial = 0) {
@@ -13,11 +14,17 @@ export class RecentDurationSamples {
     const samples = this.#samples
     samples.shift()
     samples.push(ms)
-    this.#median = [...samples].sort((a, b) => a - b)[samples.length >> 1] ?? 0
+    const sorted = samples.toSorted((a, b) => a - b)
+    this.#median = sorted[samples.length >> 1] ?? 0
+    this.#secondLongest = sorted.at(-2) ?? 0
   }
 
   get median(): number {
     return this.#median
+  }
+
+  get secondLongest(): number {
+    return this.#secondLongest
   }
 
   get newest(): number {

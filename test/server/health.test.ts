@@ -91,6 +91,16 @@ describe('a link', () => {
     expect(link.sensor.health).toMatchObject({ state: 'answers', roundTripMs: 200, shortestMs: 1 })
   })
 
+  test('has jitter after two spikes, but not after one fault', () => {
+    const link = measured()
+    const jitters = [300, 1, 200, 1].map((roundTripMs) => {
+      link.roundTripMs = roundTripMs
+      link.run(12)
+      return link.sensor.health?.jitterMs
+    })
+    expect(jitters).toEqual([undefined, undefined, undefined, 199])
+  })
+
   test('that breaks is dialled again a few times, and a refusal outlasts the last bytes of the dead', () => {
     const link = measured()
     expect([1, 2, 3, 4].map(() => link.sensor.onDown(false, link.nowMs))).toEqual([true, true, true, false])

@@ -39,6 +39,19 @@ describe('a slow member', () => {
     expect(first({ servers: three, chain, health: reports })).toMatch(/demote: n1 n2- n3/)
   })
 
+  test.each([
+    [0, /demote: n1 n2- n3/],
+    [150, /^nothing/],
+  ])('is compared with the jitter of the other links, here %i ms (seed 690001308)', (jitterMs, expected) => {
+    const [slow, quick] = [{ roundTripMs: 200, jitterMs: 150 }, { jitterMs }]
+    const reports = [
+      health('n1', { n2: slow, n3: quick }),
+      health('n2', { n1: slow, n3: slow }),
+      health('n3', { n1: quick, n2: slow }),
+    ]
+    expect(first({ servers: three, chain, health: reports })).toMatch(expected)
+  })
+
   test('TwoServeOn: in a chain of two, a spare serves first', () => {
     const state = newPlannerState()
     const sketch = { servers: three, factor: 2, health: [slowDisk('n1')] }
