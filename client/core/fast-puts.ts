@@ -1,14 +1,16 @@
 /**
  * The fast path of a `put` (see `fast-path.ts`). Such a put has its number in the session like any write, so
- * the state machine can repeat it safely. It is always the only unfinished write of its lane: it begins only
- * in an idle lane, and the state machine takes it over before another write joins that lane.
+ * the state machine can repeat it safely. The unfinished writes of a lane are either all on the fast path,
+ * where each names the one before it, or all in the state machine, which takes them over together.
  */
+
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { WriteCommand, WriteResult } from '../../protocol/commands.ts'
 import type { Millis, RequestId, ServerId, SessionId, SessionRequestNumber } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import { assignToChain, noteAttemptSent } from './attempts.ts'
+import { CallRing } from './call-ring.ts'
 import type { ChainWriteSession } from './chain-session.ts'
 import type { ClientOutbox, ClientStateMachineEvent, Departure, WriteOperation } from './events.ts'
 import { lanesOf } from './lanes.ts'
@@ -46,25 +48,28 @@ interface FastPut<Caller> {
   readonly sessionId: SessionId
   readonly requestNumber: SessionRequestNumber
   readonly departure: Departure
+  /** The unfinished puts of the same slot directly before and after this one. */
+  previous: FastPut<Caller> | null
+  next: FastPut<Caller> | null
 }
 
-/** A put whose position in the ring is still taken goes through the state machine. */
-const RING_SIZE = 2048
-
 export class FastPuts<Caller> {
-  /** The number of puts that the state machine does not know. */
-  count = 0
   readonly #state: ClientState
   readonly #out: FastPutOutbox<Caller>
   readonly #departure: () => Departure
-  readonly #ring = new Array<FastPut<Caller> | null>(RING_SIZE).fill(null)
-  /** The position in the ring of the last put of each slot. Another put may have that position by now. */
-  readonly #positions = new Uint16Array(SLOT_COUNT)
+  readonly #ring = new CallRing<FastPut<Caller>>(2048)
+  /** The newest unfinished put of each slot. */
+  readonly #lastOfSlot = new Array<FastPut<Caller> | null>(SLOT_COUNT).fill(null)
 
   constructor(state: ClientState, out: FastPutOutbox<Caller>, departure: () => Departure) {
     this.#state = state
     this.#out = out
     this.#departure = departure
+  }
+
+  /** The number of puts that the state machine does not know. */
+  get count(): number {
+    return this.#ring.count
   }
 
   /** Sends a put to the head. @returns false if the state machine must take it instead. */
@@ -73,11 +78,11 @@ export class FastPuts<Caller> {
     const { routing, nextCall: call } = state
     const slot = slotOfKey(command.key)
     const bytes = bytesOfCommand(command)
-    if (this.#ring[call % RING_SIZE] !== null || !hasRoomForRequest(state, bytes)) return false
+    if (!this.#ring.hasRoomFor(call) || !hasRoomForRequest(state, bytes)) return false
     // A client with a cache must first give its delegation of the key back.
     if (state.closed || state.cache !== null || !usesWriteSessions(state)) return false
     // Mutant: fast-put-overtakes
-    if (!state.lanes.isIdle(slot) || this.#putOf(slot) !== null) return false
+    if (!state.lanes.isIdle(slot)) return false
     const chain = routing.chainOfSlot(slot)
     const route = chain === null ? null : routing.route(chain)
     if (chain === null || route === null || route.head === null) return false
@@ -86,13 +91,15 @@ export class FastPuts<Caller> {
     const { id: sessionId } = session
     // Only the state machine takes early answers. They come on long links, where its cost does not matter.
     if (sessionId === null || session.mustQueue || state.earlyAnswers.isListening(chain)) return false
+    const previous = this.#lastOfSlot[slot] ?? null
+    if (previous !== null && (previous.session !== session || previous.sessionId !== sessionId)) return false
     state.nextCall++
     state.outstandingCount++
     state.outstandingBytes += bytes
     session.window.usedBytes += bytes
     const requestNumber = session.takeNumber()
     const departure = this.#departure()
-    const put = {
+    const put: FastPut<Caller> = {
       call,
       command,
       slot,
@@ -105,19 +112,18 @@ export class FastPuts<Caller> {
       sessionId,
       requestNumber,
       departure,
+      previous,
+      next: null,
     }
-    this.#ring[call % RING_SIZE] = put
-    this.#positions[slot] = call % RING_SIZE
-    this.count++
-    const identity = session.identity(sessionId, requestNumber, null)
+    this.#ring.add(put)
+    this.#lastOfSlot[slot] = put
+    if (previous !== null) previous.next = put
+    // Mutant: fast-put-names-no-other
+    const after = previous === null ? null : [previous.requestNumber]
+    const identity = session.identity(sessionId, requestNumber, after)
     this.#out.send(head, { type: 'write', call, chain, identity, command })
     state.earlyAnswers.onWriteSent(state, put, route, this.#out)
     return true
-  }
-
-  #putOf(slot: number): FastPut<Caller> | null {
-    const put = slot < SLOT_COUNT ? this.#ring[this.#positions[slot] as number] : null
-    return put?.slot === slot ? put : null
   }
 
   /** Gives the state machine the puts that an event concerns. @returns true if it need not get the event. */
@@ -125,7 +131,7 @@ export class FastPuts<Caller> {
     if (event.type === 'message') return this.#onMessage(event.from, event.message, event.nowMs)
     // Mutant: write-overtakes-fast-put
     if (event.type === 'submit' && event.operation.type === 'write')
-      for (const lane of lanesOf(event.operation)) this.#adopt(this.#putOf(lane))
+      for (const lane of lanesOf(event.operation)) this.#adoptLane(lane)
     if (event.type === 'close') this.#handOver(() => true)
     if (event.type === 'down') this.#handOver(({ head }) => head === event.peer)
     // Mutant: fast-put-waits-for-ever
@@ -148,12 +154,13 @@ export class FastPuts<Caller> {
     if (message.type === 'map-reply' || (message.type === 'failed' && message.map !== null))
       this.#handOver(() => true)
     const { call } = message
-    const put = this.#ring[call % RING_SIZE] ?? null
-    if (put === null || put.call !== call) return false
+    const put = this.#ring.get(call)
+    if (put === null) return false
     const { session, bytes, departure } = put
     // Queued writes may wait for the room that this put frees.
-    if (message.type !== 'write-reply' || message.result.type !== 'written' || session.queue.length > 0) {
-      this.#adopt(put)
+    const mayEnd = session.queue.length === 0 && put.previous === null
+    if (message.type !== 'write-reply' || message.result.type !== 'written' || !mayEnd) {
+      this.#adoptLane(put.slot)
       return false
     }
     const state = this.#state
@@ -173,20 +180,25 @@ export class FastPuts<Caller> {
     return true
   }
 
-  #remove({ call }: FastPut<Caller>): void {
-    this.#ring[call % RING_SIZE] = null
-    this.count--
+  /** Removes the oldest put of a slot. */
+  #remove(put: FastPut<Caller>): void {
+    this.#ring.remove(put)
+    if (put.next === null) this.#lastOfSlot[put.slot] = null
+    else put.next.previous = null
   }
 
   #handOver(isDue: (put: FastPut<Caller>) => boolean): void {
-    const due: FastPut<Caller>[] = []
-    for (const put of this.#ring) if (put !== null && isDue(put)) due.push(put)
-    for (const put of due.sort((a, b) => a.call - b.call)) this.#adopt(put)
+    for (const { slot } of this.#ring.filter(isDue)) this.#adoptLane(slot)
   }
 
-  /** Turns a put into a request of the state machine whose first attempt is in flight. */
-  #adopt(put: FastPut<Caller> | null): void {
-    if (put === null) return
+  #adoptLane(lane: number): void {
+    let put = lane < SLOT_COUNT ? (this.#lastOfSlot[lane] ?? null) : null
+    while (put?.previous) put = put.previous
+    for (; put !== null; put = put.next) this.#adopt(put)
+  }
+
+  /** Turns the oldest put of a slot into a request of the state machine whose first attempt is in flight. */
+  #adopt(put: FastPut<Caller>): void {
     const { call, command, slot, bytes, timeoutMs, route, departure } = put
     const state = this.#state
     this.#remove(put)

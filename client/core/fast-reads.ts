@@ -1,10 +1,12 @@
 /** The fast path of a plain strong `get` (see `fast-path.ts`). */
+
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { isCollectionRoot } from '../../protocol/collections.ts'
 import { STRONG_READ_OPTIONS, type VersionedValue } from '../../protocol/commands.ts'
 import type { Key, Millis, RequestId, Seq, ServerId } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { assignToChain, noteAttemptSent } from './attempts.ts'
+import { CallRing } from './call-ring.ts'
 import type { ClientOutbox, ClientStateMachineEvent, Departure, ReadOperation } from './events.ts'
 import type { ReadPolicy } from './read-policy.ts'
 import type { ChainRoute } from './routing.ts'
@@ -40,15 +42,10 @@ interface FastRead<Caller> {
   readonly departure: Departure
 }
 
-/** A read whose position in the ring is still taken goes through the state machine. */
-const RING_SIZE = 1024
-
 export class FastReads<Caller> {
-  /** The number of reads that the state machine does not know. */
-  count = 0
   readonly #state: ClientState
   readonly #out: FastReadOutbox<Caller>
-  readonly #ring = new Array<FastRead<Caller> | null>(RING_SIZE).fill(null)
+  readonly #ring = new CallRing<FastRead<Caller>>(1024)
   readonly #departure: () => Departure
 
   constructor(state: ClientState, out: FastReadOutbox<Caller>, departure: () => Departure) {
@@ -57,11 +54,16 @@ export class FastReads<Caller> {
     this.#out = out
   }
 
+  /** The number of reads that the state machine does not know. */
+  get count(): number {
+    return this.#ring.count
+  }
+
   /** Sends a strong read of one key. @returns false if the state machine must take it instead. */
   begin(key: Key, caller: Caller, options: FastReadOptions): boolean {
     const state = this.#state
     const { routing, nextCall: call } = state
-    const hasRoom = this.#ring[call % RING_SIZE] === null && hasRoomForRequest(state, key.length)
+    const hasRoom = this.#ring.hasRoomFor(call) && hasRoomForRequest(state, key.length)
     const chain = hasRoom && !state.closed ? routing.chainOfSlot(slotOfKey(key)) : null
     const route = chain === null ? null : routing.route(chain)
     if (chain === null || route === null) return false
@@ -76,8 +78,7 @@ export class FastReads<Caller> {
     }
     state.nextCall++
     state.outstandingBytes += key.length
-    this.count++
-    this.#ring[call % RING_SIZE] = { call, key, caller, options, route, server, departure: this.#departure() }
+    this.#ring.add({ call, key, caller, options, route, server, departure: this.#departure() })
     const command = { type: 'get', keys: [key] } as const
     this.#out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS })
     return true
@@ -102,8 +103,8 @@ export class FastReads<Caller> {
     // A map may say that a server no longer answers reads.
     if (message.type === 'map-reply' || (message.type === 'failed' && message.map !== null))
       this.#handOver(() => true)
-    const read = this.#ring[message.call % RING_SIZE] ?? null
-    if (read === null || read.call !== message.call) return false
+    const read = this.#ring.get(message.call)
+    if (read === null) return false
     const result = message.type === 'read-reply' && message.result.type === 'values' ? message.result : null
     const found = result?.committed ? result.values[0] : undefined
     if (result === null || found === undefined || (found !== null && isCollectionRoot(found.value))) {
@@ -111,7 +112,7 @@ export class FastReads<Caller> {
       return false
     }
     const state = this.#state
-    this.#remove(read)
+    this.#ring.remove(read)
     setClientTime(state, nowMs)
     state.outstandingCount--
     state.outstandingBytes -= read.key.length
@@ -126,21 +127,14 @@ export class FastReads<Caller> {
     return true
   }
 
-  #remove({ call }: FastRead<Caller>): void {
-    this.#ring[call % RING_SIZE] = null
-    this.count--
-  }
-
   #handOver(isDue: (read: FastRead<Caller>) => boolean): void {
-    const due: FastRead<Caller>[] = []
-    for (const read of this.#ring) if (read !== null && isDue(read)) due.push(read)
-    for (const read of due.sort((a, b) => a.call - b.call)) this.#adopt(read)
+    for (const read of this.#ring.filter(isDue)) this.#adopt(read)
   }
 
   /** Turns a read into a request of the state machine whose first attempt is in flight. */
   #adopt(read: FastRead<Caller>): void {
     const { call, key, caller, options, route, server, departure } = read
-    this.#remove(read)
+    this.#ring.remove(read)
     const operation: ReadOperation = {
       type: 'read',
       id: this.#out.register(caller),

@@ -70,8 +70,12 @@ export const BREAKABLE_FAST_PATH_RULES = {
     mutant: { change: 'remove', noticed: { story: 'a later eventual read' } },
   },
   'fast-put-overtakes': {
-    rule: 'a put takes the fast path only if no other write of its slot is unfinished',
+    rule: 'a put takes the fast path only if the state machine has no write of its slot',
     mutant: { change: 'remove', noticed: { story: 'a put stays off the fast path' } },
+  },
+  'fast-put-names-no-other': {
+    rule: 'a put on the fast path names the unfinished one before it in its slot',
+    mutant: { change: () => null, noticed: { story: 'puts of one slot follow each other' } },
   },
   'write-overtakes-fast-put': {
     rule: 'the state machine takes over a put before it sends another write of its slot',

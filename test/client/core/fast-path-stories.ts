@@ -152,13 +152,36 @@ export const FAST_CLIENT_STORIES = {
     assert.deepEqual(identityOf(driver.takeOne())?.after, [2])
   },
 
-  async 'a put stays off the fast path while another write of its slot is unfinished'() {
+  async 'a put stays off the fast path while the state machine has a write of its slot'() {
     const { driver, tryPut } = beginPut()
     driver.put('j')
     assert.deepEqual(
-      ['{k}2', '{j}2', 'other'].map((key) => tryPut(key)),
-      [false, false, true],
+      ['{j}2', 'other'].map((key) => tryPut(key)),
+      [false, true],
     )
+  },
+
+  async 'puts of one slot follow each other on the fast path, and are repeated in their order'() {
+    const { driver, tryPut, sent: first } = beginPut()
+    for (const later of [1, 2]) assert.ok(tryPut('k', asRequestId(PUT + later)))
+    const sent = driver.takeRequests()
+    assert.deepEqual(
+      sent.map((one) => identityOf(one)?.after),
+      [[2], [3]],
+    )
+    answerPut(driver, first)
+    driver.down('n1')
+    for (let ms = 0; ms <= 400; ms += 20) driver.after(20)
+    const repeated = driver.takeRequests().slice(0, 2)
+    assert.deepEqual(
+      repeated.map((one) => [identityOf(one)?.requestNumber, identityOf(one)?.after]),
+      [
+        [3, undefined],
+        [4, [3]],
+      ],
+    )
+    for (const one of repeated) answerPut(driver, one)
+    assertNothingIsLeft(driver)
   },
 
   async 'a put on the fast path is repeated if its answer is lost'() {

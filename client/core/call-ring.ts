@@ -1,0 +1,36 @@
+/** The requests on a fast path, by their call. A ring is faster than a map, and calls are consecutive. */
+export class CallRing<Request extends { readonly call: number }> {
+  count = 0
+  readonly #requests: (Request | null)[]
+
+  constructor(size: number) {
+    this.#requests = new Array<Request | null>(size).fill(null)
+  }
+
+  /** Whether a request with this call can be added. If not, it must go through the state machine. */
+  hasRoomFor(call: number): boolean {
+    return this.#requests[call % this.#requests.length] === null
+  }
+
+  get(call: number): Request | null {
+    const request = this.#requests[call % this.#requests.length] ?? null
+    return request?.call === call ? request : null
+  }
+
+  add(request: Request): void {
+    this.#requests[request.call % this.#requests.length] = request
+    this.count++
+  }
+
+  remove({ call }: Request): void {
+    this.#requests[call % this.#requests.length] = null
+    this.count--
+  }
+
+  /** Returns the requests for which `isWanted` holds, oldest first. */
+  filter(isWanted: (request: Request) => boolean): Request[] {
+    const found: Request[] = []
+    for (const request of this.#requests) if (request !== null && isWanted(request)) found.push(request)
+    return found.sort((a, b) => a.call - b.call)
+  }
+}
