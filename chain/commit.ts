@@ -7,21 +7,20 @@
  * durable.
  */
 
-import { bytesOfWriteResult, type Entry } from '../protocol/entry.ts'
+import type { EntryBatch } from '../protocol/codec/entry-batch.ts'
+import { bytesOfWriteResult } from '../protocol/entry.ts'
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import type { ReplicaEvent, ReplicaOutbox } from './events.ts'
+import { takeWhile } from './log.ts'
 import { applyDuringRecounts } from './recovery/recount.ts'
 import { checkSnapshotIfAtEnd } from './recovery/snapshot-incoming.ts'
 import { durableSeqFromHeadToHere, isHead, isTail, type Replica } from './state.ts'
 
-/**
- * Appends the next entry to the log, and starts writing it to the disk. The entry is dirty until it commits.
- */
-export function appendAndPersistEntry(replica: Replica, next: Entry, out: ReplicaOutbox): void {
-  const entry = replica.log.push(next, replica.nowMs)
-  out.persist({ type: 'entry', entry })
-  replica.hooks.onEntry(replica, entry, out)
+/** Starts writing entries to the disk that were just appended to the log. They are dirty until they commit. */
+export function persistNewEntries(replica: Replica, entries: EntryBatch, out: ReplicaOutbox): void {
+  out.persist({ type: 'entries', entries })
+  replica.hooks.onEntries(replica, entries, out)
 }
 
 /**
@@ -75,25 +74,30 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
     () =>
       `${replica.chain} at ${replica.self}: ${commit} commits, and clients still answer reads of its keys`,
   )
-  const head = isHead(replica)
   while (log.commit.seq < commit) {
-    const entry = log.commitNext()
-    hooks.beforeApply(replica, entry)
-    if (replica.recounts.size === 0) store.apply(entry)
-    else applyDuringRecounts(replica, entry)
+    const entries = log.commitNext(Math.min(commit, nextStop(replica)))
+    hooks.beforeApply(replica, entries)
+    if (replica.recounts.size === 0) store.applyBatch(entries)
+    else for (const entry of entries) applyDuringRecounts(replica, entry)
     if (replica.incoming !== null) checkSnapshotIfAtEnd(replica, replica.incoming)
-    hooks.onCommit(replica, entry, head)
-    if (!head) continue
-    const waiters = replica.waiters.get(entry.seq)
-    if (waiters === undefined) continue
-    replica.waiters.delete(entry.seq)
-    for (const { request, result } of waiters) {
+    hooks.onCommit(replica, entries)
+  }
+  if (isHead(replica))
+    for (const { request, result } of takeWhile(replica.waiters, ({ seq }) => seq <= commit)) {
       replica.waiterBytes -= bytesOfWriteResult(result)
       out.reply(request, result)
     }
-  }
   out.persist({ type: 'commit', position: log.commit })
   forgetEntries(replica)
+}
+
+/**
+ * Returns the next seq at which the store must be seen exactly, because a snapshot or an extension compares it
+ * with another replica's there.
+ */
+function nextStop(replica: Replica): number {
+  const ifAhead = (seq: Seq | null) => (seq !== null && seq > replica.log.commit.seq ? seq : Infinity)
+  return Math.min(ifAhead(replica.incoming?.upTo ?? null), ifAhead(replica.hooks.commitStop(replica)))
 }
 
 /**

@@ -2,6 +2,7 @@ import type { ChainConfig, CrossChainRecipient } from '../protocol/chain-config.
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { EarlyAnswer, ExactlyOnceWriteId } from '../protocol/client-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
+import type { EntryBatch } from '../protocol/codec/entry-batch.ts'
 import type {
   ChangefeedCommand,
   ChangefeedPage,
@@ -235,11 +236,12 @@ export type ResumedRequestEvent = Extract<
 /** A record of the write-ahead log. Recovery replays the records in order. */
 export type WriteAheadLogRecord =
   | {
-      readonly type: 'entry'
-      readonly entry: Entry
+      readonly type: 'entries'
+      /** At least one entry. */
+      readonly entries: EntryBatch
       /**
-       * Set only during recovery, if the entry cannot be decoded: the reason. `entry` is then an empty
-       * placeholder.
+       * Set only during recovery, if an entry cannot be decoded: the reason. `entries` then has an empty
+       * placeholder for it.
        */
       readonly unreadable?: string
     }

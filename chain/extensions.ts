@@ -131,7 +131,7 @@ import {
   setOwnSpaceLimit,
   withSpaceLimits,
 } from './space/space-limits.ts'
-import { isMemberOrJoiner, newReplicaState, type Replica, type ReplicaCoreOptions } from './state.ts'
+import { isHead, isMemberOrJoiner, newReplicaState, type Replica, type ReplicaCoreOptions } from './state.ts'
 import { passesEpochFence } from './step.ts'
 import { answerWeakReadsAfterCatchUp, onWeakRead, timeOutWeakReads } from './weak-reads/weak-reads.ts'
 
@@ -235,23 +235,30 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   // Hooks for changes of the log.
 
-  onEntry(replica, entry, out) {
-    flagIfEntryHasCollectionParts(replica, entry)
-    flagIfEntryHasExpiringKeys(replica, entry)
-    replica.deletions.add(entry)
-    recallDelegationsForEntry(replica, entry, out)
+  onEntries(replica, entries, out) {
+    replica.deletions.beginAt(entries)
+    for (const entry of entries.unlessPlain()) {
+      flagIfEntryHasCollectionParts(replica, entry)
+      flagIfEntryHasExpiringKeys(replica, entry)
+      replica.deletions.add(entry)
+    }
+    if (replica.delegations.count > 0)
+      for (const entry of entries) recallDelegationsForEntry(replica, entry, out)
   },
 
   durableBound: (replica) => replica.delegations.freeUpTo,
 
-  beforeApply({ longReads, store, limits }, entry) {
-    if (longReads.size > 0) keepOldValuesForLongReads(longReads, store, entry, limits)
+  commitStop: ({ scrub }) => scrub.awaited?.at.seq ?? null,
+
+  beforeApply({ longReads, store, limits }, entries) {
+    if (longReads.size > 0)
+      for (const entry of entries) keepOldValuesForLongReads(longReads, store, entry, limits)
   },
 
-  onCommit(replica, entry, isHead) {
-    replica.clientSessions.dirty.remove(entry)
-    replica.slots.cleanShift = entry.shift ?? 0
-    if (isHead) rewindExpiryScan(replica.expiry, entry)
+  onCommit(replica, entries) {
+    replica.clientSessions.dirty.remove(entries)
+    refreshCleanSeqToVersionOffset(replica)
+    if (isHead(replica)) for (const entry of entries.unlessPlain()) rewindExpiryScan(replica.expiry, entry)
     readRangeIfAtPosition(replica)
   },
 

@@ -7,6 +7,7 @@
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
+import type { EntryBatch } from '../protocol/codec/entry-batch.ts'
 import type { ProgramCall, ReadCommand, ReadResult, VersionedValue } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
 import type { Epoch, Key, Seq, ServerId } from '../protocol/ids.ts'
@@ -84,18 +85,20 @@ export interface ReplicaExtensionHooks<Replica> {
   entryOf(replica: Replica, epoch: Epoch, seq: Seq, change: ProposedEntry): Entry
 
   // The log.
-  /** Called at every replica when an entry has been appended to its log. */
-  onEntry(replica: Replica, entry: Entry, out: ReplicaOutbox): void
+  /** Called at every replica when entries have been appended to its log. */
+  onEntries(replica: Replica, entries: EntryBatch, out: ReplicaOutbox): void
   /**
    * Returns the highest seq that this replica may report as durable. An extension uses this to keep later
    * entries from committing, for example while a client still caches a key that they write. Without
    * extensions, there is no bound.
    */
   durableBound(replica: Replica): Seq
-  /** Called when an entry has committed, before it is applied to the clean store. */
-  beforeApply(replica: Replica, entry: Entry): void
-  /** Called when an entry has committed and has been applied to the clean store. */
-  onCommit(replica: Replica, entry: Entry, isHead: boolean): void
+  /** Returns a seq at which `onCommit` must be called, even if later entries commit with it. Or null. */
+  commitStop(replica: Replica): Seq | null
+  /** Called when entries have committed, before they are applied to the clean store. */
+  beforeApply(replica: Replica, entries: EntryBatch): void
+  /** Called when entries have committed and have been applied to the clean store. */
+  onCommit(replica: Replica, entries: EntryBatch): void
   /**
    * Returns a seq if an extension needs the committed entries after it to stay in memory. Otherwise returns
    * null.

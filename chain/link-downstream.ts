@@ -4,7 +4,7 @@
  */
 
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import { type Entry, entryBytes } from '../protocol/entry.ts'
+import { type EntryBatch, NO_ENTRIES } from '../protocol/codec/entry-batch.ts'
 import { asMillis, asSeq, type LogPosition, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { BATCH_PART_BYTES } from '../protocol/message-bytes.ts'
@@ -62,25 +62,19 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
     downstream.unconfirmedBytes < inFlightBytesMax &&
     out.maySend?.(downstream.server) !== false
   ) {
-    const entries: Entry[] = []
-    let bytes = 0
-    let next = asSeq(downstream.sent + 1)
-    while (bytes < Math.min(appendBytesMax, BATCH_PART_BYTES) && next <= last) {
-      const entry = log.entryAt(next)
-      if (entry === null) break
-      entries.push(entry)
-      bytes += entryBytes(entry)
-      next = asSeq(next + 1)
-    }
+    const unsent = log.batchAfter(downstream.sent, last)
+    const count = unsent.countToReach(Math.min(appendBytesMax, BATCH_PART_BYTES))
+    const entries = unsent.between(downstream.sent, downstream.sent + count)
     if (entries.length === 0) break
     sendAppend(replica, downstream, entries, out)
+    const bytes = entries.size
     downstream.unconfirmed.push({ last: downstream.sent, bytes })
     downstream.unconfirmedBytes += bytes
   }
   const durableNews = Math.min(durableSeqFromHeadToHere(replica), last) > downstream.toldDurable
   const commitNews = isTail(replica) && log.commit.seq > downstream.toldCommit
   if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
-    sendAppend(replica, downstream, [], out)
+    sendAppend(replica, downstream, NO_ENTRIES, out)
   }
   if (downstream.snapshot !== null && downstream.sent === log.last)
     downstream.snapshot.gathersUntil = asMillis(downstream.sentAt + GATHER_MS)
@@ -89,7 +83,7 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
 function sendAppend(
   replica: Replica,
   downstream: DownstreamLink,
-  entries: readonly Entry[],
+  entries: EntryBatch,
   out: ReplicaOutbox,
 ): void {
   const { log, config } = replica

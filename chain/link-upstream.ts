@@ -8,7 +8,7 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { answerHeldReadBarriers } from './barrier.ts'
-import { advanceCommitPoint, appendAndPersistEntry, commitAtTail } from './commit.ts'
+import { advanceCommitPoint, commitAtTail, persistNewEntries } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
 import { readsPerSecondFromHereToTail } from './group-commit.ts'
 import { needsRebuild } from './recovery/damage.ts'
@@ -44,7 +44,8 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   upstream.heardAt = replica.nowMs
   upstream.echo = message.sentAt
   upstream.aboveMs = Math.min(message.aboveMs, replica.limits.stallMs)
-  if (message.entries.some((entry, i) => entry.seq !== message.previous.seq + 1 + i)) {
+  const { entries } = message
+  if (entries.length > 0 && !(entries.isInOrder && entries.firstSeq === message.previous.seq + 1)) {
     out.note(`${from} sends entries that do not follow each other: links again`)
     return reconnectUpstream(replica, out)
   }
@@ -57,21 +58,18 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   // An append without entries is a heartbeat, or only reports that more of the log is durable upstream. Ack
   // the heartbeats. The other kind needs no ack of its own, because it leads to a commit, which is acked
   // anyway.
-  if (message.entries.length === 0 && replica.nowMs - upstream.ackedAt >= replica.limits.heartbeatMs / 2)
+  if (entries.length === 0 && replica.nowMs - upstream.ackedAt >= replica.limits.heartbeatMs / 2)
     upstream.ackWanted = true
-  for (const entry of message.entries) {
-    if (entry.seq <= log.last) {
-      const held = log.positionAt(entry.seq)
-      const same = held === null || held.epoch === entry.epoch
-      invariant(
-        'UpdatePropagation',
-        same,
-        () => `${replica.chain}: entry ${entry.seq} of epoch ${held?.epoch} and of ${entry.epoch}`,
-      )
-      continue
-    }
-    appendAndPersistEntry(replica, entry, out)
+  for (const entry of entries.between(0, log.last)) {
+    const held = log.positionAt(entry.seq)
+    invariant(
+      'UpdatePropagation',
+      held === null || held.epoch === entry.epoch,
+      () => `${replica.chain}: entry ${entry.seq} of epoch ${held?.epoch} and of ${entry.epoch}`,
+    )
   }
+  const added = entries.between(log.last, Infinity)
+  if (added.length > 0) persistNewEntries(replica, log.pushBatch(added, replica.nowMs), out)
   if (message.upstreamDurable > replica.upstreamDurable) {
     replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
   }

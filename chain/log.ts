@@ -1,8 +1,7 @@
-import type { EncodedEntry } from '../protocol/codec/encoded-entry.ts'
-import { EntryEncoder } from '../protocol/codec/entry-codec.ts'
+import { type EntryBatch, EntryPacker, NO_ENTRIES, toKeyWrite } from '../protocol/codec/entry-batch.ts'
 import { isChangefeedHintKey } from '../protocol/collections.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
-import { type Entry, emptyEntry, entryBytes, type KeyWrite, versionOfWrite } from '../protocol/entry.ts'
+import { type Entry, type EntryHeader, entryBytes, type KeyWrite } from '../protocol/entry.ts'
 import {
   asSeq,
   isSameLogPosition,
@@ -14,7 +13,6 @@ import {
   type Seq,
 } from '../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../protocol/short-lived-map.ts'
-import { ENTRIES_PER_PACKED_BLOCK, RetainedCleanEntries } from './store/retained-entries.ts'
 
 /** A dirty version of a key: a write in an entry above the commit point. */
 export interface DirtyVersion {
@@ -30,41 +28,31 @@ export const dirtyVersionToValue = ({ version, write }: DirtyVersion): Versioned
   write.value === null ? null : { value: write.value, version, expiresAtWallMs: write.expiresAtWallMs }
 
 const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
-/**
- * A placeholder that replaces a dropped entry in the array of entries, so that the garbage collector can free
- * the entry's values.
- */
-const GONE = new EntryEncoder().encode(emptyEntry(NO_EPOCH, NO_SEQ))
+/** Decoded entries are cached up to this size, because all watches read the same ones. */
+const DECODED_BYTES_MAX = 1024 * 1024
 
 /**
  * The part of a chain's log that a replica keeps in memory: all dirty entries, which are those above
- * `commit`, and recent clean entries that a successor or joiner may still lack. Dirty entries are indexed by
- * key lazily, because many entries commit before any lookup.
+ * `commit`, and recent clean entries that a successor or joiner may still lack. The entries stay encoded.
+ * Dirty entries are indexed by key lazily, because many entries commit before any lookup.
  */
 export class InMemoryChainLog {
-  /**
-   * The oldest entries, which are all clean. To save memory, only their bytes are kept, in groups of
-   * `ENTRIES_PER_PACKED_BLOCK`.
-   */
-  #kept: RetainedCleanEntries[] = []
-  /**
-   * The newer entries. `#entries[#skip + i]` has seq `#front.seq + 1 + i`. The first `#skip` elements are
-   * placeholders, which `#cut` removes later.
-   */
-  #entries: EncodedEntry[] = []
-  readonly #encoder = new EntryEncoder()
-  /** When each of `#entries` reached this replica. */
-  #receivedAt: Millis[] = []
-  #skip = 0
-  /** Position of the entry before the first one of `#entries`. */
-  #front: LogPosition = EMPTY
+  /** The entries from `#base` to `#last`. No batch is empty. */
+  #batches: EntryBatch[] = []
+  readonly #packer = new EntryPacker()
   /** Position of the entry before the oldest one that the log still has. */
   #base: LogPosition = EMPTY
   #commit: LogPosition = EMPTY
+  #last = NO_SEQ
   #bytes = 0
   #dirtyBytes = 0
   /** Size of all entries that were ever added. */
   addedBytes = 0
+  /** The last entry, if this replica has made it. The head needs it for the next one. */
+  #newest: EntryHeader | null = null
+  #decoded = { entries: new Map<Seq, Entry>(), bytes: 0, leastSeq: Infinity }
+  /** When the dirty entries reached this replica: each element stands for those after the previous one. */
+  #arrivals: { upTo: Seq; readonly atMs: Millis }[] = []
   /** The dirty entries up to this seq are in `#dirtyKeys`. */
   #keysUpTo = 0
   /**
@@ -72,6 +60,8 @@ export class InMemoryChainLog {
    * save memory.
    */
   readonly #dirtyKeys = new ShortLivedEntryMap<Key, DirtyVersion | DirtyVersion[]>()
+  /** The same versions in the order of the log. */
+  #indexed: DirtyVersion[] = []
 
   get base(): LogPosition {
     return this.#base
@@ -80,16 +70,13 @@ export class InMemoryChainLog {
     return this.#commit
   }
   get last(): Seq {
-    return asSeq(this.#front.seq + this.#entries.length - this.#skip)
+    return this.#last
   }
   get lastPosition(): LogPosition {
-    const entry = this.#entries.at(-1)
-    return entry === undefined || this.#entries.length === this.#skip
-      ? this.#front
-      : { epoch: entry.epoch, seq: entry.seq }
+    return this.#batches.at(-1)?.lastPosition ?? this.#base
   }
   get dirtyCount(): number {
-    return this.last - this.#commit.seq
+    return this.#last - this.#commit.seq
   }
   get dirtyBytes(): number {
     return this.#dirtyBytes
@@ -98,17 +85,55 @@ export class InMemoryChainLog {
     return this.#bytes
   }
 
+  #batchAt(seq: number): EntryBatch | null {
+    if (seq <= this.#base.seq || seq > this.#last) return null
+    const batches = this.#batches
+    let [low, high] = [0, batches.length - 1]
+    if ((batches[high] as EntryBatch).firstSeq <= seq) low = high // the usual case
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((batches[middle] as EntryBatch).lastSeq < seq) low = middle + 1
+      else high = middle
+    }
+    return batches[low] as EntryBatch
+  }
+
+  /** Returns the next entries after a seq that lie in one buffer, but none after `upTo`. There may be more. */
+  batchAfter(after: number, upTo: number): EntryBatch {
+    return this.#batchAt(after + 1)?.between(after, upTo) ?? NO_ENTRIES
+  }
+
+  /** Returns all entries after a seq. */
+  *batchesAfter(after: number, upTo: number = this.#last): Generator<EntryBatch, void> {
+    for (let next = this.batchAfter(after, upTo); next.length > 0; next = this.batchAfter(next.lastSeq, upTo))
+      yield next
+  }
+
   entryAt(seq: Seq): Entry | null {
-    if (seq > this.#front.seq) return this.#entries[this.#skip + seq - this.#front.seq - 1] ?? null
-    if (seq <= this.#base.seq) return null
-    return this.#kept[Math.floor((seq - this.#base.seq - 1) / ENTRIES_PER_PACKED_BLOCK)]?.at(seq) ?? null
+    const known = this.#decoded.entries.get(seq)
+    if (known !== undefined) return known
+    const entry = this.#batchAt(seq)?.entryAt(seq) ?? null
+    if (entry === null) return null
+    if (this.#decoded.bytes > DECODED_BYTES_MAX) this.#forgetDecoded()
+    const decoded = this.#decoded
+    decoded.entries.set(seq, entry)
+    decoded.bytes += entryBytes(entry)
+    decoded.leastSeq = Math.min(decoded.leastSeq, seq)
+    return entry
+  }
+
+  #forgetDecoded(): void {
+    this.#decoded = { entries: new Map(), bytes: 0, leastSeq: Infinity }
+  }
+
+  /** Returns an entry without its writes, which is faster than `entryAt`. */
+  headerAt(seq: Seq): EntryHeader | null {
+    return this.#newest?.seq === seq ? this.#newest : (this.#batchAt(seq)?.headerAt(seq) ?? null)
   }
 
   /** Returns the position of the entry at `seq`, or null if the log does not hold it. */
   positionAt(seq: Seq): LogPosition | null {
-    if (seq === this.#base.seq) return this.#base
-    const entry = this.entryAt(seq)
-    return entry === null ? null : { epoch: entry.epoch, seq: entry.seq }
+    return seq === this.#base.seq ? this.#base : (this.#batchAt(seq)?.positionAt(seq) ?? null)
   }
 
   /**
@@ -135,132 +160,128 @@ export class InMemoryChainLog {
     return null
   }
 
-  /** Appends the next entry, and returns it encoded. Only the head has entries that are not encoded yet. */
-  push(next: Entry, receivedAt: Millis): Entry {
-    if (next.seq !== this.last + 1) throw new RangeError(`log: entry ${next.seq} behind ${this.last}`)
-    const entry = this.#encoder.encode(next)
-    this.#entries.push(entry)
-    this.#receivedAt.push(receivedAt)
-    const bytes = entryBytes(entry)
-    this.#bytes += bytes
-    this.#dirtyBytes += bytes
-    this.addedBytes += bytes
-    return entry
+  /** Appends an entry that this replica has made. @returns it encoded. */
+  push(entry: Entry, receivedAt: Millis): EntryBatch {
+    const entries = this.#add(this.#packer.encode(entry), receivedAt)
+    this.#newest = entry
+    return entries
   }
 
-  /** Returns the index in `#entries` of the first dirty entry above a seq. */
-  #firstDirtyAbove(seq: number): number {
-    return this.#skip + Math.max(seq, this.#commit.seq) - this.#front.seq
+  /** Appends entries from the predecessor or the disk. @returns the log's own copy. */
+  pushBatch(entries: EntryBatch, receivedAt: Millis): EntryBatch {
+    if (!entries.isInOrder) throw new RangeError(`log: a gap after entry ${entries.firstSeq}`)
+    return entries.length === 0 ? entries : this.#add(this.#packer.copy(entries), receivedAt)
+  }
+
+  #add(entries: EntryBatch, atMs: Millis): EntryBatch {
+    const { firstSeq, lastSeq, size } = entries
+    if (firstSeq !== this.#last + 1) throw new RangeError(`log: entry ${firstSeq} behind ${this.#last}`)
+    const batches = this.#batches
+    const joined = batches.at(-1)?.joinedWith(entries) ?? null
+    if (joined === null) batches.push(entries)
+    else batches[batches.length - 1] = joined
+    const arrival = this.#arrivals.at(-1)
+    if (arrival?.atMs === atMs) arrival.upTo = lastSeq
+    else this.#arrivals.push({ upTo: lastSeq, atMs })
+    this.#last = lastSeq
+    this.#bytes += size
+    this.#dirtyBytes += size
+    this.addedBytes += size
+    return entries
   }
 
   /** Brings the index of dirty keys up to date, and returns it. */
   #byKey() {
-    for (let at = this.#firstDirtyAbove(this.#keysUpTo); at < this.#entries.length; at++) {
-      const entry = this.#entries[at] as Entry
-      const receivedAt = this.#receivedAt[at] as Millis
-      let i = 0
-      for (const write of entry.writes)
-        this.#indexWrite({ seq: entry.seq, version: versionOfWrite(entry, i++), write, receivedAt })
-      this.#keysUpTo = entry.seq
-    }
+    if (this.#keysUpTo < this.#last) this.#indexNewEntries()
     return this.#dirtyKeys
+  }
+
+  #indexNewEntries(): void {
+    const arrivals = this.#arrivals
+    const after = Math.max(this.#keysUpTo, this.#commit.seq)
+    let arrival = arrivals.findLastIndex(({ upTo }) => upTo <= after) + 1
+    for (const entries of this.batchesAfter(after))
+      entries.visit({
+        onWrite: (write, version, seq) => {
+          if (isChangefeedHintKey(write.key)) return
+          while ((arrivals[arrival]?.upTo ?? seq) < seq) arrival++
+          const receivedAt = arrivals[arrival]?.atMs as Millis
+          this.#indexWrite({ seq, version, write: toKeyWrite(write), receivedAt })
+        },
+      })
+    this.#keysUpTo = this.#last
   }
 
   #indexWrite(version: DirtyVersion): void {
     const { key } = version.write
-    if (isChangefeedHintKey(key)) return
     const versions = this.#dirtyKeys.get(key)
     if (versions === undefined) this.#dirtyKeys.set(key, version)
     else if (Array.isArray(versions)) versions.push(version)
     else this.#dirtyKeys.set(key, [versions, version])
+    this.#indexed.push(version)
   }
 
-  /** Marks the entry after `commit` clean and returns it. */
-  commitNext(): Entry {
-    const entry = this.entryAt(asSeq(this.#commit.seq + 1))
-    if (entry === null) throw new RangeError(`log: nothing above commit ${this.#commit.seq}`)
-    this.#commit = { epoch: entry.epoch, seq: entry.seq }
-    this.#dirtyBytes -= entryBytes(entry)
-    if (entry.seq <= this.#keysUpTo)
-      for (const write of entry.writes) {
-        const versions = this.#dirtyKeys.get(write.key)
-        if (Array.isArray(versions) && versions.length > 1) versions.shift()
-        else this.#dirtyKeys.delete(write.key)
-      }
-    return entry
+  /** Marks the next batch after `commit` clean, but no entry after `upTo`. @returns those entries. */
+  commitNext(upTo: number): EntryBatch {
+    const entries = this.batchAfter(this.#commit.seq, upTo)
+    if (entries.length === 0) throw new RangeError(`log: nothing above commit ${this.#commit.seq}`)
+    this.#commit = entries.lastPosition
+    this.#dirtyBytes -= entries.size
+    const { seq } = this.#commit
+    takeWhile(this.#arrivals, (arrival) => arrival.upTo <= seq)
+    for (const { write } of takeWhile(this.#indexed, (version) => version.seq <= seq)) {
+      const versions = this.#dirtyKeys.get(write.key)
+      if (Array.isArray(versions) && versions.length > 1) versions.shift()
+      else this.#dirtyKeys.delete(write.key)
+    }
+    return entries
   }
 
   /** Drops every entry above `to`. Only dirty entries may be dropped. */
   truncate(to: Seq): void {
     if (to < this.#commit.seq) throw new RangeError(`log: truncate to ${to} below commit ${this.#commit.seq}`)
-    const dirty = this.#entries.splice(this.#skip + to - this.#front.seq)
-    for (const entry of dirty) this.#bytes -= entryBytes(entry)
-    this.#receivedAt.length = this.#entries.length
-    this.#clearDirty()
-    for (const entry of this.#entries.slice(this.#firstDirtyAbove(0))) this.#dirtyBytes += entryBytes(entry)
+    for (const { size } of this.batchesAfter(to)) {
+      this.#bytes -= size
+      this.#dirtyBytes -= size
+    }
+    this.#batches = this.#batches.map((batch) => batch.between(0, to)).filter(({ length }) => length > 0)
+    this.#last = asSeq(Math.min(to, this.#last))
+    for (const arrival of this.#arrivals) arrival.upTo = asSeq(Math.min(arrival.upTo, to))
+    this.#forgetLookups()
   }
 
   /** Drops all entries. The log continues after `base`, which counts as committed. */
   reset(base: LogPosition): void {
-    this.#kept = []
-    this.#entries = []
-    this.#receivedAt = []
-    this.#skip = 0
-    this.#bytes = 0
-    this.#front = base
-    this.#base = base
-    this.#commit = base
-    this.#clearDirty()
+    this.#batches = []
+    this.#arrivals = []
+    this.#bytes = this.#dirtyBytes = 0
+    this.#base = this.#commit = base
+    this.#last = base.seq
+    this.#forgetLookups()
   }
 
-  #clearDirty(): void {
-    this.#dirtyBytes = 0
+  #forgetLookups(): void {
+    this.#newest = null
+    this.#forgetDecoded()
     this.#keysUpTo = 0
     this.#dirtyKeys.clear()
+    this.#indexed = []
   }
 
-  /**
-   * Drops the oldest committed entries while the log is larger than `bytesMax`, but none after `upTo`. A
-   * packed group is dropped as a whole.
-   */
+  /** Drops the oldest committed entries while the log is larger than `bytesMax`, but none after `upTo`. */
   trim(bytesMax: number, upTo: Seq = this.#commit.seq): void {
-    while (this.#commit.seq - this.#front.seq >= 2 * ENTRIES_PER_PACKED_BLOCK) this.#keepTogether()
-    while (this.#bytes > bytesMax && this.#base.seq < this.#commit.seq) {
-      if ((this.#kept[0]?.last.seq ?? this.#base.seq + 1) > upTo) break
-      const kept = this.#kept.shift()
-      if (kept !== undefined) {
-        this.#bytes -= kept.bytes
-        this.#base = kept.last
-        continue
-      }
-      const entry = this.#entries[this.#skip]
-      if (entry === undefined) break
-      this.#bytes -= entryBytes(entry)
-      this.#base = this.#front = { epoch: entry.epoch, seq: entry.seq }
-      this.#entries[this.#skip++] = GONE
+    const lastMax = Math.min(upTo, this.#commit.seq)
+    while (this.#bytes > bytesMax && this.#base.seq < lastMax) {
+      const oldest = this.#batches[0] as EntryBatch
+      const last = asSeq(Math.min(this.#base.seq + oldest.countToReach(this.#bytes - bytesMax), lastMax))
+      const rest = oldest.between(last, Infinity)
+      this.#base = oldest.positionAt(last)
+      this.#bytes -= oldest.size - rest.size
+      if (rest.length === 0) this.#batches.shift()
+      else this.#batches[0] = rest
     }
-    this.#cut()
-  }
-
-  #keepTogether(): void {
-    const kept = new RetainedCleanEntries(
-      this.#entries.slice(this.#skip, this.#skip + ENTRIES_PER_PACKED_BLOCK),
-    )
-    this.#kept.push(kept)
-    this.#front = kept.last
-    this.#entries.fill(GONE, this.#skip, this.#skip + ENTRIES_PER_PACKED_BLOCK)
-    this.#skip += ENTRIES_PER_PACKED_BLOCK
-  }
-
-  /**
-   * Dropped entries leave placeholders at the front of the array. This removes them, but only when there are
-   * many, because each removal moves all other entries.
-   */
-  #cut(): void {
-    if (this.#skip <= 1024 || this.#skip <= this.#entries.length / 8) return
-    this.#entries = this.#entries.slice(this.#skip)
-    this.#receivedAt = this.#receivedAt.slice(this.#skip)
-    this.#skip = 0
+    if (this.#decoded.leastSeq <= this.#base.seq) this.#forgetDecoded()
+    if (this.#newest !== null && this.#newest.seq <= this.#base.seq) this.#newest = null
   }
 
   /** Returns the dirty versions of a key, oldest first, or null if the key is clean. */
@@ -281,4 +302,11 @@ export class InMemoryChainLog {
   dirtyKeys(): IterableIterator<Key> {
     return this.#byKey().keys()
   }
+}
+
+/** Removes the items at the beginning of a list for which `isTaken` holds, and returns them. */
+export function takeWhile<Item>(items: Item[], isTaken: (item: Item) => boolean): Item[] {
+  let count = 0
+  while (count < items.length && isTaken(items[count] as Item)) count++
+  return items.splice(0, count)
 }

@@ -17,8 +17,9 @@ export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
   admitOutcome: (_replica, _write, { writes }) => ({ origin: null, writes, sessions: null }),
   entryOf: (_replica, epoch, seq, change) => ({ epoch, seq, ...change }),
 
-  onEntry: doNothing,
+  onEntries: doNothing,
   durableBound: () => asSeq(Number.MAX_SAFE_INTEGER),
+  commitStop: () => null,
   beforeApply: doNothing,
   onCommit: doNothing,
   neededAfter: () => null,

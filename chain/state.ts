@@ -23,7 +23,6 @@ import {
   type Seq,
   type ServerId,
 } from '../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../protocol/short-lived-map.ts'
 import type { DecodeFailure, WaitingRead } from './events.ts'
 import type { ReplicaExtensionHooks } from './hooks.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from './limits.ts'
@@ -101,6 +100,7 @@ export interface DownstreamLink {
 
 /** A write whose reply is sent when its entry commits. */
 export interface WriteAwaitingCommit {
+  readonly seq: Seq
   readonly request: RequestId
   readonly result: WriteResult | Failure
 }
@@ -179,8 +179,8 @@ export interface Replica extends ReplicaExtensionState {
   upstreamDurable: Seq
 
   // Writes.
-  /** At the head, the writes that wait for their commit, by the seq of their entry. */
-  readonly waiters: ShortLivedEntryMap<Seq, WriteAwaitingCommit[]>
+  /** At the head, the writes that wait for their commit, in the order of their seqs. */
+  readonly waiters: WriteAwaitingCommit[]
   /** Total size of the values in the results of the writes that wait for their commit. */
   waiterBytes: number
   readonly batching: Batching
@@ -305,7 +305,7 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     log: new InMemoryChainLog(),
     walDurable: NO_SEQ,
     upstreamDurable: NO_SEQ,
-    waiters: new ShortLivedEntryMap(),
+    waiters: [],
     waiterBytes: 0,
     batching: {
       started: NO_SEQ,

@@ -14,7 +14,7 @@ import { asSeq, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { evaluateWriteCommand } from './commands/evaluate.ts'
 import { newFailure, validateWriteFields } from './commands/validation.ts'
-import { appendAndPersistEntry } from './commit.ts'
+import { persistNewEntries } from './commit.ts'
 import type { ClientWrite, ReplicaOutbox } from './events.ts'
 import type { ProposedEntry, WriteEvaluationContext } from './hooks.ts'
 import type { ChainLimits } from './limits.ts'
@@ -50,7 +50,7 @@ function evaluateAndAppend(replica: Replica, write: ClientWrite, out: ReplicaOut
 
   appendAtHead(replica, change, out)
   // Mutant: refuses-before-commit
-  deferReplyUntilCommit(replica, replica.log.last, { request: write.request, result: outcome.result })
+  deferReplyUntilCommit(replica, { seq: replica.log.last, request: write.request, result: outcome.result })
   replica.counters.writes++
 }
 
@@ -148,18 +148,17 @@ export function appendAtHead(replica: Replica, change: ProposedEntry, out: Repli
     epoch !== undefined && replica.serving,
     () => `${replica.self} appends without a configuration`,
   )
-  appendAndPersistEntry(
-    replica,
-    replica.hooks.entryOf(replica, epoch, asSeq(replica.log.last + 1), change),
-    out,
-  )
+  const { log, hooks, nowMs } = replica
+  const entry = hooks.entryOf(replica, epoch, asSeq(log.last + 1), change)
+  persistNewEntries(replica, log.push(entry, nowMs), out)
 }
 
-/** Delays a reply until the entry at `seq` has committed. */
-export function deferReplyUntilCommit(replica: Replica, seq: Seq, waiter: WriteAwaitingCommit): void {
-  const waiters = replica.waiters.get(seq)
-  if (waiters === undefined) replica.waiters.set(seq, [waiter])
-  else waiters.push(waiter)
+/** Delays a reply until the entry at its seq has committed. */
+export function deferReplyUntilCommit(replica: Replica, waiter: WriteAwaitingCommit): void {
+  const { waiters } = replica
+  // Only a retry waits for an entry before the newest one.
+  if (waiter.seq === replica.log.last) waiters.push(waiter)
+  else waiters.splice(waiters.findLastIndex(({ seq }) => seq <= waiter.seq) + 1, 0, waiter)
   replica.waiterBytes += bytesOfWriteResult(waiter.result)
 }
 
@@ -168,15 +167,7 @@ export function deferReplyUntilCommit(replica: Replica, seq: Seq, waiter: WriteA
  * unknown.
  */
 export function failWaitingWrites(replica: Replica, reason: string, out: ReplicaOutbox): void {
-  const seqs: Seq[] = [...replica.waiters.keys()]
-  for (const seq of seqs) {
-    for (const { request } of replica.waiters.get(seq) ?? []) {
-      out.reply(
-        request,
-        newFailure('CONNECTION_LOST', `${replica.self} ${reason}; the write may have happened`),
-      )
-    }
-  }
-  replica.waiters.clear()
+  const failure = newFailure('CONNECTION_LOST', `${replica.self} ${reason}; the write may have happened`)
+  for (const { request } of replica.waiters.splice(0)) out.reply(request, failure)
   replica.waiterBytes = 0
 }

@@ -1,6 +1,7 @@
 import type { ChainConfig } from './chain-config.ts'
+import type { EntryBatch } from './codec/entry-batch.ts'
 import type { VersionedValue } from './commands.ts'
-import type { Entry, EntryOriginRequest } from './entry.ts'
+import type { EntryOriginRequest } from './entry.ts'
 import type { ChainId, Epoch, Incarnation, Key, LogPosition, Millis, Seq, SessionId } from './ids.ts'
 import type { ScrubProgress, ScrubRange, ScrubSummary } from './scrub.ts'
 import type { MemberSpaceLimit } from './space.ts'
@@ -81,7 +82,7 @@ export type ChainMessage =
       readonly epoch: Epoch
       readonly attempt: number
       readonly previous: LogPosition
-      readonly entries: readonly Entry[]
+      readonly entries: EntryBatch
       readonly upstreamDurable: Seq
       /**
        * The highest committed seq that the sender knows. The receiver uses it only while it is a new replica

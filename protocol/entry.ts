@@ -73,17 +73,15 @@ export interface Entry {
   readonly copied?: readonly Seq[] | undefined
   /** The keyspace events that the writes alone do not show, encoded by `encodeKeyEvents`. */
   readonly events?: Uint8Array | undefined
-  /** The part of `entryBytes` that is for the writes. An `EncodedEntry` knows it without decoding them. */
-  readonly writtenBytes?: number
-  /** True only if each write stores a value for ever, under a key that is not reserved. */
-  readonly isPlain?: boolean
 }
+
+export type EntryHeader = Omit<Entry, 'writes'>
 
 /** Returns the version that an entry gives to the keys that it writes. */
 export const entryVersion = ({ seq, shift = 0 }: Pick<Entry, 'seq' | 'shift'>): Seq => asSeq(seq + shift)
 
 /** Returns the version of one write of an entry. */
-export const versionOfWrite = (entry: Entry, index: number): Seq =>
+export const versionOfWrite = (entry: EntryHeader, index: number): Seq =>
   entry.copied?.[index] ?? entryVersion(entry)
 
 export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
@@ -95,9 +93,10 @@ export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
 })
 
 /** Returns the approximate size of an entry in memory, for memory limits. */
-export function entryBytes(entry: Entry): number {
-  const { copied, events, origin, writtenBytes = bytesOfWrites(entry.writes) } = entry
-  const bytes = 120 + 8 * (copied?.length ?? 0) + (events?.length ?? 0) + writtenBytes
+export const entryBytes = (entry: Entry): number => bytesBesideWrites(entry) + bytesOfWrites(entry.writes)
+
+export function bytesBesideWrites({ copied, events, origin }: EntryHeader): number {
+  const bytes = 120 + 8 * (copied?.length ?? 0) + (events?.length ?? 0)
   return origin === null ? bytes : bytes + bytesOfWriteResult(origin.result)
 }
 
@@ -109,15 +108,6 @@ function bytesOfWrites(writes: readonly KeyWrite[]): number {
   for (const { key, value } of writes) bytes += WRITE_OVERHEAD_BYTES + key.length + (value?.length ?? 0)
   return bytes
 }
-
-const NO_WRITES: readonly KeyWrite[] = []
-
-/**
- * Returns an entry's writes, or none if it is known to have only plain ones. A caller that looks for
- * deletions, expiry times or reserved keys so leaves most entries encoded.
- */
-export const writesUnlessPlain = (entry: Entry): readonly KeyWrite[] =>
-  entry.isPlain === true ? NO_WRITES : entry.writes
 
 /** Returns the size of the values in a result, which travel with the entry. */
 export function bytesOfWriteResult(result: WriteResult | Failure): number {

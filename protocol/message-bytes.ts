@@ -14,7 +14,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from './commands.ts'
-import { bytesOfWriteResult, type EntryOriginRequest, entryBytes } from './entry.ts'
+import { bytesOfWriteResult, type EntryOriginRequest } from './entry.ts'
 import type { Key } from './ids.ts'
 import type { PeerMessage } from './peer-messages.ts'
 
@@ -36,7 +36,7 @@ export const entryOriginBytes = ({ result }: EntryOriginRequest): number =>
 
 export function peerMessageBytes(message: PeerMessage): number {
   let bytes = MESSAGE_BYTES
-  if (message.type === 'append') for (const entry of message.entries) bytes += entryBytes(entry)
+  if (message.type === 'append') bytes += message.entries.size
   if (message.type === 'encoded' || message.type === 'pubsub') bytes += message.payload.length
   if (message.type === 'expiry-query') for (const key of message.keys) bytes += ITEM_BYTES + key.length
   if (message.type === 'slots-page') for (const item of message.items) bytes += itemBytes(item)

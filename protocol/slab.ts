@@ -5,19 +5,37 @@
 const SLAB_BYTES = 8192
 /** A longer value gets a buffer of its own. */
 const SHARED_BYTES_MAX = SLAB_BYTES / 8
-let slab = new ArrayBuffer(SLAB_BYTES)
-let slabUsed = 0
 
 /**
- * Returns zeroed memory for a value. Small values share a buffer, because an ArrayBuffer for each would cost
- * more than all the other work of reading or writing the value.
+ * Puts small values into shared buffers, because an ArrayBuffer for each would cost more than all the other
+ * work of reading or writing the value. Values that are kept for long need an allocator of their own. Among
+ * short-lived ones, each would keep a whole buffer in memory.
  */
-export function allocateValue(length: number): Uint8Array {
-  if (length > SHARED_BYTES_MAX) return new Uint8Array(length)
-  if (slabUsed + length > SLAB_BYTES) {
-    slab = new ArrayBuffer(SLAB_BYTES)
-    slabUsed = 0
+export class SlabAllocator {
+  #slab = new ArrayBuffer(SLAB_BYTES)
+  #view = new DataView(this.#slab)
+  #used = 0
+
+  /** Returns zeroed memory for a value. */
+  allocate(length: number): Uint8Array {
+    if (length > SHARED_BYTES_MAX) return new Uint8Array(length)
+    if (this.#used + length > SLAB_BYTES) {
+      this.#slab = new ArrayBuffer(SLAB_BYTES)
+      this.#view = new DataView(this.#slab)
+      this.#used = 0
+    }
+    this.#used += length
+    return new Uint8Array(this.#slab, this.#used - length, length)
   }
-  slabUsed += length
-  return new Uint8Array(slab, slabUsed - length, length)
+
+  /** Copies a value of at most 1 KiB. A loop is faster for it than a view and `set`. */
+  copySmall(source: DataView, at: number, length: number): Uint8Array {
+    const value = this.allocate(length)
+    const view = this.#view
+    const start = this.#used - length
+    let i = 0
+    for (; i + 4 <= length; i += 4) view.setInt32(start + i, source.getInt32(at + i, true), true)
+    for (; i < length; i++) view.setUint8(start + i, source.getUint8(at + i))
+    return value
+  }
 }

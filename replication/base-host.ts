@@ -203,7 +203,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   /** Appends to the write-ahead log. A `durable` event follows. */
   persist(record: WriteAheadLogRecord): void {
     const bytes = estimateRecordBytes(record)
-    if (record.type === 'entry') this.server.scheduler.spendBytes(ENTRY_COPIES * bytes)
+    if (record.type === 'entries') this.server.scheduler.spendBytes(ENTRY_COPIES * bytes)
     this.server.space.spend(bytes)
     this.server.work.nextStep()
     this.server.log.append(this.chain, record)

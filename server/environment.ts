@@ -184,12 +184,8 @@ export interface ServerWal {
 
 /** Appends the records of chains to the server's log. */
 export interface ChainRecordWriter {
-  /**
-   * Appends entries that follow one another in a chain, or one record of another type.
-   *
-   * @returns the position of the last one.
-   */
-  append(chain: ChainId, records: readonly WriteAheadLogRecord[]): number
+  /** @returns the position of the record. */
+  append(chain: ChainId, record: WriteAheadLogRecord): number
   /** Appends a record that may be lost, so it causes no write and no fdatasync of its own. */
   appendHint(chain: ChainId, record: WriteAheadLogRecord | WalCopyForwardMarker): void
 }

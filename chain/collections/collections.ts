@@ -5,7 +5,7 @@
  */
 
 import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
-import { type Entry, type KeyWrite, writesUnlessPlain } from '../../protocol/entry.ts'
+import type { Entry, KeyWrite } from '../../protocol/entry.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ReplicaOutbox } from '../events.ts'
@@ -41,7 +41,7 @@ declare module '../state.ts' {
 export const newCollectionsState = (): Collections => ({ hasLoggedParts: false, partsFrom: null })
 
 export function flagIfEntryHasCollectionParts({ collections }: Replica, entry: Entry): void {
-  for (const { key } of writesUnlessPlain(entry))
+  for (const { key } of entry.writes)
     collections.hasLoggedParts ||= isReservedKey(key) && !isChangefeedHintKey(key)
 }
 

@@ -61,7 +61,7 @@ export function sendEarlyAnswers(replica: Replica, out: ReplicaOutbox): void {
   // Mutant: answers-on-arrival
   const upTo = log.commit.seq
   for (let seq = Math.max(listeners.answeredUpTo, log.base.seq) + 1; seq <= upTo; seq++) {
-    const entry = log.entryAt(asSeq(seq))
+    const entry = log.headerAt(asSeq(seq))
     for (const session of entry?.sessions?.expired ?? NO_SESSIONS) bySession.delete(session)
     if (entry === null || entry.origin === null) continue
     const { session, requestNumber, result } = entry.origin

@@ -5,7 +5,7 @@
  */
 
 import { isExpired, type WriteCommand } from '../../protocol/commands.ts'
-import { type Entry, type KeyWrite, writesUnlessPlain } from '../../protocol/entry.ts'
+import type { Entry, KeyWrite } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Millis } from '../../protocol/ids.ts'
 import type { KeyEvent } from '../../protocol/key-events.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
@@ -105,7 +105,7 @@ export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boo
  */
 export function rewindExpiryScan(expiry: KeyExpiry, entry: Entry): void {
   if (entry.copied !== undefined) return // keys of a slot move: the next epoch restarts the search
-  for (const { value, expiresAtWallMs: at } of writesUnlessPlain(entry))
+  for (const { value, expiresAtWallMs: at } of entry.writes)
     if (at !== 0 && value !== null && at <= expiry.expiryFrom.at)
       expiry.expiryFrom = { key: EXPIRY_INDEX_START.key, at }
 }
@@ -138,7 +138,7 @@ export function isHeadWithKeyExpiringSoon(replica: Replica): boolean {
 }
 
 export function flagIfEntryHasExpiringKeys({ expiry }: Replica, entry: Entry): void {
-  if (expiry.hasExpiringKeys !== true && writesUnlessPlain(entry).some(expires)) expiry.hasExpiringKeys = true
+  if (expiry.hasExpiringKeys !== true && entry.writes.some(expires)) expiry.hasExpiringKeys = true
 }
 
 const expires = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== 0

@@ -70,7 +70,7 @@ export function reportLeavingProgress(replica: Replica): void {
   if (isSteppingDownAsHead(replica)) {
     if (replica.serving)
       replica.reportState = isDrainingWrites(replica) && log.dirtyCount === 0 ? 'yielded' : 'member'
-  } else if (delegations.count === 0 && (waiters.size === 0 || !isDrainingWrites(replica)))
+  } else if (delegations.count === 0 && (waiters.length === 0 || !isDrainingWrites(replica)))
     replica.reportState = 'left'
 }
 

@@ -8,8 +8,9 @@
  *
  * Every member remembers the deletions in its log, so a new head knows them, too.
  */
+import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
-import { type Entry, entryVersion, writesUnlessPlain } from '../../protocol/entry.ts'
+import { type Entry, entryVersion } from '../../protocol/entry.ts'
 import type { Key } from '../../protocol/ids.ts'
 
 /** The number of deleted keys in one generation. The current and the previous one are remembered. */
@@ -24,15 +25,19 @@ export class RecentDeletions {
   /** All deletions after this version are known. Null until an entry is added. */
   #knownAfter: number | null = null
 
-  /** Notes the deletions of the next entry of the log. */
+  /** Notes that all deletions from these new entries on are added, unless an earlier beginning is known. */
+  beginAt(entries: EntryBatch): void {
+    this.#knownAfter ??= entryVersion(entries.headerAt(entries.firstSeq)) - 1
+  }
+
+  /** Notes the deletions of a new entry of the log. */
   add(entry: Entry): void {
     const version = entryVersion(entry)
-    this.#knownAfter ??= version - 1
-    for (const { key, value } of writesUnlessPlain(entry)) {
+    for (const { key, value } of entry.writes) {
       if (value !== null || isReservedKey(key)) continue
       this.#newer.set(hashOf(key), version)
       if (this.#newer.size < GENERATION_KEYS) continue
-      this.#knownAfter = Math.max(this.#knownAfter, this.#olderUpTo)
+      this.#knownAfter = Math.max(this.#knownAfter ?? version, this.#olderUpTo)
       this.#older = this.#newer
       this.#olderUpTo = version
       this.#newer = new Map()

@@ -1,4 +1,5 @@
 /** Rebuilds a replica's state from its write-ahead log and its store after a restart. */
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { type Entry, emptyEntry } from '../../protocol/entry.ts'
 import {
   asMillis,
@@ -20,7 +21,7 @@ const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
 interface Replayed {
   /** Position before the first entry, if it is known. */
   base: LogPosition | null
-  entries: Entry[]
+  batches: EntryBatch[]
   commit: LogPosition
   memberEpoch: Epoch
   /** The first entry that could not be read. */
@@ -63,7 +64,7 @@ export function restoreReplica(
     // next restart, although it lacks the real entry's writes.
     clean = Math.min(clean, unreadable.seq - 1)
   }
-  while (log.commit.seq < clean) store.apply(log.commitNext())
+  while (log.commit.seq < clean) store.applyBatch(log.commitNext(clean))
   replica.walDurable = log.last
   replica.hooks.onLogReplaced(replica)
   if (replayed.memberEpoch > store.meta.memberEpoch) store.setMeta({ memberEpoch: replayed.memberEpoch })
@@ -77,12 +78,15 @@ export function restoreReplica(
  * no membership after it.
  */
 function setAsideIfStoreLostEntries(replica: Replica, replayed: Replayed, out: ReplicaOutbox): void {
-  const { base, entries, memberEpoch } = replayed
+  const { base, batches, memberEpoch } = replayed
   const { applied, receivingSnapshot } = replica.store.meta
   if (replica.damage !== null || receivingSnapshot || (base !== null && memberEpoch === NO_EPOCH)) return
-  const dropped = base?.seq ?? (entries[0]?.seq ?? 1) - 1
+  const dropped = base?.seq ?? (batches[0]?.firstSeq ?? 1) - 1
   if (dropped <= applied.seq) return
-  out.setStoreAside?.('unopenable', entries)
+  out.setStoreAside?.(
+    'unopenable',
+    batches.flatMap((entries) => [...entries]),
+  )
   out.reportDamage?.(
     `the store was deleted or rolled back: it ends at seq ${applied.seq}, but the log begins after ${dropped}`,
   )
@@ -111,32 +115,26 @@ function becomeEmpty(replica: Replica, out: ReplicaOutbox): void {
  */
 export function buildCheckpointRecords({ log, store, unreadable }: Replica): WriteAheadLogRecord[] | null {
   if (unreadable !== null || !isSameLogPosition(store.meta.applied, log.commit)) return null
-  const records: WriteAheadLogRecord[] = []
-  for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {
-    const entry = log.entryAt(asSeq(seq))
-    if (entry === null) return null
-    records.push({ type: 'entry', entry })
-  }
-  return records
+  return Array.from(log.batchesAfter(log.commit.seq), (entries) => ({ type: 'entries', entries }))
 }
 
 function replay(records: Iterable<WriteAheadLogRecord>): Replayed {
-  const state: Replayed = { base: null, entries: [], commit: EMPTY, memberEpoch: NO_EPOCH, unreadable: null }
+  const state: Replayed = { base: null, batches: [], commit: EMPTY, memberEpoch: NO_EPOCH, unreadable: null }
   for (const record of records) {
     switch (record.type) {
-      case 'entry':
+      case 'entries':
         if (record.unreadable !== undefined)
-          state.unreadable ??= { seq: record.entry.seq, reason: record.unreadable }
-        if (state.unreadable !== null) fillGap(state.entries, record.entry.seq)
-        state.entries.push(record.entry)
+          state.unreadable ??= { seq: record.entries.firstSeq, reason: record.unreadable }
+        if (state.unreadable !== null) fillGap(state.batches, record.entries.firstSeq)
+        state.batches.push(record.entries)
         break
       case 'truncate':
-        while ((state.entries.at(-1)?.seq ?? 0) > record.to.seq) state.entries.pop()
+        dropAbove(state.batches, record.to.seq)
         if ((state.unreadable?.seq ?? 0) > record.to.seq) state.unreadable = null
         break
       case 'reset':
         state.base = record.to
-        state.entries = []
+        state.batches = []
         state.unreadable = null
         state.commit = record.to
         state.memberEpoch = NO_EPOCH
@@ -156,15 +154,23 @@ function replay(records: Iterable<WriteAheadLogRecord>): Replayed {
   return state
 }
 
+function dropAbove(batches: EntryBatch[], seq: Seq): void {
+  while ((batches.at(-1)?.firstSeq ?? 0) > seq) batches.pop()
+  const last = batches.pop()
+  if (last !== undefined) batches.push(last.between(0, seq))
+}
+
 /**
  * Fills a gap in the seqs with empty entries, so that later entries keep their seqs. A gap can arise because
  * one record on the disk holds several entries: if one cannot be decoded, the rest of that record is lost
  * too.
  */
-function fillGap(entries: Entry[], before: Seq): void {
-  const last = entries.at(-1)
+function fillGap(batches: EntryBatch[], before: Seq): void {
+  const last = batches.at(-1)?.lastPosition
   if (last === undefined) return
-  for (let seq = last.seq + 1; seq < before; seq++) entries.push(emptyEntry(last.epoch, asSeq(seq)))
+  const missing: Entry[] = []
+  for (let seq = last.seq + 1; seq < before; seq++) missing.push(emptyEntry(last.epoch, asSeq(seq)))
+  if (missing.length > 0) batches.push(EntryBatch.of(missing))
 }
 
 /**
@@ -173,17 +179,17 @@ function fillGap(entries: Entry[], before: Seq): void {
  */
 function appendReplayed(
   replica: Replica,
-  { base, entries }: Replayed,
+  { base, batches }: Replayed,
   applied: LogPosition,
   out: ReplicaOutbox,
 ): boolean {
   const { log } = replica
-  const first = entries[0]
+  const first = batches[0]?.positionAt(batches[0].firstSeq)
   if (first === undefined) {
     log.reset(applied)
     return base === null || base.seq <= applied.seq
   }
-  const last = entries.at(-1) ?? first
+  const last = batches.at(-1)?.lastPosition ?? first
   if (last.seq <= applied.seq) {
     log.reset(applied)
     // The write-ahead log may end before the last entry in the store, because a joining replica applies
@@ -193,23 +199,12 @@ function appendReplayed(
     return true
   }
   const known = base !== null && base.seq === first.seq - 1 ? base : first.seq === 1 ? EMPTY : null
-  log.reset(known ?? { epoch: first.epoch, seq: first.seq })
-  if (log.base.seq > applied.seq && !isSameLogPosition(log.base, applied)) {
-    return joinsApplied(replica, entries, applied)
-  }
-  for (const entry of known === null ? entries.slice(1) : entries) log.push(entry, asMillis(0))
+  // If the position before the first entry is unknown, that entry becomes the base, unless the store lacks it.
+  const isAfterStore = (known ?? first).seq > applied.seq
+  if (isAfterStore && (first.seq !== applied.seq + 1 || first.epoch < applied.epoch)) return false
+  log.reset(isAfterStore ? applied : (known ?? first))
+  for (const entries of batches) log.pushBatch(entries.between(log.base.seq, Infinity), asMillis(0))
   if (!log.has(applied)) return false
-  while (log.commit.seq < applied.seq) log.commitNext()
-  return true
-}
-
-/**
- * Restores a log that begins directly after the store's position. @returns false if it does not begin there.
- */
-function joinsApplied({ log }: Replica, entries: readonly Entry[], applied: LogPosition): boolean {
-  const first = entries[0]
-  if (first?.seq !== applied.seq + 1 || first.epoch < applied.epoch) return false
-  log.reset(applied)
-  for (const entry of entries) log.push(entry, asMillis(0))
+  while (log.commit.seq < applied.seq) log.commitNext(applied.seq)
   return true
 }

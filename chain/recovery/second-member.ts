@@ -6,7 +6,7 @@
  */
 import { awaitsSecondMember } from '../../protocol/chain-config.ts'
 import { asSeq } from '../../protocol/ids.ts'
-import { appendAndPersistEntry } from '../commit.ts'
+import { persistNewEntries } from '../commit.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { isHead, type Replica } from '../state.ts'
 import { orIfDamaged } from './damage.ts'
@@ -31,7 +31,7 @@ export function logFirstEntryOfRestorer(replica: Replica, out: ReplicaOutbox): v
   if (config?.lastMembers === undefined || !isHead(replica)) return
   const nothing = { origin: null, writes: [], sessions: null }
   const entry = orIfDamaged(() => hooks.entryOf(replica, config.epoch, asSeq(log.last + 1), nothing), null)
-  if (entry !== null) appendAndPersistEntry(replica, entry, out)
+  if (entry !== null) persistNewEntries(replica, log.push(entry, replica.nowMs), out)
 }
 
 /** Whether a replica may hand off. One that restores its chain must have its empty entry on the disk first. */

@@ -1,5 +1,6 @@
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
-import type { Entry } from '../../protocol/entry.ts'
+import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
+import type { EntryHeader } from '../../protocol/entry.ts'
 import {
   asSeq,
   asSessionId,
@@ -56,14 +57,14 @@ export class UncommittedSessionIndex {
   /** Adds the dirty entries that were appended since the last call. */
   catchUp(log: InMemoryChainLog): this {
     for (let seq = Math.max(this.#upTo, log.commit.seq) + 1; seq <= log.last; seq++) {
-      const entry = log.entryAt(asSeq(seq))
+      const entry = log.headerAt(asSeq(seq))
       if (entry !== null) this.#add(entry)
       this.#upTo = seq
     }
     return this
   }
 
-  #add({ seq, origin, sessions }: Entry): void {
+  #add({ seq, origin, sessions }: EntryHeader): void {
     if (sessions?.opens) {
       const owner = sessions.owner ?? NON_USER_SESSION_OWNER
       this.#openers.set(asSessionId(seq), owner)
@@ -76,9 +77,12 @@ export class UncommittedSessionIndex {
     requests.add(seq, origin)
   }
 
-  /** Removes an entry from this index, because the entry has committed. */
-  remove({ seq, origin, sessions }: Entry): void {
-    if (seq > this.#upTo) return
+  /** Removes entries from this index, because they have committed. */
+  remove(entries: EntryBatch): void {
+    entries.between(0, this.#upTo).visit({ onRun: (first, count) => this.#removeRun(first, count) })
+  }
+
+  #removeRun({ seq, origin, sessions }: EntryHeader, count: number): void {
     if (sessions?.opens) {
       this.#openers.delete(asSessionId(seq))
       addTo(this.#openingCounts, sessions.owner ?? NON_USER_SESSION_OWNER, -1)
@@ -86,7 +90,7 @@ export class UncommittedSessionIndex {
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.delete(session)
     if (origin === null) return
     const requests = this.#requests.get(origin.session)
-    requests?.delete(origin.requestNumber)
+    requests?.delete(origin.requestNumber, origin.requestNumber + count)
     if (requests?.count === 0) this.#requests.delete(origin.session)
   }
 

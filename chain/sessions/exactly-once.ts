@@ -45,13 +45,13 @@ export function answerWriteIfRetried(
   // Mutant: forget-dirty-requests
   const dirty = dirtySessions.seqOf(session, requestNumber)
   if (dirty !== null) {
-    const result = replica.log.entryAt(dirty)?.origin?.result
+    const result = replica.log.headerAt(dirty)?.origin?.result
     invariant(
       'ExactlyOnce',
       result !== undefined,
       () => `${replica.chain}: entry ${dirty} has lost its origin`,
     )
-    deferReplyUntilCommit(replica, dirty, { request, result })
+    deferReplyUntilCommit(replica, { seq: dirty, request, result })
     return true
   }
   // Mutant: forget-first-results
@@ -80,7 +80,7 @@ export function answerWriteIfRetried(
 function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: ReplicaOutbox): void {
   if (mustHoldWrites(replica)) return holdWriteWhileLeaving(replica, write)
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
-  deferReplyUntilCommit(replica, replica.log.last, { request: write.request, result: answer })
+  deferReplyUntilCommit(replica, { seq: replica.log.last, request: write.request, result: answer })
 }
 
 /**

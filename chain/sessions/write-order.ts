@@ -20,7 +20,7 @@ export function validateWriteOrder(replica: Replica, identity: ExactlyOnceWriteI
   return validateEarlierWritesExecuted(identity, (earlier) => {
     const dirty = getUncommittedSessionIndex(replica).seqOf(session, earlier)
     const result =
-      dirty === null ? store.results(session)?.result(earlier) : log.entryAt(dirty)?.origin?.result
+      dirty === null ? store.results(session)?.result(earlier) : log.headerAt(dirty)?.origin?.result
     return result ?? null
   })
 }

@@ -21,7 +21,7 @@ function cleanShift({ slots, store }: Replica): number {
  * longer has that entry, the offset is read from the store when it is next needed.
  */
 export function refreshCleanSeqToVersionOffset({ slots, log }: Replica): void {
-  const entry = log.entryAt(log.commit.seq)
+  const entry = log.headerAt(log.commit.seq)
   slots.cleanShift = entry === null ? null : (entry.shift ?? 0)
 }
 
@@ -32,7 +32,7 @@ export function refreshCleanSeqToVersionOffset({ slots, log }: Replica): void {
 export function newestSeqToVersionOffset(replica: Replica): number {
   const { log } = replica
   if (log.dirtyCount === 0) return cleanShift(replica)
-  return log.entryAt(log.last)?.shift ?? 0
+  return log.headerAt(log.last)?.shift ?? 0
 }
 
 /** Returns the commit point as a version. */
@@ -54,7 +54,8 @@ export function clientPositionToLogPosition(
   const { log } = replica
   const shift = newestSeqToVersionOffset(replica)
   const direct = asSeq(version - shift)
-  if (shift === 0 || direct >= log.last || log.entryAt(direct)?.shift === shift) return { epoch, seq: direct }
+  if (shift === 0 || direct >= log.last || log.headerAt(direct)?.shift === shift)
+    return { epoch, seq: direct }
   let [low, high] = [log.base.seq as number, log.last as number]
   while (low < high) {
     const middle = Math.ceil((low + high) / 2)
@@ -70,12 +71,12 @@ export function logPositionToClientPosition(replica: Replica, { epoch, seq }: Lo
   const { log } = replica
   const shift = newestSeqToVersionOffset(replica)
   if (shift === 0 || seq >= log.last) return { epoch, seq: asSeq(seq + shift) }
-  const entry = log.entryAt(seq)
+  const entry = log.headerAt(seq)
   const version = entry === null ? versionAt(replica, seq + 1) - 1 : entryVersion(entry)
   return { epoch, seq: asSeq(Number.isFinite(version) ? version : seq) }
 }
 
 function versionAt({ log }: Replica, seq: number): number {
-  const entry = log.entryAt(asSeq(seq))
+  const entry = log.headerAt(asSeq(seq))
   return entry === null ? Number.POSITIVE_INFINITY : entryVersion(entry)
 }

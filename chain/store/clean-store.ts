@@ -1,3 +1,4 @@
+import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
 import type {
@@ -128,6 +129,8 @@ export interface CleanStore {
    * pages were read at different times.
    */
   apply(entry: Entry): void
+  /** Applies each of these entries, of which there is at least one. */
+  applyBatch(entries: EntryBatch): void
   /**
    * Stores one item of a snapshot unless the store has a newer version of its key. Does not move `applied`.
    */

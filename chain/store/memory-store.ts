@@ -1,10 +1,12 @@
 // A clean store that keeps everything in memory, for the simulator, the teaching page and clusters without a
-// disk. The LMDB store reuses its helper classes (expiry index, session table) for the changes
+// disk. The LMDB store reuses its helper classes (ordered keys, expiry index, session table) for the changes
 // that it has not written to the disk yet.
+
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
+import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
-import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
+import { type Entry, type EntryHeader, versionOfWrite } from '../../protocol/entry.ts'
 import {
   asKey,
   asMillis,
@@ -87,8 +89,12 @@ export class MemoryStore implements CleanStore {
       if (value === null) this.#delete(key)
       else this.#put(key, { value: ownCopyOf(value), version, expiresAtWallMs })
     }
-    this.#sessions.apply(entry)
+    this.#sessions.apply(entry, 1)
     this.#meta = { ...this.#meta, applied: { epoch: entry.epoch, seq: entry.seq } }
+  }
+
+  applyBatch(entries: EntryBatch): void {
+    for (const entry of entries) this.apply(entry)
   }
 
   putSnapshotItem(item: StoredItem): void {
@@ -185,30 +191,33 @@ export function scanStartKey(options: { prefix: Key; after: Key | null }): Key {
   return options.after !== null && options.after > options.prefix ? options.after : options.prefix
 }
 
-/** Keys in byte order. New keys are sorted only at the next scan, so that a write is cheap. */
+/** Keys in byte order. New keys are sorted only at the next scan or deletion, so that a write is cheap. */
 export class OrderedKeys {
   readonly #sorted = new SortedList<Key>((a, b) => a < b)
-  readonly #added = new Set<Key>()
+  #added: Key[] = []
 
   /** Adds a key, which must not be in the set yet. */
   add(key: Key): void {
-    this.#added.add(key)
+    this.#added.push(key)
   }
 
   delete(key: Key): void {
-    if (!this.#added.delete(key)) this.#sorted.delete(key)
+    this.#all().delete(key)
   }
 
   clear(): void {
     this.#sorted.clear()
-    this.#added.clear()
+    this.#added = []
   }
 
   /** Yields the keys that are `start` or greater, ascending. No key may be added or deleted meanwhile. */
   from(start: Key): Generator<Key, void> {
-    for (const key of this.#added) this.#sorted.add(key)
-    this.#added.clear()
-    return this.#sorted.from(start)
+    return this.#all().from(start)
+  }
+
+  #all(): SortedList<Key> {
+    for (const key of this.#added.splice(0)) this.#sorted.add(key)
+    return this.#sorted
   }
 }
 
@@ -304,25 +313,27 @@ export class SessionTable {
   }
 
   /**
-   * Applies an entry's changes to client sessions, and calls `onTouched` for each changed session. A session
-   * that came from a snapshot may already include this entry, and is then skipped.
+   * Applies the changes to client sessions of a run of `count` entries (see `BatchVisitor`), and calls
+   * `onTouched` for each changed session. A session that came from a snapshot may already include some of the
+   * entries, which are then skipped.
    */
-  apply(entry: Entry, onTouched?: (session: SessionId) => void): void {
-    const { seq, origin, sessions } = entry
+  apply(
+    { seq, origin, sessions }: EntryHeader,
+    count: number,
+    onTouched?: (session: SessionId) => void,
+  ): void {
     const opened = sessions?.opens === true ? asSessionId(seq) : null
-    const isNew = opened !== null && !this.#sessions.has(opened)
-    if (isNew) this.#open(opened, sessions?.owner).lastSeq = seq
+    const created =
+      opened !== null && !this.#sessions.has(opened) ? this.#open(opened, sessions?.owner) : null
     if (opened !== null) onTouched?.(opened)
     if (origin !== null) {
-      const { session } = origin
-      const live = this.#sessions.get(session) ?? this.#open(session)
-      if (live.lastSeq < seq || (isNew && session === opened)) {
-        const before = live.weight
-        live.apply(seq, origin)
-        this.#use(live.owner, 0, live.weight - before)
-        onTouched?.(session)
-      }
+      const live = this.#sessions.get(origin.session) ?? this.#open(origin.session)
+      const before = live.weight
+      live.apply(seq, origin, count)
+      this.#use(live.owner, 0, live.weight - before)
+      onTouched?.(origin.session)
     }
+    if (created !== null) created.lastSeq = seq
     if (sessions?.expired === undefined) return
     for (const expired of sessions.expired) {
       this.#delete(expired)

@@ -48,32 +48,36 @@ export class ResultRanges {
     return results
   }
 
-  /** Adds the result of the entry at `seq`. It replaces an earlier result of the same request. */
-  add(seq: Seq, origin: EntryOriginRequest): void {
-    const { requestNumber: request } = origin
-    this.delete(request)
-    this.count++
+  /**
+   * Adds the result of the entry at `seq`, or those of a run that begins with it (see `BatchVisitor`). They
+   * replace earlier results of the same requests.
+   *
+   * @param skipped - how many entries at the beginning of the run are left out.
+   */
+  add(seq: Seq, origin: EntryOriginRequest, count = 1, skipped = 0): void {
+    const from = origin.requestNumber + skipped
+    const to = origin.requestNumber + count
+    this.delete(from, to)
+    this.count += to - from
     this.bytes += bytesOfWriteResult(origin.result)
-    const index = this.#indexOf(request)
+    const index = this.#indexOf(from)
     const before = index > 0 ? this.#ranges[index - 1] : undefined
-    if (before !== undefined && continues(before, seq, origin)) before.to++
-    else this.#ranges.splice(index, 0, { seq, origin, from: request, to: request + 1 })
+    if (before !== undefined && skipped === 0 && continues(before, seq, origin)) before.to = to
+    else this.#ranges.splice(index, 0, { seq, origin, from, to })
   }
 
-  delete(request: number): void {
-    const index = this.#indexOf(request)
-    const range = this.#ranges[index]
-    if (range === undefined || request < range.from) return
-    if (request > range.from) {
-      this.#ranges.splice(index, 0, { ...range, to: request })
-      range.from = request
-      this.#shorten(index + 1, 1)
-    } else this.#shorten(index, 1)
-  }
-
-  deleteBelow(request: number): void {
-    for (let [first] = this.#ranges; first !== undefined && first.from < request; [first] = this.#ranges)
-      this.#shorten(0, Math.min(request, first.to) - first.from)
+  /** Deletes the results of the requests from `from` up to `to`. */
+  delete(from: number, to: number): void {
+    const ranges = this.#ranges
+    for (let index = this.#indexOf(from); index < ranges.length; ) {
+      const range = ranges[index] as Range
+      if (range.from >= to) return
+      if (range.from >= from) this.#shorten(index, Math.min(to, range.to) - range.from)
+      else {
+        ranges.splice(index++, 0, { ...range, to: from })
+        range.from = from
+      }
+    }
   }
 
   /** Deletes the first results of a range. */

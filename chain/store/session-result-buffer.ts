@@ -1,7 +1,7 @@
 /** One client session in a store, with the write results that answer retries. */
 import type { WriteResult } from '../../protocol/commands.ts'
 import type { EntryOriginRequest } from '../../protocol/entry.ts'
-import { NO_SEQ, type Seq, type SessionId, type SessionRequestNumber } from '../../protocol/ids.ts'
+import { asSeq, NO_SEQ, type Seq, type SessionId, type SessionRequestNumber } from '../../protocol/ids.ts'
 import type { ClientSessionRecord, SessionWriteResults } from './clean-store.ts'
 import { ResultRanges } from './result-ranges.ts'
 
@@ -55,14 +55,17 @@ export class SessionResultBuffer implements SessionWriteResults {
     return { session, owner, lastSeq, origins: this.#kept.list() }
   }
 
-  apply(seq: Seq, origin: EntryOriginRequest): void {
-    this.lastSeq = seq
-    this.#kept.deleteBelow(origin.answeredBelow)
-    this.#keep(seq, origin)
+  /** Applies the entry at `seq`, or a run that begins with it. It skips the entries up to `lastSeq`. */
+  apply(seq: Seq, origin: EntryOriginRequest, count: number): void {
+    const skipped = Math.max(0, this.lastSeq + 1 - seq)
+    if (skipped >= count) return
+    this.lastSeq = asSeq(seq + count - 1)
+    this.#kept.delete(0, origin.answeredBelow)
+    this.#keep(seq, origin, count, skipped)
   }
 
-  #keep(seq: Seq, origin: EntryOriginRequest): void {
-    this.#kept.add(seq, origin)
+  #keep(seq: Seq, origin: EntryOriginRequest, count = 1, skipped = 0): void {
+    this.#kept.add(seq, origin, count, skipped)
     this.answeredBelow = Math.max(this.answeredBelow, origin.answeredBelow)
   }
 }

@@ -1,5 +1,6 @@
 import type { ReadResult } from '../../protocol/commands.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
+import { SlabAllocator } from '../../protocol/slab.ts'
 
 /** Size limits of the client's read cache. */
 export interface CacheLimits {
@@ -73,8 +74,7 @@ export class ReadCache {
   /** The least recently used key comes first. */
   readonly #reads = new Map<Key, CachedRead>()
   #bytes = 0
-  #slab = new Uint8Array(SLAB_BYTES)
-  #slabUsed = 0
+  readonly #slab = new SlabAllocator()
   /** The credit at the beginning, which is enough to fill the cache. It never grows beyond that. */
   readonly #creditMax: number
   #credit: number
@@ -125,15 +125,9 @@ export class ReadCache {
   }
 
   #copyOfBytes(bytes: Uint8Array): Uint8Array {
-    if (bytes.length > SMALL_BYTES) return new Uint8Array(bytes)
-    if (this.#slabUsed + bytes.length > SLAB_BYTES) {
-      this.#slab = new Uint8Array(SLAB_BYTES)
-      this.#slabUsed = 0
-    }
-    const start = this.#slabUsed
-    this.#slabUsed += bytes.length
-    this.#slab.set(bytes, start)
-    return this.#slab.subarray(start, this.#slabUsed)
+    const copy = this.#slab.allocate(bytes.length)
+    copy.set(bytes)
+    return copy
   }
 
   /** Caches an answer, replacing any older one for the key. Returns the entries that were evicted. */
@@ -170,10 +164,3 @@ export class ReadCache {
 
 const bytesOf = (key: Key, { result }: CachedRead): number =>
   ENTRY_BYTES + key.length + (result.values[0]?.value.length ?? 0)
-
-/**
- * Small values are copied into shared buffers of this size. Allocating a buffer per value would take most of
- * a read's time.
- */
-const SLAB_BYTES = 8 * 1024
-const SMALL_BYTES = 1024

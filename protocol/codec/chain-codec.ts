@@ -40,15 +40,14 @@ import {
   writeLogPositions,
   writeNonNullVersionedValue,
 } from './command-fields.ts'
+import { EntryBatch } from './entry-batch.ts'
 import {
   addEntryLocationToError,
   NO_ORIGIN_SESSION_ID,
-  readEntries,
   readEntryOrigin,
   readKeyWrite,
   readSeq,
   resetEntryErrorLocation,
-  writeEntries,
   writeEntryOrigin,
   writeKeyWrite,
 } from './entry-codec.ts'
@@ -274,7 +273,7 @@ function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }
   writeCounts(to, message.upstreamDurable, message.commit)
   to.millis(message.sentAt)
   to.count(message.aboveMs)
-  writeEntries(to, message.entries)
+  message.entries.write(to)
 }
 
 function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): void {
@@ -492,7 +491,7 @@ function readAppend(reader: FieldReader, epoch: Epoch): ChainMessage {
   const commit = readSeq(reader)
   const sentAt = reader.millis()
   const aboveMs = reader.count()
-  const entries = readEntries(reader)
+  const entries = EntryBatch.read(reader)
   return { type: 'append', epoch, attempt, previous, entries, upstreamDurable, commit, sentAt, aboveMs }
 }
 

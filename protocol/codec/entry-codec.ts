@@ -1,11 +1,5 @@
 /** Encodes the entries of a chain's log. An entry has the same bytes in an `append` message and on disk. */
-import {
-  type Entry,
-  type EntryOriginRequest,
-  type KeyWrite,
-  type SessionTableChange,
-  WRITE_OVERHEAD_BYTES,
-} from '../entry.ts'
+import type { Entry, EntryHeader, EntryOriginRequest, KeyWrite, SessionTableChange } from '../entry.ts'
 import {
   asEpoch,
   asSeq,
@@ -19,9 +13,8 @@ import {
   type SessionId,
 } from '../ids.ts'
 import { readWriteResult, writeWriteResult } from './command-fields.ts'
-import { EncodedEntry } from './encoded-entry.ts'
-import { beginPayload, FieldWriter } from './field-writer.ts'
-import { CodecError, FieldReader, throwUnknownKind, UndecodableMessageError } from './fields.ts'
+import type { FieldWriter } from './field-writer.ts'
+import { CodecError, type FieldReader, throwUnknownKind, UndecodableMessageError } from './fields.ts'
 
 /**
  * Written in place of a session id if the entry does not record a client's request (its `origin`). A real id
@@ -41,6 +34,8 @@ const EVENTS = 32
 let begunEpoch = NO_EPOCH
 let begunSeq = NO_SEQ
 
+export const positionLastRead = (): LogPosition => ({ epoch: begunEpoch, seq: begunSeq })
+
 export function resetEntryErrorLocation(): void {
   begunEpoch = NO_EPOCH
   begunSeq = NO_SEQ
@@ -52,118 +47,9 @@ export const addEntryLocationToError = (chain: ChainId, error: unknown): unknown
     ? new UndecodableMessageError(chain, begunSeq, error)
     : error
 
-/**
- * Returns the bytes of entries one after the other, as a log stores them. The caller must not modify the
- * result.
- */
-export function encodeEntries(entries: readonly Entry[]): Uint8Array {
-  const [first] = entries
-  if (first instanceof EncodedEntry && endOfRun(entries, 0) === entries.length)
-    return first.bytesThrough(entries.at(-1) as EncodedEntry)
-  const to = beginPayload()
-  copyEntries(to, entries)
-  return to.end()
-}
-
-/** Writes entries as a list. */
-export function writeEntries(to: FieldWriter, entries: readonly Entry[]): void {
-  to.count(entries.length)
-  to.items += entries.length
-  copyEntries(to, entries)
-}
-
-/** Writes entries one after the other. Those that are encoded already are copied, neighbours together. */
-function copyEntries(to: FieldWriter, entries: readonly Entry[]): void {
-  for (let at = 0; at < entries.length; ) {
-    const first = entries[at] as Entry
-    if (first instanceof EncodedEntry) {
-      const end = endOfRun(entries, at)
-      to.copy(first.bytesThrough(entries[end - 1] as EncodedEntry))
-      while (at < end) to.items += (entries[at++] as EncodedEntry).items
-    } else {
-      writeEntry(to, first)
-      at++
-    }
-  }
-}
-
-/** Returns the index after the last entry whose bytes follow those of the encoded entry at `start`. */
-function endOfRun(entries: readonly Entry[], start: number): number {
-  let end = start + 1
-  while ((entries[end - 1] as EncodedEntry).isFollowedBy(entries[end])) end++
-  return end
-}
-
-/** Reads a list of entries. They keep a copy of their bytes, which they share. */
-export function readEntries(reader: FieldReader): readonly EncodedEntry[] {
-  const length = reader.listLength()
-  const { at } = reader
-  const entries: EncodedEntry[] = []
-  for (let i = 0; i < length; i++) entries.push(readEntry(reader))
-  return keepBytes(entries, reader, at)
-}
-
-/** Makes entries that were read since the offset `at` independent of the reader and its payload. */
-function keepBytes(entries: EncodedEntry[], reader: FieldReader, at: number): EncodedEntry[] {
-  if (entries.length === 0) return entries
-  const own = new FieldReader(reader.keepSince(at))
-  for (const entry of entries) entry.moveTo(own, -at)
-  return entries
-}
-
-/** @throws {CodecError} the bytes were not made by `encodeEntries`. The caller must not modify them later. */
-export function decodeEntries(bytes: Uint8Array): EncodedEntry[] {
-  const reader = new FieldReader(bytes)
-  const entries: EncodedEntry[] = []
-  while (!reader.done) entries.push(readEntry(reader))
-  return entries
-}
-
-/**
- * Decodes the entries in one record of the log on disk. If an entry cannot be decoded, this stops and also
- * returns that entry's position. The entries after it cannot be found, because its length is unknown.
- */
-export function decodeEntriesUntilError(bytes: Uint8Array): {
-  readonly entries: readonly EncodedEntry[]
-  readonly unreadable: (LogPosition & { readonly reason: string }) | null
-} {
-  const reader = new FieldReader(bytes)
-  const entries: EncodedEntry[] = []
-  let unreadable = null
-  resetEntryErrorLocation()
-  try {
-    while (!reader.done) entries.push(readEntry(reader))
-  } catch (error) {
-    if (!(error instanceof CodecError)) throw error
-    unreadable = { epoch: begunEpoch, seq: begunSeq, reason: error.message }
-  }
-  return { entries: keepBytes(entries, reader, 0), unreadable }
-}
-
-/** Encodes the new entries of one log, so that the bytes of each follow those of the one before. */
-export class EntryEncoder {
-  readonly #writer = new FieldWriter()
-  #reader: FieldReader | null = null
-
-  encode(entry: Entry): EncodedEntry {
-    if (entry instanceof EncodedEntry) return entry
-    const to = this.#writer
-    to.begin()
-    writeEntry(to, entry)
-    const { memory } = to
-    const from = to.endInPlace()
-    const reader = this.#reader?.payload === memory ? this.#reader : new FieldReader(memory)
-    const encoded = readEntry(reader.seek(from))
-    // A large entry gets a buffer of its own, with room to grow that it should not keep.
-    if (memory !== to.memory) keepBytes([encoded], reader, from)
-    else this.#reader = reader
-    return encoded
-  }
-}
-
 export const readSeq = (reader: FieldReader): Seq => asSeq(reader.count())
 
-function writeEntry(to: FieldWriter, entry: Entry): void {
+export function writeEntry(to: FieldWriter, entry: Entry): void {
   to.count(entry.epoch)
   to.count(entry.seq)
   if (entry.origin === null) to.count(NO_ORIGIN_SESSION_ID)
@@ -172,31 +58,15 @@ function writeEntry(to: FieldWriter, entry: Entry): void {
   to.list(entry.writes, writeKeyWrite)
 }
 
-/** Checks all fields of an entry, but leaves its writes encoded. */
-function readEntry(reader: FieldReader): EncodedEntry {
-  const { at: from, items, payload } = reader
+/** Reads an entry up to its list of writes. */
+export function readEntryHeader(reader: FieldReader): EntryHeader {
   const epoch = asEpoch(reader.count())
   const seq = readSeq(reader)
   begunEpoch = epoch
   begunSeq = seq
   const origin = readEntryOrigin(reader)
-  const { sessions, shift, copied, events } = readSessionChange(reader)
-  const writesAt = reader.at
-  let writtenBytes = 0
-  let isPlain = true
-  for (let left = reader.listLength(); left > 0; left--) {
-    const keyAt = reader.skipKey()
-    const keyBytes = reader.at - keyAt
-    const valueBytes = reader.skipBytesOrNull()
-    const isForEver = reader.millis() === 0
-    writtenBytes += WRITE_OVERHEAD_BYTES + keyBytes + Math.max(valueBytes, 0)
-    // Every reserved key begins with a zero byte.
-    isPlain &&= valueBytes >= 0 && isForEver && payload[keyAt] !== 0
-  }
-  return new EncodedEntry(
-    { epoch, seq, origin, sessions, shift, copied, events },
-    { reader, from, writesAt, to: reader.at, items: reader.items - items, writtenBytes, isPlain },
-  )
+  const changes = readSessionChange(reader)
+  return changes === NO_CHANGES ? { epoch, seq, origin, sessions: null } : { epoch, seq, origin, ...changes }
 }
 
 export function writeEntryOrigin(to: FieldWriter, origin: EntryOriginRequest): void {

@@ -4,9 +4,11 @@
  *
  * Input is not trusted: anything but exactly what the reader expects is a `CodecError`.
  */
+
 import type { ChainId, Key, Millis, Seq } from '../ids.ts'
 import { asKey, asMillis } from '../ids.ts'
 import { isValidMillis, PAYLOAD_LIST_ITEMS_MAX, WIRE_INTEGER_MAX } from '../limits.ts'
+import { SlabAllocator } from '../slab.ts'
 
 /** A payload is malformed. The connection on which it arrived is closed. */
 export class CodecError extends Error {
@@ -44,6 +46,7 @@ const SMALL_BYTES = 512
 const LARGE_BYTES = 64 * 1024
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
+const slab = new SlabAllocator()
 /**
  * The most recently decoded name of each length. Nearly all messages name the same cluster and the same
  * chain, so these strings can be reused.
@@ -96,13 +99,6 @@ export class FieldReader {
   /** Returns the bytes from offset `at` up to the current read position, without copying them. */
   since(at: number): Uint8Array {
     return this.payload.subarray(at, this.#at)
-  }
-
-  /** Like `since`, but the result does not keep much more memory in use than it needs. */
-  keepSince(at: number): Uint8Array {
-    const length = this.#at - at
-    this.#at = at
-    return this.#keep(length)
   }
 
   /** Goes to an offset, to read fields again that have been checked. The limits count from 0 again. */
@@ -240,7 +236,7 @@ export class FieldReader {
    */
   #keep(length: number): Uint8Array {
     const at = this.#take(length)
-    if (length <= SMALL_BYTES) return copySmall(this.#view, at, length)
+    if (length <= SMALL_BYTES) return slab.copySmall(this.#view, at, length)
     const isAlone = length >= LARGE_BYTES && length > 0.9 * this.payload.buffer.byteLength
     return isAlone ? this.payload.subarray(at, at + length) : this.payload.slice(at, at + length)
   }
@@ -309,32 +305,4 @@ function longLatin1(bytes: Uint8Array, from: number, end: number): string {
   for (let at = from; at < end; at += CHARACTERS_MAX)
     text += Reflect.apply(fromCharCode, null, bytes.subarray(at, Math.min(end, at + CHARACTERS_MAX)))
   return text
-}
-
-/**
- * The size of the buffers into which many small values are copied together. A stored value keeps its whole
- * buffer from being garbage collected, so the size is that of Node.js's own pool, and no more.
- */
-const SLAB_BYTES = 8192
-let slab = new ArrayBuffer(SLAB_BYTES)
-let slabView = new DataView(slab)
-let slabUsed = 0
-
-/**
- * Copies a small value into a buffer that many values share. The alternative, one ArrayBuffer for each value,
- * would cost more than all the rest of the value's log entry.
- */
-function copySmall(payload: DataView, at: number, length: number): Uint8Array {
-  if (slabUsed + length > SLAB_BYTES) {
-    slab = new ArrayBuffer(SLAB_BYTES)
-    slabView = new DataView(slab)
-    slabUsed = 0
-  }
-  const view = slabView
-  const start = slabUsed
-  let i = 0
-  for (; i + 4 <= length; i += 4) view.setInt32(start + i, payload.getInt32(at + i, true), true)
-  for (; i < length; i++) view.setUint8(start + i, payload.getUint8(at + i))
-  slabUsed += length
-  return new Uint8Array(slab, start, length)
 }

@@ -6,9 +6,11 @@
 
 import { latin1 } from '../../protocol/codec/fields.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { allocateValue } from '../../protocol/slab.ts'
+import { SlabAllocator } from '../../protocol/slab.ts'
 import { RespProtocolError } from './reply-error.ts'
 import { parseShortIntegerOrNull } from './short-integer.ts'
+
+const slab = new SlabAllocator()
 
 interface RequestLimits {
   /** Longest single argument (`proto-max-bulk-len`). */
@@ -95,7 +97,7 @@ export class RespRequestArguments {
   bytes(index: number): Uint8Array {
     const start = this.starts[index] ?? 0
     const length = (this.ends[index] ?? 0) - start
-    const bytes = allocateValue(length)
+    const bytes = slab.allocate(length)
     // For a few bytes, a loop is faster than a native call.
     if (length <= 48) for (let i = 0; i < length; i++) bytes[i] = this.buffer[start + i] ?? 0
     else bytes.set(this.buffer.subarray(start, start + length))

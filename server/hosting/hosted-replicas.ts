@@ -98,7 +98,9 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     }
     if (this.#staysOut(chain)) return null
     // Without their store, the log's entries may be of no use to the replica, but perhaps to an operator.
-    const entries = (records ?? []).flatMap((record) => (record.type === 'entry' ? record.entry : []))
+    const entries = (records ?? []).flatMap((record) =>
+      record.type === 'entries' ? [...record.entries] : [],
+    )
     damage.setAside(chain, 'unopenable', entries)
     return open()
   }

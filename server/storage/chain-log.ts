@@ -46,15 +46,6 @@ interface ChainTrack {
 
 type Wanted = Exclude<WriteAheadLogRecord, { type: 'commit' }>
 
-/** Records that are written together: consecutive entries of one chain, or one record of another type. */
-interface Run {
-  readonly chain: ChainId
-  readonly records: Wanted[]
-  bytes: number
-}
-
-const RUN_BYTES_MAX = 256 * 1024
-
 /**
  * Writes the replicas' records to the log, reports what has become durable, and drops records that the stores
  * have flushed. A `commit` record is only a hint for recovery, so only a chain's last one in each event loop
@@ -68,7 +59,7 @@ export class ChainWalManager {
   readonly #wal: ServerWal
   readonly #writer: ChainRecordWriter
   /** The records of this iteration, and earlier ones of the chains in `#held`. */
-  #runs: Run[] = []
+  #queued: { readonly chain: ChainId; record: Wanted }[] = []
   readonly #held = new Set<ChainId>()
   readonly #tracks = new Map<ChainId, ChainTrack>()
   readonly #commits = new ShortLivedEntryMap<ChainId, LogPosition>()
@@ -101,35 +92,33 @@ export class ChainWalManager {
       return
     }
     if (record.type === 'reset') this.#commits.delete(chain) // that commit point is in the discarded log
-    const bytes = estimateRecordBytes(record)
-    const run = this.#runs.at(-1)
-    const continues = run?.chain === chain && record.type === 'entry' && run.records[0]?.type === 'entry'
-    if (continues && run.bytes < RUN_BYTES_MAX) {
-      run.records.push(record)
-      run.bytes += bytes
-    } else this.#runs.push({ chain, records: [record], bytes })
+    // Entries share a record where they can, because each costs a header, a checksum and a dozen calls.
+    const last = this.#queued.at(-1)
+    const entries =
+      last?.record.type === 'entries' && record.type === 'entries'
+        ? last.record.entries.joinedWith(record.entries)
+        : null
+    if (last !== undefined && entries !== null) last.record = { type: 'entries', entries }
+    else this.#queued.push({ chain, record })
   }
 
   /**
    * Writes this iteration's records to the disk (see `Wal.write`). The commit watermarks follow the entries.
    */
   write(): void {
-    if (this.#runs.some(({ chain }) => !this.#held.has(chain))) {
-      for (const { chain, records, bytes } of this.#runs) {
-        const first = { walPosition: this.#wal.lastPosition + 1, atBytes: this.#bytes }
-        const walPosition = this.#writer.append(chain, records)
-        const last = records.at(-1)
-        if (last === undefined) continue
+    if (this.#queued.some(({ chain }) => !this.#held.has(chain))) {
+      for (const { chain, record } of this.#queued) {
+        const walPosition = this.#writer.append(chain, record)
         const track = this.#track(chain)
-        track.needed.add(last, bytes, first)
-        this.#bytes += bytes
-        if (last.type === 'truncate' || last.type === 'reset') this.#cancelledAt = walPosition
-        if (last.type === 'encoded' && last.needsSync === true) this.#wal.requireSync?.()
+        track.needed.add(record, { walPosition, atBytes: this.#bytes })
+        this.#bytes += estimateRecordBytes(record)
+        if (record.type === 'truncate' || record.type === 'reset') this.#cancelledAt = walPosition
+        if (record.type === 'encoded' && record.needsSync === true) this.#wal.requireSync?.()
         // Under any durability, the chain can restart after a power cut only if some disk proves a membership.
-        if (last.type === 'member') this.#wal.syncSoon?.()
-        else awaitDurable(track, last, walPosition)
+        if (record.type === 'member') this.#wal.syncSoon?.()
+        else awaitDurable(track, record, walPosition)
       }
-      this.#runs = []
+      this.#queued = []
       for (const track of this.#tracks.values()) track.open = null
     }
     for (const [chain, position] of this.#commits)
@@ -153,7 +142,7 @@ export class ChainWalManager {
   /** Forgets a removed chain, so that its records no longer prevent the deletion of old parts of the log. */
   forget(chain: ChainId): void {
     this.#tracks.delete(chain)
-    this.#runs = this.#runs.filter((run) => run.chain !== chain)
+    this.#queued = this.#queued.filter((one) => one.chain !== chain)
   }
 
   /**
@@ -193,8 +182,7 @@ export class ChainWalManager {
       const newest = track.pending[count - 1]
       if (newest === undefined) continue
       track.pending.splice(0, count)
-      const { epoch, seq } = newest.position // copy the two fields, because `position` may be a whole entry
-      durable.push([chain, { ...newest, position: { epoch, seq } }])
+      durable.push([chain, { ...newest }])
     }
     return durable
   }
@@ -228,7 +216,7 @@ export class ChainWalManager {
   copyForward(chain: ChainId, restate: () => readonly WriteAheadLogRecord[] | null): void {
     const track = this.#track(chain)
     if (!this.#holdsBack(track.needed) || track.needed.hasMember) return
-    if (this.#runs.some((run) => run.chain === chain)) return // they would follow the copy, which has them
+    if (this.#queued.some((one) => one.chain === chain)) return // they would follow the copy, which has them
     const records = restate()
     if (records === null) return
     track.needed = new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG)
@@ -236,7 +224,7 @@ export class ChainWalManager {
     for (const record of records) {
       this.#writer.appendHint(chain, record)
       const place = { walPosition: this.#wal.lastPosition, atBytes: this.#bytes }
-      track.needed.add(record, estimateRecordBytes(record), place)
+      track.needed.add(record, place)
     }
     this.#mark(chain, 'end')
   }
@@ -275,7 +263,7 @@ export class ChainWalManager {
     const byChain = new Map<ChainId, WriteAheadLogRecord[]>()
     for (const [chain, list] of found) {
       const { needed } = this.#track(chain)
-      for (const one of list) needed.add(one.record, estimateRecordBytes(one.record), one)
+      for (const one of list) needed.add(one.record, one)
       byChain.set(
         chain,
         list.map(({ record }) => record),
@@ -291,7 +279,7 @@ function awaitDurable(
   record: Exclude<Wanted, { type: 'member' }>,
   walPosition: number,
 ): void {
-  const position: LogPosition = record.type === 'entry' ? record.entry : record.to
+  const position: LogPosition = record.type === 'entries' ? record.entries.lastPosition : record.to
   if (record.type === 'truncate' || record.type === 'reset') track.rewrites++
   if (track.open === null) {
     track.open = { walPosition, position, rewrites: track.rewrites }

@@ -3,8 +3,8 @@
  * its content.
  */
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
-import { decodeEntriesUntilError, encodeEntries } from '../../protocol/codec/entry-codec.ts'
-import { type Entry, emptyEntry } from '../../protocol/entry.ts'
+import { decodeEntries, EntryBatch } from '../../protocol/codec/entry-batch.ts'
+import { emptyEntry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asSeq, type ChainId, type LogPosition, NO_SEQ } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
@@ -12,9 +12,8 @@ import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
 import type { ChainRecordWriter, ChainWalRecord, WalCopyForwardMarker } from '../environment.ts'
 
-/** A record of type `entry` holds one or more entries that a chain has appended in one iteration. */
 export const WAL_RECORD_TYPE = {
-  entry: 1,
+  entries: 1,
   truncate: 2,
   reset: 3,
   commit: 4,
@@ -25,10 +24,7 @@ export const WAL_RECORD_TYPE = {
 
 const COPY_STEPS = ['begin', 'end', 'abort'] as const
 
-/**
- * Appends records to a log on the disk. Entries that are appended together share one record, because each
- * record costs a header, a checksum and a dozen calls.
- */
+/** Appends records to a log on the disk. */
 export function createChainRecordWriter(wal: Wal): ChainRecordWriter {
   const headers = new Map<ChainId, Uint8Array>()
   const headerOf = (chain: ChainId): Uint8Array => {
@@ -40,15 +36,8 @@ export function createChainRecordWriter(wal: Wal): ChainRecordWriter {
     return header
   }
   return {
-    append(chain, records) {
-      const entries: Entry[] = []
-      for (const record of records) {
-        if (record.type !== 'entry')
-          return wal.append(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain))
-        entries.push(record.entry)
-      }
-      return wal.append(WAL_RECORD_TYPE.entry, encodeEntries(entries), headerOf(chain))
-    },
+    append: (chain, record) =>
+      wal.append(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain)),
     appendHint: (chain, record) =>
       wal.appendHint(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain)),
   }
@@ -67,8 +56,8 @@ export function encodeChainNamePrefix(chain: ChainId): Uint8Array {
  */
 export function encodeChainRecord(record: WriteAheadLogRecord | WalCopyForwardMarker): Uint8Array {
   switch (record.type) {
-    case 'entry':
-      return encodeEntries([record.entry])
+    case 'entries':
+      return record.entries.bytes
     case 'truncate':
     case 'reset':
       return encodePosition(record.to)
@@ -98,15 +87,17 @@ export function* decodeWalRecord({
   const nameEnd = 1 + (bytes[0] ?? 0)
   const chain = asChainId(String.fromCharCode(...bytes.subarray(1, nameEnd)))
   const payload = bytes.subarray(nameEnd)
-  if (type === WAL_RECORD_TYPE.entry) {
-    const { entries, unreadable } = decodeEntriesUntilError(payload)
-    for (const entry of entries) yield { chain, record: { type: 'entry', entry }, walPosition: position }
+  if (type === WAL_RECORD_TYPE.entries) {
+    const { entries, unreadable } = decodeEntries(new Uint8Array(payload))
+    if (entries.length > 0) yield { chain, record: { type: 'entries', entries }, walPosition: position }
     if (unreadable === null) return
     const { epoch, reason } = unreadable
-    const seq = unreadable.seq === NO_SEQ ? asSeq((entries.at(-1)?.seq ?? 0) + 1) : unreadable.seq
+    const seq =
+      unreadable.seq === NO_SEQ ? asSeq((entries.length > 0 ? entries.lastSeq : 0) + 1) : unreadable.seq
+    const placeholder = EntryBatch.of([emptyEntry(epoch, seq)])
     yield {
       chain,
-      record: { type: 'entry', entry: emptyEntry(epoch, seq), unreadable: reason },
+      record: { type: 'entries', entries: placeholder, unreadable: reason },
       walPosition: position,
     }
     return

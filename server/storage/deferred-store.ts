@@ -7,6 +7,7 @@ import type {
   StoredItem,
   StoreMeta,
 } from '../../chain/store/clean-store.ts'
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import {
@@ -33,7 +34,7 @@ const GATHERED_BYTES = 128 * 1024
 export class DeferredApplyStore implements DurableStore {
   readonly #store: DurableStore
   readonly #onWork: (units: number) => void
-  #entries: Entry[] = []
+  #entries: (Entry | EntryBatch)[] = []
   #bytes = 0
   /**
    * Whether the store was used since the last `catchUp`. If so, entries are applied in every iteration, so
@@ -52,6 +53,11 @@ export class DeferredApplyStore implements DurableStore {
     this.#bytes += entryBytes(entry)
   }
 
+  applyBatch(entries: EntryBatch): void {
+    this.#entries.push(entries)
+    this.#bytes += entries.size
+  }
+
   endIteration(): void {
     if (this.#bytes >= (this.#isUsed ? 1 : GATHERED_BYTES)) this.catchUp()
   }
@@ -67,7 +73,10 @@ export class DeferredApplyStore implements DurableStore {
     if (entries.length === 0) return this.#store
     this.#entries = []
     this.#bytes = 0
-    for (const entry of entries) this.#store.apply(entry)
+    for (const next of entries) {
+      if (next instanceof EntryBatch) this.#store.applyBatch(next)
+      else this.#store.apply(next)
+    }
     return this.#store
   }
 

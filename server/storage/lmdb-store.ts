@@ -28,10 +28,15 @@ import {
   scanStartKey,
   takeFirstMatching,
 } from '../../chain/store/memory-store.ts'
-import { EncodedEntry, inPlace, visitWrites, type WriteInPlace } from '../../protocol/codec/encoded-entry.ts'
+import {
+  type BatchVisitor,
+  type EntryBatch,
+  inPlace,
+  type WriteInPlace,
+} from '../../protocol/codec/entry-batch.ts'
 import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
-import type { Entry } from '../../protocol/entry.ts'
+import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
   asKey,
   asMillis,
@@ -208,17 +213,33 @@ export class LmdbStore implements DurableStore {
   }
 
   apply(entry: Entry): void {
-    visitWrites(entry, this.#applyWrite)
-    if (entry instanceof EncodedEntry) this.#active.countBatchBytes(entry.length)
-    this.#sessions.apply(entry, this.#onSessionTouched)
-    this.#applied = { epoch: entry.epoch, seq: entry.seq }
-    this.#active.touch()
-    this.#schedule(entry.copied === undefined ? this.#batch.keys : Math.min(this.#batch.keys, COPIED_KEYS))
+    this.#applier.onRun(entry, 1)
+    let i = 0
+    for (const write of entry.writes) this.#applier.onWrite(inPlace(write), versionOfWrite(entry, i++))
+    this.#onApplied({ epoch: entry.epoch, seq: entry.seq })
   }
 
-  readonly #applyWrite = (write: WriteInPlace, version: Seq): void => {
-    if (!isChangefeedHintKey(write.key)) this.#write(write, version)
-    this.#options.onWork?.(2)
+  applyBatch(entries: EntryBatch): void {
+    entries.visit(this.#applier)
+    this.#active.countBatchBytes(entries.bytes.length)
+    this.#onApplied(entries.lastPosition)
+  }
+
+  readonly #applier = {
+    onRun: (first, count) => {
+      this.#sessions.apply(first, count, this.#onSessionTouched)
+      if (first.copied !== undefined) this.#active.hasCopiedKeys = true
+    },
+    onWrite: (write, version) => {
+      if (!isChangefeedHintKey(write.key)) this.#write(write, version)
+      this.#options.onWork?.(2)
+    },
+  } satisfies BatchVisitor
+
+  #onApplied(position: LogPosition): void {
+    this.#applied = position
+    this.#active.touch()
+    this.#schedule()
   }
 
   readonly #onSessionTouched = (session: SessionId): void => void this.#active.sessions.add(session)
@@ -487,10 +508,11 @@ export class LmdbStore implements DurableStore {
     return { applied, keyCount, rowCount, page, items, checkRows, close }
   }
 
-  #schedule(keysMax = this.#batch.keys): void {
+  #schedule(): void {
     if (this.#failure !== null || this.#closed) return
     const { bytes, keys, delayMs } = this.#batch
     const active = this.#active
+    const keysMax = active.hasCopiedKeys ? Math.min(keys, COPIED_KEYS) : keys
     // Each key may change a page of its own, unless the store has fewer pages.
     const pageBytes = Math.min(active.items.size * PAGE_BYTES, this.storedBytes)
     const mayGrow = this.#share.mayGrow((active.bytes + pageBytes) / (bytes + keys * PAGE_BYTES))

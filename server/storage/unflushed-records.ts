@@ -1,6 +1,5 @@
 /** Tracks which part of the server's shared log one chain still needs for its recovery. */
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
-import { entryBytes } from '../../protocol/entry.ts'
 import type { Epoch } from '../../protocol/ids.ts'
 
 /** The place of a record in the log. */
@@ -21,7 +20,7 @@ const HEADER_BYTES = 32
 
 /** Returns the approximate size of a record in the log. */
 export function estimateRecordBytes(record: WriteAheadLogRecord): number {
-  if (record.type === 'entry') return entryBytes(record.entry)
+  if (record.type === 'entries') return record.entries.size
   return HEADER_BYTES + (record.type === 'encoded' ? record.payload.length : 0)
 }
 
@@ -55,17 +54,17 @@ export class UnflushedRecords {
     return this.#member !== null
   }
 
-  /** Adds records that were appended together. `last` is the newest of them, and `bytes` the size of all. */
-  add(last: WriteAheadLogRecord, bytes: number, { walPosition, atBytes }: WalRecordPosition): void {
-    if (last.type === 'commit') return
-    if (last.type === 'member') {
-      this.#member = { epoch: last.epoch, walPosition, atBytes }
+  add(record: WriteAheadLogRecord, { walPosition, atBytes }: WalRecordPosition): void {
+    if (record.type === 'commit') return
+    if (record.type === 'member') {
+      this.#member = { epoch: record.epoch, walPosition, atBytes }
       return
     }
-    const { seq } = last.type === 'entry' ? last.entry : last.to
-    if (last.type === 'reset') this.#member = null // recovery ignores a `member` record before a `reset`
-    if (last.type === 'reset' || last.type === 'truncate')
+    const seq = record.type === 'entries' ? record.entries.lastSeq : record.to.seq
+    if (record.type === 'reset') this.#member = null // recovery ignores a `member` record before a `reset`
+    if (record.type === 'reset' || record.type === 'truncate')
       for (const span of this.#spans) span.lastSeq = Math.min(span.lastSeq, seq)
+    const bytes = estimateRecordBytes(record)
     const span = this.#spans.at(-1)
     if (span !== undefined && atBytes - span.atBytes < this.#spanBytes) {
       span.lastSeq = seq

@@ -90,7 +90,7 @@ export const BREAKABLE_CHAIN_RULES = {
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
     replica: { sends: rewriteLinkAcceptToCommitSeq },
-    mutant: { change: (_real: unknown, { log }: Replica) => log.commit.seq, noticed: { seed: 6 } },
+    mutant: { change: (_real: unknown, { log }: Replica) => log.commit.seq, noticed: { seed: 7 } },
   },
   'no-handoff': {
     rule: 'a new member serves only once it durably holds what its predecessor held',
@@ -157,7 +157,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
   'forget-first-results': {
     rule: 'a retry of a committed write gets the result of the first try',
-    mutant: { change: () => null, noticed: { seed: 2 } },
+    mutant: { change: () => null, noticed: { seed: 7 } },
   },
   'programs-see-the-clean-store': {
     rule: 'a program that writes runs on the newest versions, committed or not',

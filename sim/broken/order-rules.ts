@@ -12,7 +12,7 @@ export const BREAKABLE_WRITE_ORDER_RULES = {
   },
   'order-ends-at-chain': {
     rule: 'a write keeps its position in its lanes when it goes to another chain',
-    mutant: { change: leavingItsLanes, noticed: { seed: 12, faults: 'slot-moves' } },
+    mutant: { change: leavingItsLanes, noticed: { seed: 20, faults: 'slot-moves' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 

@@ -173,6 +173,6 @@ function settlingAtOnce(
 ): void {
   answerOnCommit()
   if (write.command.type !== 'settle') return
-  for (const { request, result } of waiters.get(log.last) ?? []) out.reply(request, result)
-  waiters.delete(log.last)
+  const waiter = waiters.at(-1)?.seq === log.last ? waiters.pop() : undefined
+  if (waiter !== undefined) out.reply(waiter.request, waiter.result)
 }

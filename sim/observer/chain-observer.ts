@@ -132,9 +132,12 @@ export class ChainInvariantObserver {
   /** A server has written this record to its log. */
   wrote(server: string, name: string, record: WriteAheadLogRecord): void {
     const { got, replica } = this.#chain(name).seen.get(server) ?? {}
-    if (record.type === 'entry' && replica !== undefined) checkRecalled(replica, record.entry)
-    if (record.type === 'entry') this.#checkHandover(name, record.entry)
-    if (record.type === 'entry') got?.set(record.entry.seq, record.entry)
+    if (record.type === 'entries')
+      for (const entry of record.entries) {
+        if (replica !== undefined) checkRecalled(replica, entry)
+        this.#checkHandover(name, entry)
+        got?.set(entry.seq, entry)
+      }
     else if (record.type === 'reset') got?.clear()
     else if (record.type === 'truncate')
       for (const seq of got?.keys() ?? []) if (seq > record.to.seq) got?.delete(seq)

@@ -14,9 +14,11 @@ export class WalRecoveryReplayer {
   base = 0
 
   add(record: WriteAheadLogRecord): void {
-    if (record.type === 'entry') {
-      this.epochs.set(record.entry.seq, record.entry.epoch)
-      this.last = record.entry.seq
+    if (record.type === 'entries') {
+      for (const { epoch, seq } of record.entries) {
+        this.epochs.set(seq, epoch)
+        this.last = seq
+      }
     } else if (record.type === 'truncate') {
       for (const seq of this.epochs.keys()) if (seq > record.to.seq) this.epochs.delete(seq)
       this.last = record.to.seq

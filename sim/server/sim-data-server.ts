@@ -253,7 +253,7 @@ export class SimDataServer {
 
   // Observers use the following members.
 
-  /** What the server has stored about its cluster. */
+  /** The state of its cluster that the server has stored. */
   get memory(): SavedClusterState {
     return this.#memory ?? openSavedClusterState(this.#directory.inspect())
   }
@@ -427,9 +427,9 @@ export class SimDataServer {
       onBug: running.onBug,
       watchWriter: (writer) => ({
         ...writer,
-        append: (chain, records) => {
-          for (const record of records) this.#hooks.onAppended?.(this, chain, record)
-          return writer.append(chain, records)
+        append: (chain, record) => {
+          this.#hooks.onAppended?.(this, chain, record)
+          return writer.append(chain, record)
         },
       }),
       storedChains: () => this.stores.keys(),

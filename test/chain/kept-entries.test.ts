@@ -1,13 +1,13 @@
 /**
  * Tests the committed entries that a replica keeps in case a successor lacks them. They must read back the
- * same, whether they are held as objects or packed as bytes.
+ * same, in whichever buffers they lie.
  */
 
 import { setImmediate } from 'node:timers/promises'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { InMemoryChainLog } from '../../chain/log.ts'
-import { ENTRIES_PER_PACKED_BLOCK, RetainedCleanEntries } from '../../chain/store/retained-entries.ts'
-import { decodeEntries, encodeEntries } from '../../protocol/codec/entry-codec.ts'
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 import { collectGarbage } from '../support/collect-garbage.ts'
@@ -36,7 +36,7 @@ function logOf(count: number, options: { committed: number; bytesMax?: number })
   for (let seq = 1; seq <= count; seq++) {
     log.push(entryOf(seq), asMillis(0))
     if (seq > options.committed) continue
-    log.commitNext()
+    log.commitNext(seq)
     log.trim(options.bytesMax ?? Infinity)
   }
   return log
@@ -90,36 +90,89 @@ describe('a long log', () => {
   })
 })
 
-test.each([8, 10_000])('entries with values of %d bytes, kept together', (bytes) => {
-  const entries = Array.from({ length: ENTRIES_PER_PACKED_BLOCK }, (_, i) => entryOf(100 + i, bytes))
-  const kept = new RetainedCleanEntries(decodeEntries(encodeEntries(entries)))
-  expect(kept.last).toEqual({ epoch: 1, seq: 99 + ENTRIES_PER_PACKED_BLOCK })
-  expect(kept.bytes).toBe(entries.reduce((sum, entry) => sum + entryBytes(entry), 0))
-  for (const at of [0, 1, 100, ENTRIES_PER_PACKED_BLOCK - 1]) {
-    const found = kept.at(asSeq(100 + at))
-    expect([found?.seq, found?.origin, found?.writes[0]?.key]).toEqual([
-      100 + at,
-      entries[at]?.origin,
-      entries[at]?.writes[0]?.key,
-    ])
-    expect(
-      Buffer.compare(
-        found?.writes[0]?.value ?? new Uint8Array(0),
-        entries[at]?.writes[0]?.value ?? new Uint8Array(0),
-      ),
-    ).toBe(0)
-  }
-  expect([kept.at(asSeq(99)), kept.at(asSeq(100 + ENTRIES_PER_PACKED_BLOCK))]).toEqual([null, null])
-})
-
 test('a large entry that the log has forgotten no longer takes memory', async () => {
   const log = new InMemoryChainLog()
-  const entries = [1, 2, 3].map((seq) => {
+  const buffers = [1, 2, 3].map((seq) => {
     log.push(entryOf(seq, 1_000_000), asMillis(0))
-    return new WeakRef(log.commitNext())
+    expect([log.isDirty(asKey(`k${seq}`)), log.entryAt(asSeq(seq))?.seq]).toEqual([true, seq])
+    return new WeakRef(log.commitNext(seq).bytes.buffer)
   })
   log.trim(1_500_000)
   await setImmediate()
   collectGarbage()
-  expect(entries.map((entry) => entry.deref()?.seq)).toEqual([undefined, undefined, log.last])
+  expect([log.last, ...buffers.map((buffer) => buffer.deref() !== undefined)]).toEqual([
+    3,
+    false,
+    false,
+    true,
+  ])
+})
+
+test('whatever happens, the log agrees with a list of entries', () => {
+  const step = fc.oneof(
+    {
+      weight: 3,
+      arbitrary: fc.record({
+        push: fc.array(fc.constantFrom(8, 8, 8, 9000, 70_000), { minLength: 1 }),
+        isOwn: fc.boolean(),
+      }),
+    },
+    fc.record({ commit: fc.nat(12) }),
+    fc.record({ truncate: fc.nat(6) }),
+    fc.record({ trim: fc.nat(100_000) }),
+  )
+  fc.assert(
+    fc.property(
+      fc.array(step, { size: 'medium', maxLength: 25 }),
+      fc.infiniteStream(fc.boolean()),
+      (steps, looks) => {
+        const log = new InMemoryChainLog()
+        let list: { entry: Entry; atMs: number }[] = []
+        let [base, commit] = [0, 0]
+        const sizeAfter = (seq: number) =>
+          list.slice(seq).reduce((sum, { entry }) => sum + entryBytes(entry), 0)
+        steps.forEach((next, atMs) => {
+          if ('push' in next) {
+            const entries = next.push.map((bytes, i) => ({
+              ...entryOf(list.length + 1 + i, bytes),
+              epoch: asEpoch(atMs + 1),
+            }))
+            if (next.isOwn) for (const entry of entries) log.push(entry, asMillis(atMs))
+            else log.pushBatch(EntryBatch.of(entries), asMillis(atMs))
+            list.push(...entries.map((entry) => ({ entry, atMs })))
+          } else if ('commit' in next) {
+            commit = Math.min(commit + next.commit, list.length)
+            while (log.commit.seq < commit) log.commitNext(commit)
+          } else if ('truncate' in next) {
+            list = list.slice(0, Math.max(commit, list.length - next.truncate))
+            log.truncate(asSeq(list.length))
+          } else {
+            while (base < commit && sizeAfter(base) > next.trim) base++
+            log.trim(next.trim)
+          }
+          expect([log.base.seq, log.last, log.retainedBytes, log.dirtyBytes]).toEqual([
+            base,
+            list.length,
+            sizeAfter(base),
+            sizeAfter(commit),
+          ])
+          // The lookups are lazy, so some steps pass without one.
+          if (!looks.next().value) return
+          const kept = list.slice(base).map(({ entry }) => entry)
+          expect(kept.map(({ seq }) => log.entryAt(seq))).toEqual(kept)
+          expect(kept.map(({ seq }) => log.headerAt(seq)?.epoch)).toEqual(kept.map(({ epoch }) => epoch))
+          const dirty = [...log.dirtyKeys()].flatMap((key) => log.dirtyVersions(key) ?? [])
+          expect(dirty.sort((a, b) => a.seq - b.seq)).toEqual(
+            list.slice(commit).map(({ entry: { seq, writes }, atMs }) => ({
+              seq,
+              version: seq,
+              write: writes[0],
+              receivedAt: atMs,
+            })),
+          )
+        })
+      },
+    ),
+    { numRuns: 60 },
+  )
 })

@@ -53,7 +53,7 @@ test('it keeps, counts and forgets as a list searched from the front would (trap
       let list: { seq: ReturnType<typeof asSeq>; origin: EntryOriginRequest }[] = []
       sequence.forEach((origin, i) => {
         const seq = asSeq(i + 1)
-        live.apply(seq, origin)
+        live.apply(seq, origin, 1)
         list = [...list.filter((kept) => kept.origin.requestNumber >= origin.answeredBelow), { seq, origin }]
         // Rebuild the session from its stored record, as after a snapshot or a restart.
         if (i === copiedAt) live = SessionResultBuffer.of(live.record)
@@ -72,8 +72,8 @@ test('it keeps, counts and forgets as a list searched from the front would (trap
 
 test('a record does not change with what comes later', () => {
   const live = new SessionResultBuffer(session, 'ann')
-  live.apply(asSeq(1), originOf(1, 1))
+  live.apply(asSeq(1), originOf(1, 1), 1)
   const { record } = live
-  live.apply(asSeq(2), originOf(2, 2))
+  live.apply(asSeq(2), originOf(2, 2), 1)
   expect(record).toEqual({ session, owner: 'ann', lastSeq: 1, origins: [{ seq: 1, origin: originOf(1, 1) }] })
 })

@@ -7,6 +7,7 @@ import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { emptyEntry } from '../../protocol/entry.ts'
 import { asEpoch, asIncarnation, asKey, asSeq, asServerId } from '../../protocol/ids.ts'
 import { describeStoredData } from '../../replication/chain/outbox-host.ts'
@@ -48,7 +49,7 @@ describe('recovery', () => {
       const { log } = restored(server.log.records, server.store.copyOf(server.store.stateCount - 1)).replica
       expect([server.id, log.last, log.commit]).toEqual([server.id, replica.log.last, replica.log.commit])
       for (let seq = Math.max(log.base.seq, replica.log.base.seq) + 1; seq <= log.last; seq++)
-        expect(log.entryAt(asSeq(seq))).toBe(replica.log.entryAt(asSeq(seq)))
+        expect(log.entryAt(asSeq(seq))).toEqual(replica.log.entryAt(asSeq(seq)))
     }
     for (let seed = 3001; seed <= 3060; seed++) walk({ seed, steps: 250, onIteration })
     expect(compared).toBeGreaterThan(10_000)
@@ -109,7 +110,7 @@ describe('recovery', () => {
 describe('an entry that cannot be read', () => {
   const unreadable = (seq: number): WriteAheadLogRecord => {
     const entry = emptyEntry(asEpoch(1), asSeq(seq))
-    return { type: 'entry', entry, unreadable: 'expected a time' }
+    return { type: 'entries', entries: EntryBatch.of([entry]), unreadable: 'expected a time' }
   }
   const member: WriteAheadLogRecord = { type: 'member', epoch: asEpoch(1) }
   const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(5) } }
@@ -186,7 +187,7 @@ describe('a store that ends before its log begins', () => {
 
 function entryRecord(seq: number): WriteAheadLogRecord {
   const entry = { epoch: asEpoch(1), seq: asSeq(seq), origin: null, writes: [], sessions: null }
-  return { type: 'entry', entry }
+  return { type: 'entries', entries: EntryBatch.of([entry]) }
 }
 
 function expectCommittedState({ log, store }: Replica, { committed }: Clients): void {

@@ -23,7 +23,7 @@ const steps = fc.array(
         valueBytes: seldom,
       }),
     },
-    fc.record({ delete: anyRequest }),
+    fc.record({ delete: anyRequest, count: fc.integer({ min: 1, max: 4 }) }),
     fc.record({ deleteBelow: anyRequest }),
   ),
   { size: 'medium' },
@@ -58,10 +58,10 @@ test('ranges hold exactly what a map of single results holds', () => {
           map.delete(request)
           map.set(request, { seq, origin })
         } else if ('delete' in step) {
-          ranges.delete(step.delete)
-          map.delete(step.delete)
+          ranges.delete(step.delete, step.delete + step.count)
+          for (let i = 0; i < step.count; i++) map.delete(step.delete + i)
         } else {
-          ranges.deleteBelow(step.deleteBelow)
+          ranges.delete(0, step.deleteBelow)
           for (let below = 0; below < step.deleteBelow; below++) map.delete(below)
         }
       }

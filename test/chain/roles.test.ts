@@ -3,6 +3,7 @@ import type { ReplicaEvent } from '../../chain/events.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { predecessorOf, successorOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import { NO_ENTRIES } from '../../protocol/codec/entry-batch.ts'
 import {
   asChainId,
   asEpoch,
@@ -179,7 +180,14 @@ function eventOf(
     }
     case 'append': {
       const news = { upstreamDurable: log.last, commit: log.commit.seq, sentAt: asMillis(0), aboveMs: 0 }
-      return message(above, { type, epoch, attempt: up, previous: log.lastPosition, entries: [], ...news })
+      return message(above, {
+        type,
+        epoch,
+        attempt: up,
+        previous: log.lastPosition,
+        entries: NO_ENTRIES,
+        ...news,
+      })
     }
     case 'ack':
       return message(below, {
@@ -415,7 +423,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     read: 'version-query:n3',
     'cleared-read': 'answer:values',
     changes: 'version-query:n3',
-    write: 'persist:entry append:n2',
+    write: 'persist:entries append:n2',
     durable: 'append:n2',
     'store-flushed': '-',
     returned: '-',
@@ -541,7 +549,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     read: 'answer:values',
     'cleared-read': 'answer:values',
     changes: 'answer:changes',
-    write: 'persist:entry',
+    write: 'persist:entries',
     durable: 'answer:written persist:commit',
     'store-flushed': '-',
     returned: '-',

@@ -1,6 +1,7 @@
 /**
  * Tests hostile connections to every port. They send bytes that are not our protocol, or exceed its limits.
  */
+
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -8,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { encodePeerBatch, type PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { encodeFrame } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { memberAt, membersOf, until } from '../support/cluster.ts'
@@ -249,7 +251,7 @@ describe('our protocol, ill used', () => {
       const messages: PeerMessageWithChainId['message'][] = [
         { type: 'link-request', epoch, ...id, last: nowhere, commit: nowhere, transfer: -1 },
         { type: 'link-accept', epoch, ...id, ...accept },
-        { type: 'append', epoch, attempt: far, ...append, entries: [entry, entry] },
+        { type: 'append', epoch, attempt: far, ...append, entries: EntryBatch.of([entry, entry]) },
         {
           type: 'ack',
           epoch,

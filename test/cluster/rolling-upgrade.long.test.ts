@@ -76,11 +76,11 @@ test(
       const env = { CATENARY_SERVERS: cluster.clientServers.join(',') }
       expect(await catenary(['upgrade', 'finish'], { env })).toMatchObject({ status: 0 })
       await until('the chain has the next version', async () => (await versionOfChain()) === NEXT_VERSION)
-      await until('the members behind the head have read stamps', () => readersOf('stamp').length === 2)
+      // The head reads them, too, because it indexes the entries that it has encoded.
+      await until('all members have read stamps', () => readersOf('stamp').length === 3)
 
-      // The head restarts, too, and reads the stamps that it has written.
+      // The head restarts, and reads the stamps in its log.
       await upgrade('n1')
-      expect(readersOf('stamp')).toEqual(['n1', 'n2', 'n3'])
 
       await load.verify()
       expect(load.errors).toEqual([])

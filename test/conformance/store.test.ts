@@ -7,7 +7,7 @@ import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { CleanStore, ClientSessionRecord, StoredItem } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { EntryEncoder } from '../../protocol/codec/entry-codec.ts'
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 import { DeferredApplyStore } from '../../server/storage/deferred-store.ts'
@@ -569,8 +569,6 @@ function step() {
   )
 }
 
-const encoder = new EntryEncoder()
-
 async function run(subject: Subject, model: StoreModel, next: Step): Promise<void> {
   if (next.type === 'disturb') await subject.disturb(next.how)
   for (const store of [subject.store, model]) replayed(store, [next])
@@ -593,7 +591,8 @@ function replayed<Store extends CleanStore>(store: Store, steps: readonly Step[]
         next.request === null ? null : origin(next.request[0], seq, Math.max(1, seq - next.request[1]))
       const plain = { ...entry(seq, ...next.writes), origin: request, sessions: next.sessions }
       // A chain's entries are encoded, and those of the other protocols are not.
-      store.apply(seq % 2 === 0 && !(store instanceof StoreModel) ? encoder.encode(plain) : plain)
+      if (seq % 2 === 0) store.applyBatch(EntryBatch.of([plain]))
+      else store.apply(plain)
     }
   }
   return store

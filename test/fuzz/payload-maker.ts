@@ -3,6 +3,7 @@
 import type { ClientToServerMessage, ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import { encodePeerBatch, type PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch, encodeServerToClientBatch } from '../../protocol/codec/client-codec.ts'
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { Expiry, ReadOptions, WriteCommand, WriteCondition } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import {
@@ -314,7 +315,7 @@ export class PayloadMaker {
           epoch,
           attempt,
           previous: this.#position(),
-          entries: this.#entries(),
+          entries: EntryBatch.of(this.#entries()),
           upstreamDurable: last,
           commit,
           sentAt: asMillis(1),

@@ -1,9 +1,10 @@
 /** Tests a server that cannot decode a message from another server, or an entry of its own log. */
+
 import { afterEach, expect, test } from 'vitest'
 import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { encodePeerBatch } from '../../protocol/codec/chain-codec.ts'
-import { encodeEntries } from '../../protocol/codec/entry-codec.ts'
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '../../protocol/ids.ts'
@@ -42,7 +43,7 @@ test('a server that cannot read its predecessor says of which chain and which en
     epoch: e1,
     attempt: 1,
     previous: position,
-    entries: [entry(1), entry(2)],
+    entries: EntryBatch.of([entry(1), entry(2)]),
     upstreamDurable: NO_SEQ,
     commit: NO_SEQ,
     sentAt: asMillis(1),
@@ -64,14 +65,14 @@ test('the log gives back all that can be read, and says what cannot', () => {
   const payload = Buffer.concat([
     Buffer.from([2]),
     Buffer.from('c0'),
-    spoiled(encodeEntries([entry(1), entry(2)])),
+    spoiled(EntryBatch.of([entry(1), entry(2)]).bytes),
   ])
   const records = [...decodeWalRecord({ type: 1, payload: new Uint8Array(payload), position: 7 })]
   expect(records.map(({ record }) => record)).toEqual([
-    { type: 'entry', entry: entry(1) },
+    { type: 'entries', entries: [entry(1)] },
     {
-      type: 'entry',
-      entry: { ...entry(2), writes: [] },
+      type: 'entries',
+      entries: [{ ...entry(2), writes: [] }],
       unreadable: expect.stringContaining('expected a time'),
     },
   ])

@@ -120,7 +120,8 @@ class World {
 
   commit(name: string): void {
     const replica = this.at(name)
-    while (replica.log.commit.seq < replica.log.last) replica.store.apply(replica.log.commitNext())
+    while (replica.log.commit.seq < replica.log.last)
+      replica.store.applyBatch(replica.log.commitNext(replica.log.last))
     this.look(name)
   }
 

@@ -1,6 +1,8 @@
 /** The simulated disk, and the real log and the real small files on it. */
+
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { type Entry, emptyEntry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asSeq } from '../../protocol/ids.ts'
 import { crc32 } from '../../runtime/storage/crc32.ts'
@@ -188,25 +190,22 @@ test('the index of durable entries believes the disk, and not the log', async ()
     wal.syncSoon()
     await world.seconds(1)
   }
-  writer.append(
-    C0,
-    [1, 2, 3].map((seq) => ({ type: 'entry', entry: entry(seq) })),
-  )
+  writer.append(C0, { type: 'entries', entries: EntryBatch.of([1, 2, 3].map((seq) => entry(seq))) })
   await world.seconds(1)
   expect([wal.durablePosition, index.holds(C0, entry(1))]).toEqual([1, null])
   await sync()
   expect([index.holds(C0, entry(3)), index.holds(C0, entry(3, 2))]).toEqual(['entry', null])
-  writer.append(C0, [{ type: 'truncate', to: entry(1) }])
-  writer.append(C0, [{ type: 'entry', entry: entry(2, 2) }])
+  writer.append(C0, { type: 'truncate', to: entry(1) })
+  writer.append(C0, { type: 'entries', entries: EntryBatch.of([entry(2, 2)]) })
   await sync()
   const held = [entry(1), entry(2), entry(2, 2), entry(3)].map((one) => index.holds(C0, one))
   expect(held).toEqual(['entry', null, 'entry', null])
-  writer.append(C0, [{ type: 'member', epoch: asEpoch(2) }])
+  writer.append(C0, { type: 'member', epoch: asEpoch(2) })
   await sync()
   process.run(() => wal.dropBefore(wal.lastPosition))
   await world.seconds(1)
   expect(index.holds(C0, entry(1)), 'a deleted segment holds nothing').toBeNull()
-  writer.append(C0, [{ type: 'reset', to: entry(9) }])
+  writer.append(C0, { type: 'reset', to: entry(9) })
   await sync()
   expect(index.holds(C0, entry(2, 2))).toBe('state')
 })

@@ -56,7 +56,14 @@ export abstract class StandaloneReplica<Store extends MemoryStore> implements Re
   abstract report(report: ReplicaReport): void
   abstract note(text: string): void
 
+  /** Gives each entry a record of its own, so that a sync or a crash may end between any two. */
   persist(record: WriteAheadLogRecord): void {
+    if (record.type !== 'entries') return this.append(record)
+    for (const { seq } of record.entries)
+      this.append({ type: 'entries', entries: record.entries.between(seq - 1, seq) })
+  }
+
+  protected append(record: WriteAheadLogRecord): void {
     this.log.append(record)
   }
 

@@ -83,8 +83,8 @@ export class Clients implements Watcher {
   readonly #clients: Client[]
   readonly #reads = new Map<RequestId, ReadOp>()
   readonly #writes = new Map<RequestId, WriteOp>()
-  /** For each entry, the command that the head evaluated and the time that it used. */
-  readonly #commands = new Map<Entry, { command: WriteCommand; wallMs: number }>()
+  /** For each entry, by `epoch/seq`, the command that the head evaluated and the time that it used. */
+  readonly #commands = new Map<string, { command: WriteCommand; wallMs: number }>()
   readonly #opOf = new Map<WriteCommand, WriteOp>()
   readonly #results: WriteResult[] = []
   readonly #origins = new Map<string, number>()
@@ -285,7 +285,7 @@ export class Clients implements Watcher {
   // ---- checks of the answers ----
 
   onAppended(entry: Entry, command: WriteCommand, wallMs: number): void {
-    this.#commands.set(entry, { command, wallMs })
+    this.#commands.set(`${entry.epoch}/${entry.seq}`, { command, wallMs })
     this.#opOf.get(command)?.entries.push(entry)
   }
 
@@ -330,7 +330,7 @@ export class Clients implements Watcher {
    * entries.
    */
   #checkOutcome(entry: Entry): void {
-    const evaluated = this.#commands.get(entry)
+    const evaluated = this.#commands.get(`${entry.epoch}/${entry.seq}`)
     if (entry.origin !== null) {
       const { session, requestNumber } = entry.origin
       const name = `${session}/${requestNumber}`

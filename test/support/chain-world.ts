@@ -128,9 +128,9 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     this.#world.afterIteration(this)
   }
 
-  override persist(record: WriteAheadLogRecord): void {
+  protected override append(record: WriteAheadLogRecord): void {
     if (record.type === 'reset' && record.to.seq > 0) this.#world.snapshots++
-    super.persist(deepFreeze(record))
+    super.append(deepFreeze(record))
     this.#show({ type: 'persist', record })
   }
 
@@ -327,7 +327,7 @@ export class ChainWorld {
     const applied = store.meta.applied.seq
     const countMax = Math.min(this.rng.below(20), log.incarnationStart - log.firstPosition + 1)
     const old = log.records.slice(0, countMax)
-    const needed = old.findIndex((record) => record.type === 'entry' && record.entry.seq > applied)
+    const needed = old.findIndex((record) => record.type === 'entries' && record.entries.lastSeq > applied)
     const count = needed < 0 ? old.length : needed
     if (count === 0) return
     log.dropBefore(log.firstPosition + count)

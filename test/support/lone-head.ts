@@ -72,7 +72,7 @@ export class LoneHead {
   /** The most that one iteration of the event loop has read from the store. */
   readonly mostRead = { items: 0, bytes: 0 }
   readonly #out: ReplicaOutbox = {
-    persist: (record) => void (record.type === 'entry' && this.entries.push(record.entry)),
+    persist: (record) => void (record.type === 'entries' && this.entries.push(...record.entries)),
     reply: (_request, result) => void this.replies.push(result),
     tellChain: (_chain, _to, message) => void this.told.push(message),
     send() {},

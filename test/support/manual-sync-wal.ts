@@ -77,8 +77,8 @@ export class ManualSyncWal extends CrashableLog<WriteAheadLogRecord> {
 
 function positionOf(record: WriteAheadLogRecord): LogPosition | null {
   switch (record.type) {
-    case 'entry':
-      return record.entry
+    case 'entries':
+      return record.entries.lastPosition
     case 'truncate':
     case 'reset':
       return record.to

@@ -84,11 +84,9 @@ const STAMP: readonly Patch[] = [
   {
     file: 'chain/write-path.js',
     header: `import { protocolVersionOf } from '../protocol/chain-config.js'
-      function takeStampedEntry(replica, entry, out) {
-        const mayStamp = protocolVersionOf(replica.config) >= ${NEXT_VERSION}
-        appendAndPersistEntry(replica, mayStamp ? { stamp: entry.seq, ...entry } : entry, out)
-      }`,
-    replace: [['appendAndPersistEntry(replica, ', 'takeStampedEntry(replica, ']],
+      const stamped = ({ config }, entry) =>
+        protocolVersionOf(config) >= ${NEXT_VERSION} ? { stamp: entry.seq, ...entry } : entry`,
+    replace: [['log.push(entry, ', 'log.push(stamped(replica, entry), ']],
   },
 ]
 

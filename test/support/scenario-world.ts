@@ -477,8 +477,8 @@ const showScrubRange = (range: ScrubRange) =>
 
 function describeRecord(record: WriteAheadLogRecord): string {
   switch (record.type) {
-    case 'entry':
-      return `entry ${showEntry(record.entry)}`
+    case 'entries':
+      return `entry ${[...record.entries].map(showEntry).join(' ')}`
     case 'truncate':
     case 'reset':
       return `${record.type} to=${showPosition(record.to)}`
@@ -500,7 +500,7 @@ function describeMessage(message: ChainMessage): string {
     case 'link-accept':
       return `${head} attempt=${message.attempt} from=${showPosition(message.from)} last=${message.last}${message.transfer === 0 ? '' : ` transfer=${message.transfer}`}`
     case 'append':
-      return `${head} previous=${showPosition(message.previous)} [${message.entries.map(showEntry).join(' ')}] upstreamDurable=${message.upstreamDurable} commit=${message.commit}`
+      return `${head} previous=${showPosition(message.previous)} [${[...message.entries].map(showEntry).join(' ')}] upstreamDurable=${message.upstreamDurable} commit=${message.commit}`
     case 'ack':
       return `${head} commit=${message.commit} received=${message.received}`
     case 'snapshot-page':

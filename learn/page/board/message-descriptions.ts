@@ -86,8 +86,9 @@ export class MessageDescriber {
     const { type } = message
     if (type === 'append') {
       const news = this.#isNews(`${subject} append`, `${message.upstreamDurable} ${message.commit}`)
-      const [first, last] = [message.entries[0]?.seq, message.entries.at(-1)?.seq]
-      const write = message.entries.flatMap(({ writes }) => writes).at(-1)
+      const entries = [...message.entries]
+      const [first, last] = [entries[0]?.seq, entries.at(-1)?.seq]
+      const write = entries.flatMap(({ writes }) => writes).at(-1)
       const sign =
         write === undefined || isReservedKey(write.key) ? '≡' : (bytesToDisplayText(write.value) ?? '∅')
       if (first !== undefined)

@@ -1,7 +1,6 @@
 import type { ClientSessionRecord, ExpiryIndexEntry, StoreMeta } from '../../../chain/store/clean-store.ts'
-import { ExpiryIndex } from '../../../chain/store/memory-store.ts'
-import { SortedList } from '../../../chain/store/sorted-list.ts'
-import type { WriteInPlace } from '../../../protocol/codec/encoded-entry.ts'
+import { ExpiryIndex, OrderedKeys } from '../../../chain/store/memory-store.ts'
+import type { WriteInPlace } from '../../../protocol/codec/entry-batch.ts'
 import { asMillis, type Key, type Millis, NO_SEQ, type Seq, type SessionId } from '../../../protocol/ids.ts'
 
 const NEVER = asMillis(0)
@@ -80,11 +79,9 @@ export class UnflushedWriteOverlay {
   readonly sessions = new Set<SessionId>()
   /** Whether some item's `beneathExpiresAtWallMs` is null. */
   replacesDamagedRow = false
-  /**
-   * The keys in byte order, and those that were added since the last scan. Most overlays are never scanned.
-   */
-  readonly #keys = new SortedList<Key>((a, b) => a < b)
-  #newKeys: Key[] = []
+  /** Whether a slot move has copied keys into this overlay. */
+  hasCopiedKeys = false
+  readonly #keys = new OrderedKeys()
   readonly #expiries = new ExpiryIndex()
   #bytes = 0
   /** The size of the batches that the items may point into. */
@@ -110,7 +107,7 @@ export class UnflushedWriteOverlay {
   /** Adds an item that is deleted so far. The caller then gives it its write with `change`. */
   add(key: Key, beneathExpiresAtWallMs: Millis | null): UnflushedItem {
     const item = new UnflushedItem(beneathExpiresAtWallMs)
-    this.#newKeys.push(key)
+    this.#keys.add(key)
     this.items.set(key, item)
     if (beneathExpiresAtWallMs === null) this.replacesDamagedRow = true
     this.#bytes += ITEM_OVERHEAD_BYTES + key.length
@@ -153,7 +150,6 @@ export class UnflushedWriteOverlay {
     this.items.clear()
     this.sessions.clear()
     this.#keys.clear()
-    this.#newKeys = []
     this.#expiries.clear()
     this.replacesDamagedRow = false
     this.#bytes = this.#batchBytes = 0
@@ -163,7 +159,6 @@ export class UnflushedWriteOverlay {
 
   /** Yields the keys from `start` in byte order, deleted ones included. */
   from(start: Key): Generator<Key, void> {
-    for (const key of this.#newKeys.splice(0)) this.#keys.add(key)
     return this.#keys.from(start)
   }
 

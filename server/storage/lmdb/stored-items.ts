@@ -2,7 +2,7 @@ import type { ExpiryIndexEntry, StoredItem } from '../../../chain/store/clean-st
 import { KEYS_ONLY_EMPTY_VALUE } from '../../../chain/store/memory-store.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
-import { allocateValue } from '../../../protocol/slab.ts'
+import { SlabAllocator } from '../../../protocol/slab.ts'
 import { checkPayload, type LmdbTransaction, type StoredRow } from './checked-database.ts'
 import { OrderedTable } from './ordered-table.ts'
 import { decodeOrderedNumber, encodeOrderedNumber, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
@@ -109,9 +109,10 @@ const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(PAYLOAD_OFFSET +
 const valueIn = (bytes: Buffer) => copyOf(bytes, PAYLOAD_OFFSET + STAMP_BYTES)
 
 const SHORT_BYTES = 32
+const slab = new SlabAllocator()
 
 function copyOf(bytes: Buffer, from: number): Uint8Array {
-  const copy = allocateValue(bytes.length - from)
+  const copy = slab.allocate(bytes.length - from)
   // For a short value, a loop is faster than the native `copy`.
   if (copy.length <= SHORT_BYTES) for (let i = 0; i < copy.length; i++) copy[i] = bytes[from + i] ?? 0
   else bytes.copy(copy, 0, from, bytes.length)

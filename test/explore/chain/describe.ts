@@ -72,7 +72,7 @@ function printMessage(message: ChainMessage): string {
   if (message.type === 'config') return `config ${printConfig(message.config)}`
   const { type, ...rest } = message
   const shown = Object.entries(rest).map(([name, value]) => {
-    if (name === 'entries') return `entries=[${(value as readonly Entry[]).map(printEntry).join(' ')}]`
+    if (name === 'entries') return `entries=[${Array.from(value as Iterable<Entry>, printEntry).join(' ')}]`
     return `${name}=${typeof value === 'object' ? json(value) : value}`
   })
   return `${type} ${shown.join(' ')}`

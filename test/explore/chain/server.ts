@@ -349,8 +349,8 @@ export class ExploredServer extends StandaloneReplica<CrashableStore> {
     return { nowMs: this.nowMs, wallMs: this.nowMs }
   }
 
-  override persist(record: WriteAheadLogRecord): void {
-    super.persist(deepFreeze(record))
+  protected override append(record: WriteAheadLogRecord): void {
+    super.append(deepFreeze(record))
   }
 
   send(to: ServerId, message: ChainMessage): void {
@@ -454,5 +454,5 @@ export const configIncludesServer = (config: ChainConfig, server: ServerId): boo
 
 function waitingOf(replica: Replica): number[] {
   const reads = [...replica.waitingReads, ...replica.behindReads, ...(replica.query?.reads ?? [])]
-  return [...reads, ...replica.parked, ...[...replica.waiters.values()].flat()].map(({ request }) => request)
+  return [...reads, ...replica.parked, ...replica.waiters].map(({ request }) => request)
 }

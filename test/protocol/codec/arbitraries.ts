@@ -4,6 +4,7 @@ import fc, { type Arbitrary } from 'fast-check'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
+import { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
 import type {
   Consistency,
   Expiry,
@@ -359,7 +360,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
     epoch,
     attempt: count,
     previous: position,
-    entries: listOf(entry),
+    entries: listOf(entry).map(EntryBatch.of),
     upstreamDurable: seq,
     commit: seq,
     sentAt: millis,

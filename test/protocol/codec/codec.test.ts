@@ -9,7 +9,7 @@ import {
   encodeClientBatch,
   encodeServerToClientBatch,
 } from '../../../protocol/codec/client-codec.ts'
-import { decodeEntries, encodeEntries } from '../../../protocol/codec/entry-codec.ts'
+import { decodeEntries, EntryBatch } from '../../../protocol/codec/entry-batch.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import { asChainId, asKey, asMillis, asSessionId } from '../../../protocol/ids.ts'
@@ -52,7 +52,7 @@ describe('round trip', () => {
   test('entries', () => {
     fc.assert(
       fc.property(batchOf(entry), (written) => {
-        expect(decodeEntries(encodeEntries(written))).toEqual(written)
+        expect([...EntryBatch.of(written)]).toEqual(written)
       }),
       runs,
     )
@@ -201,7 +201,7 @@ describe('garbage', () => {
   })
 
   test('an entry with bytes after its end', () => {
-    expect(() => decodeEntries(rawPayload(1, 1, 0, 0, 0, 0))).toThrow(CodecError)
+    expect(decodeEntries(rawPayload(1, 1, 0, 0, 0, 0)).unreadable).not.toBeNull()
   })
 
   test('a message that is cut short anywhere', () => {

@@ -1,72 +1,118 @@
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { SLOT_HANDOVER_KEY } from '../../../chain/slots/slot-records.ts'
-import {
-  decodeEntries,
-  EntryEncoder,
-  encodeEntries,
-  readEntries,
-  writeEntries,
-} from '../../../protocol/codec/entry-codec.ts'
-import { beginPayload } from '../../../protocol/codec/field-writer.ts'
+import { SessionTable } from '../../../chain/store/memory-store.ts'
+import { EntryBatch, EntryPacker } from '../../../protocol/codec/entry-batch.ts'
+import { writeEntry } from '../../../protocol/codec/entry-codec.ts'
+import { beginPayload, type FieldWriter } from '../../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../../protocol/codec/fields.ts'
+import { type Entry, emptyEntry, entryBytes, type KeyWrite, versionOfWrite } from '../../../protocol/entry.ts'
 import {
-  type Entry,
-  emptyEntry,
-  entryBytes,
-  type KeyWrite,
-  writesUnlessPlain,
-} from '../../../protocol/entry.ts'
-import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+  asEpoch,
+  asKey,
+  asMillis,
+  asSeq,
+  asSessionId,
+  asSessionRequestNumber,
+} from '../../../protocol/ids.ts'
 
-const entry = (seq: number, value: number): Entry => ({
+const entry = (seq: number, value = new Uint8Array(1)): Entry => ({
   ...emptyEntry(asEpoch(1), asSeq(seq)),
-  writes: [{ key: asKey('k'), value: Uint8Array.of(value), expiresAtWallMs: asMillis(0) }],
+  writes: [{ key: asKey(`k${seq}`), value, expiresAtWallMs: asMillis(0) }],
 })
 
-function written(entries: readonly Entry[]) {
+function written(write: (to: FieldWriter) => void) {
   const to = beginPayload()
-  writeEntries(to, entries)
+  write(to)
   return { items: to.items, payload: to.end().slice() }
 }
 
-test('received entries are logged and passed on as the bytes that came', () => {
-  const { payload } = written([entry(1, 1), entry(2, 2)])
-  const received = [...readEntries(new FieldReader(payload))]
-  expect(encodeEntries(received).buffer).toBe(received[0]?.writes[0]?.value?.buffer)
-  expect(written(received)).toEqual({ payload, items: 4 })
-  payload.fill(0)
-  expect(received).toEqual([entry(1, 1), entry(2, 2)])
-})
+test.each([1, 40_000])(
+  'received entries of %d bytes are passed on as they came, and leave the payload',
+  (bytes) => {
+    const plain = [1, 2].map((seq) => entry(seq, new Uint8Array(bytes).fill(seq)))
+    const sent = written((to) => to.list(plain, writeEntry))
+    const socket = new Uint8Array(200_000)
+    socket.set(sent.payload, 7)
+    const kept = new EntryPacker().copy(
+      EntryBatch.read(new FieldReader(socket.subarray(7, 7 + sent.payload.length))),
+    )
+    socket.fill(0)
+    expect(written((to) => kept.write(to))).toEqual(sent)
+    expect([...kept]).toEqual(plain)
+  },
+)
 
-test('the head encodes an entry once, and any selection of entries has the bytes that 0.3.0 writes', () => {
-  const encoder = new EntryEncoder()
-  // These sizes fill several of the encoder's buffers, and some need one of their own.
-  const plain = [0, 1, 600, 20_000, 30_000, 33_000, 5, 70_000, 2_000_000, 7, 8].map((bytes, i): Entry => {
-    const write = { key: asKey(`k${i}`), value: new Uint8Array(bytes).fill(i), expiresAtWallMs: asMillis(0) }
-    return { ...entry(i + 1, 0), writes: [write] }
-  })
-  const encoded = plain.map((one) => encoder.encode(one))
-  expect(encoded).toEqual(plain)
-  expect(encoded.map(entryBytes)).toEqual(plain.map(entryBytes))
-  expect(encodeEntries(encoded.slice(0, 3)).buffer).toBe(encoded[0]?.writes[0]?.value?.buffer)
-  for (const isChosen of [() => true, (i: number) => i % 2 === 0, (i: number) => i !== 1]) {
-    const choose = (entries: readonly Entry[]) => entries.filter((_, i) => isChosen(i))
-    expect(written(choose(encoded))).toEqual(written(choose(plain)))
-  }
+test('the head encodes an entry once, and small ones join the batch before them', () => {
+  const packer = new EntryPacker()
+  const sizes = [0, 1, 600, 15_000, 15_000, 15_000, 15_000, 15_000, 5, 70_000, 2_000_000, 7, 8]
+  const plain = sizes.map((bytes, i) => entry(i + 1, new Uint8Array(bytes).fill(i)))
+  const encoded = plain.map((one) => packer.encode(one))
+  expect(encoded.flatMap((one) => [...one])).toEqual(plain)
+  expect(encoded.map(({ size }) => size)).toEqual(plain.map(entryBytes))
+  const begins = encoded.filter((one, i) => (encoded[i - 1]?.joinedWith(one) ?? null) === null)
+  expect(begins.map(({ firstSeq }) => firstSeq)).toEqual([1, 8, 10, 11, 12])
 })
 
 test('only an entry that stores ordinary keys for ever is plain', () => {
-  const [write] = entry(1, 1).writes as [KeyWrite]
+  const [write] = entry(1).writes as [KeyWrite]
   const others = [{}, { value: null }, { expiresAtWallMs: asMillis(5) }, { key: SLOT_HANDOVER_KEY }]
-  const entries = others.map((other) => ({ ...entry(1, 1), writes: [{ ...write, ...other }, write] }))
-  const shown = decodeEntries(encodeEntries(entries)).map((one) => writesUnlessPlain(one).length)
-  expect(shown).toEqual([0, 2, 2, 2])
+  const entries = others.map((other, i) => ({ ...entry(i + 1), writes: [{ ...write, ...other }, write] }))
+  expect(EntryBatch.of(entries).unlessPlain()).toEqual(entries.slice(1))
 })
 
-test('any other list gets bytes of its own, even with the same seqs or in the same array', () => {
-  const entries = [entry(1, 1), entry(2, 2), entry(3, 3)]
-  for (const change of [() => {}, () => entries.splice(1, 1, entry(2, 9)), () => entries.pop()]) {
-    change()
-    expect(decodeEntries(encodeEntries(entries))).toEqual(entries)
-  }
+/** Nearly always 0, so that long runs form, and each field sometimes ends one. */
+const seldom = fc.oneof({ weight: 25, arbitrary: fc.constant(0) }, fc.integer({ min: 1, max: 2 }))
+const differences = fc.record({
+  session: seldom,
+  request: seldom,
+  below: seldom,
+  version: seldom,
+  number: seldom,
+  shift: seldom,
+  copied: seldom,
+  expired: seldom,
+})
+
+test('runs give the same versions and sessions as single entries, also on top of a newer snapshot', () => {
+  let longest = 0
+  fc.assert(
+    fc.property(fc.array(differences, { size: 'medium' }), fc.nat(30), fc.nat(30), (all, after, copiedAt) => {
+      const entries = all.map((one, i): Entry => {
+        const origin = {
+          session: asSessionId(1 + one.session),
+          requestNumber: asSessionRequestNumber(Math.max(0, i - one.request)),
+          answeredBelow: asSessionRequestNumber(8 * Math.floor(i / 7) + one.below),
+          result: { type: 'written', version: asSeq(i + one.version), number: one.number || null },
+        } as const
+        return {
+          ...entry(i + 1),
+          origin: one.session === 2 ? null : origin,
+          sessions: one.expired === 0 ? null : { expired: [asSessionId(one.expired)] },
+          shift: one.shift || undefined,
+          copied: one.copied === 0 ? undefined : [asSeq(one.copied)],
+        }
+      })
+      const [single, byRuns] = [new SessionTable(), new SessionTable()]
+      for (const one of entries.slice(0, copiedAt)) for (const table of [single, byRuns]) table.apply(one, 1)
+      for (const one of entries.slice(after)) single.apply(one, 1)
+      const writes: unknown[] = []
+      EntryBatch.of(entries)
+        .between(after, Infinity)
+        .visit({
+          onRun: (first, count) => {
+            longest = Math.max(longest, count)
+            byRuns.apply(first, count)
+          },
+          onWrite: ({ key }, version, seq) => writes.push([key, version, seq]),
+        })
+      expect(writes).toEqual(
+        entries.slice(after).map((one) => [`k${one.seq}`, versionOfWrite(one, 0), one.seq]),
+      )
+      const contentOf = (table: SessionTable) => [table.after(asSessionId(0), 9), table.use()]
+      expect(contentOf(byRuns)).toEqual(contentOf(single))
+    }),
+    { numRuns: 400 },
+  )
+  expect(longest).toBeGreaterThan(4)
 })

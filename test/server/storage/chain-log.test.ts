@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
 import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
+import { emptyEntry } from '../../../protocol/entry.ts'
 import { asChainId, asEpoch, asSeq, type ChainId } from '../../../protocol/ids.ts'
 import type { ChainWalRecord, ServerWal } from '../../../server/environment.ts'
 import { ChainWalManager } from '../../../server/storage/chain-log.ts'
@@ -15,8 +17,8 @@ class CountingWal implements ServerWal {
   get syncedPosition(): number {
     return this.durablePosition
   }
-  append(chain: ChainId, records: readonly WriteAheadLogRecord[]): number {
-    for (const record of records) this.appendHint(chain, record)
+  append(chain: ChainId, record: WriteAheadLogRecord): number {
+    this.appendHint(chain, record)
     this.durablePosition = this.lastPosition
     return this.lastPosition
   }
@@ -36,8 +38,8 @@ class CountingWal implements ServerWal {
 const [A, B] = [asChainId('a'), asChainId('b')]
 const entry = (seq: number) =>
   ({
-    type: 'entry',
-    entry: { epoch: asEpoch(1), seq: asSeq(seq), origin: null, writes: [], sessions: null },
+    type: 'entries',
+    entries: EntryBatch.of([emptyEntry(asEpoch(1), asSeq(seq))]),
   }) as const
 
 function written(...records: readonly [ChainId, Parameters<ChainWalManager['append']>[1]][]) {
@@ -80,7 +82,7 @@ test('a restart remembers which records a store may lack', () => {
 })
 
 test('a snapshot cancels the record that a replica was a member, because its store will never have it', () => {
-  const reset = { type: 'reset', to: entry(5).entry } as const
+  const reset = { type: 'reset', to: entry(5).entries.lastPosition } as const
   const { wal, log } = written([B, { type: 'member', epoch: asEpoch(4) }], [B, reset], [A, entry(1)])
   log.onStoreFlushed(B, 5, 0)
   log.onStoreFlushed(A, 1, 1)
@@ -117,7 +119,7 @@ function copied() {
 test('the records of a stuck chain are dropped only when their copy is synced', () => {
   const { wal, log } = copied()
   log.onStoreFlushed(A, 50, 1)
-  expect(wal.cut).toBe(1)
+  expect(wal.cut, 'the first record of entry 2').toBe(2)
   log.append(A, entry(51))
   log.write()
   log.onStoreFlushed(A, 51, 1)

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import { EntryPacker } from '../../../protocol/codec/entry-batch.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { nodeStorage } from '../../../runtime/storage/node-storage.ts'
@@ -20,14 +21,16 @@ const directory = mkdtempSync(join(tmpdir(), 'catenary-chain-records-'))
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 const [c0, c1] = [asChainId('c0'), asChainId('c1')]
 
-function entry(seq: number, bytes = 10): WriteAheadLogRecord {
+const packers = { c0: new EntryPacker(), c1: new EntryPacker() }
+
+function entry(seq: number, bytes = 10, packer = packers.c0): WriteAheadLogRecord {
   const write = {
     key: asKey(`k${seq}`),
     value: new Uint8Array(bytes).fill(seq),
     expiresAtWallMs: asMillis(0),
   }
   const made: Entry = { epoch: asEpoch(1), seq: asSeq(seq), origin: null, writes: [write], sessions: null }
-  return { type: 'entry', entry: made }
+  return { type: 'entries', entries: packer.encode(made) }
 }
 
 function open() {
@@ -45,13 +48,13 @@ describe('records', () => {
       [c0, entry(1)],
       [c0, entry(2)],
       [c0, entry(3)],
-      [c1, entry(1)],
+      [c1, entry(1, 10, packers.c1)],
       [c0, truncate],
       [c0, entry(3, 200_000)],
       [c0, entry(4, 200_000)],
       [c0, entry(5, 200_000)],
     ]
-    const positions = [1, 1, 1, 2, 3, 4, 4, 5]
+    const positions = [1, 2, 3, 4, 5, 6]
     const log = new ChainWalManager(wal, createChainRecordWriter(wal))
     for (const [chain, record] of appended) log.append(chain, record)
     log.append(c0, commit)
@@ -60,14 +63,12 @@ describe('records', () => {
 
     const again = open()
     const stored = again.records.flatMap((record) => [...decodeWalRecord(record)])
-    const shown = (chain: string, record: WriteAheadLogRecord | WalCopyForwardMarker) =>
-      record.type === 'entry'
-        ? [chain, record.entry.seq, record.entry.writes[0]?.key, record.entry.writes[0]?.value?.length]
-        : [chain, record]
-    expect(stored.map(({ chain, record }) => shown(chain, record))).toEqual(
-      [...appended, [c0, commit] as const].map(([chain, record]) => shown(chain, record)),
+    const shown = (chain: string, record: WriteAheadLogRecord | WalCopyForwardMarker): unknown[] =>
+      record.type === 'entries' ? [...record.entries].map((one) => [chain, one]) : [[chain, record]]
+    expect(stored.flatMap(({ chain, record }) => shown(chain, record))).toEqual(
+      [...appended, [c0, commit] as const].flatMap(([chain, record]) => shown(chain, record)),
     )
-    expect(stored.map(({ walPosition }) => walPosition)).toEqual([...positions, 6])
+    expect(stored.map(({ walPosition }) => walPosition)).toEqual([...positions, 7])
     await again.wal.close()
   })
 

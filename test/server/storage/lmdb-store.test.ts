@@ -4,7 +4,8 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { EntryEncoder } from '../../../protocol/codec/entry-codec.ts'
+import { EntryPacker } from '../../../protocol/codec/entry-batch.ts'
+import { FieldReader } from '../../../protocol/codec/fields.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { type LmdbStore, type LmdbStoreOptions, openLmdbStore } from '../../../server/storage/lmdb-store.ts'
@@ -38,15 +39,24 @@ const entry = (seq: number, name: string, value: Uint8Array): Entry => ({
 })
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 
+test('a value that was read from the file shares no buffer with the values of requests', async () => {
+  const store = start()
+  store.apply(entry(1, 'k', Uint8Array.of(1)))
+  await store.flush()
+  const requested = () => new FieldReader(Uint8Array.of(1, 7)).bytes().buffer
+  const [before, cached, after] = [requested(), store.get(asKey('k'))?.value.buffer, requested()]
+  expect([cached?.byteLength, cached === before, cached === after]).toEqual([8192, false, false])
+})
+
 test('a value in the overlay does not keep its batch in memory while other keys are rewritten', async () => {
   const store = start()
-  const encoder = new EntryEncoder()
+  const encoder = new EntryPacker()
   const first = encoder.encode(entry(1, 'cold', Uint8Array.of(1, 2, 3)))
-  store.apply(first)
-  const batch = first.writes[0]?.value?.buffer
+  store.applyBatch(first)
+  const batch = first.bytes.buffer
   expect(store.get(asKey('cold'))?.value.buffer).toBe(batch)
   for (let seq = 2; seq <= 3000; seq++)
-    store.apply(encoder.encode(entry(seq, 'hot', new Uint8Array(1000).fill(seq))))
+    store.applyBatch(encoder.encode(entry(seq, 'hot', new Uint8Array(1000).fill(seq))))
   expect(store.get(asKey('cold'))?.value.buffer === batch).toBe(false)
   const values = () => ['cold', 'hot'].map((key) => store.get(asKey(key))?.value)
   const expected = [Uint8Array.of(1, 2, 3), new Uint8Array(1000).fill(3000)]

@@ -7,6 +7,7 @@ import type {
   StoredItem,
   StoreMeta,
 } from '../../../chain/store/clean-store.ts'
+import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import { bytesOfWriteResult, type Entry } from '../../../protocol/entry.ts'
 import {
@@ -42,6 +43,10 @@ export class StoreModel implements CleanStore {
   scan({ prefix, after, limit }: { prefix: Key; after: Key | null; limit: number }): StoredItem[] {
     const found = this.items().filter(({ key }) => key.startsWith(prefix) && (after === null || key > after))
     return found.slice(0, limit)
+  }
+
+  applyBatch(entries: EntryBatch): void {
+    for (const entry of entries) this.apply(entry)
   }
 
   apply({ epoch, seq, writes, origin, sessions }: Entry): void {

@@ -1,0 +1,409 @@
+/**
+ * The batch is the unit of replication. The head encodes each entry once, behind the one before it. The link,
+ * the log on disk and the log in memory pass those bytes on as they are, and the store points into them. A
+ * replica keeps a few numbers for each entry, and decodes an entry only for somebody who asks for it.
+ */
+import {
+  bytesBesideWrites,
+  type Entry,
+  type EntryHeader,
+  type KeyWrite,
+  versionOfWrite,
+  WRITE_OVERHEAD_BYTES,
+} from '../entry.ts'
+import { asEpoch, asSeq, type Key, type LogPosition, type Millis, NO_SEQ, type Seq } from '../ids.ts'
+import { positionLastRead, readEntryHeader, resetEntryErrorLocation, writeEntry } from './entry-codec.ts'
+import { FieldWriter } from './field-writer.ts'
+import { CodecError, FieldReader } from './fields.ts'
+
+/** A write whose value is left in a larger array of bytes. */
+export interface WriteInPlace {
+  readonly key: Key
+  /** The value is the part of these bytes from the offset `from` up to `to`. Null if the key was deleted. */
+  readonly bytes: Uint8Array | null
+  readonly from: number
+  readonly to: number
+  readonly expiresAtWallMs: Millis
+}
+
+export const inPlace = ({ key, value, expiresAtWallMs }: KeyWrite): WriteInPlace => ({
+  key,
+  bytes: value,
+  from: 0,
+  to: value?.length ?? 0,
+  expiresAtWallMs,
+})
+
+/** Returns a write whose value is a view of the larger array. Whoever keeps it for long should copy it. */
+export const toKeyWrite = ({ key, bytes, from, to, expiresAtWallMs }: WriteInPlace): KeyWrite => ({
+  key,
+  value: bytes?.subarray(from, to) ?? null,
+  expiresAtWallMs,
+})
+
+/** What `EntryBatch.visit` calls. */
+export interface BatchVisitor {
+  /**
+   * Gets the first entry of a *run*, and the number of its entries. The others differ from it only in their
+   * writes, and in that the seq, the request number and the version in the result each grow by one. The puts
+   * that a client sends together form a run.
+   */
+  onRun?(first: EntryHeader, count: number): void
+  onWrite?(write: WriteInPlace, version: Seq, seq: Seq): void
+}
+
+/**
+ * The columns of a row in a block's index. `to` is the offset at which the entry ends. `size` and `items` are
+ * sums over the block up to there: of `entryBytes`, and of the list items that count against a payload's limit.
+ */
+const COLUMN = { to: 0, size: 1, items: 2, writesAt: 3, flags: 4 } as const
+const COLUMNS = 5
+/** Each write of the entry stores a value for ever, under a key that is not reserved. */
+const PLAIN = 1
+const CONTINUES_RUN = 2
+
+/** Entries that lie one after the other in a buffer, and their index. A block only grows. */
+class EntryBlock {
+  readonly reader: FieldReader
+  /** The entry at index `i` has the row `i + 1`. The first row says where the block begins. */
+  readonly #rows: number[]
+  firstSeq = NO_SEQ
+  /** Whether each entry has the seq after that of the one before it. */
+  isInOrder = true
+  #previous: EntryHeader | null = null
+
+  constructor(reader: FieldReader, from: number) {
+    this.reader = reader
+    this.#rows = [from, 0, 0, 0, 0]
+  }
+
+  get length(): number {
+    return this.#rows.length / COLUMNS - 1
+  }
+
+  /** Returns a number from the row of the entry at `index`. The index -1 gives the beginning of the block. */
+  get(index: number, column: number): number {
+    return this.#rows[(index + 1) * COLUMNS + column] as number
+  }
+
+  /** Checks all fields of the entry at which `reader` stands, and adds it. */
+  read(reader: FieldReader): void {
+    const { items, payload } = reader
+    const header = readEntryHeader(reader)
+    const writesAt = reader.at
+    let size = bytesBesideWrites(header)
+    let flags =
+      this.#previous !== null && continuesRun(this.#previous, header) ? PLAIN | CONTINUES_RUN : PLAIN
+    for (let left = reader.listLength(); left > 0; left--) {
+      const keyAt = reader.skipKey()
+      const keyBytes = reader.at - keyAt
+      const valueBytes = reader.skipBytesOrNull()
+      size += WRITE_OVERHEAD_BYTES + keyBytes + Math.max(valueBytes, 0)
+      // Every reserved key begins with a zero byte.
+      if (reader.millis() !== 0 || valueBytes < 0 || payload[keyAt] === 0) flags &= ~PLAIN
+    }
+    const { length } = this
+    if (length === 0) this.firstSeq = header.seq
+    else if (header.seq !== this.firstSeq + length) this.isInOrder = false
+    this.#previous = header
+    size += this.get(length - 1, COLUMN.size)
+    this.#rows.push(
+      reader.at,
+      size,
+      this.get(length - 1, COLUMN.items) + reader.items - items,
+      writesAt,
+      flags,
+    )
+  }
+
+  /** Adds entries of another block, whose bytes have been copied to the end of this one. */
+  copyIndex(source: EntryBlock, from: number, to: number): void {
+    const last = this.length - 1
+    const distance = (column: number) => this.get(last, column) - source.get(from - 1, column)
+    const [offset, size, items] = [distance(COLUMN.to), distance(COLUMN.size), distance(COLUMN.items)]
+    if (last < 0) this.firstSeq = asSeq(source.firstSeq + from)
+    this.#previous = null
+    for (let i = from; i < to; i++)
+      this.#rows.push(
+        source.get(i, COLUMN.to) + offset,
+        source.get(i, COLUMN.size) + size,
+        source.get(i, COLUMN.items) + items,
+        source.get(i, COLUMN.writesAt) + offset,
+        source.get(i, COLUMN.flags) & (i === from ? PLAIN : PLAIN | CONTINUES_RUN),
+      )
+  }
+
+  /** Returns the reader, standing at the entry at `index`. */
+  seek(index: number): FieldReader {
+    return this.reader.seek(this.get(index - 1, COLUMN.to))
+  }
+
+  visitWrites(index: number, visit: (write: WriteInPlace, position: number) => void): void {
+    const { reader } = this
+    const count = reader.seek(this.get(index, COLUMN.writesAt)).count()
+    for (let i = 0, { at } = reader; i < count; i++) {
+      const key = reader.seek(at).key()
+      const length = reader.skipBytesOrNull()
+      const to = reader.at
+      const expiresAtWallMs = reader.millis()
+      at = reader.at // `visit` may use the reader for another entry
+      const bytes = length < 0 ? null : reader.payload
+      visit({ key, bytes, from: to - Math.max(length, 0), to, expiresAtWallMs }, i)
+    }
+  }
+}
+
+function continuesRun(before: EntryHeader, next: EntryHeader): boolean {
+  if (before.sessions !== null || next.sessions !== null || before.shift !== next.shift) return false
+  if (before.copied !== undefined || next.copied !== undefined) return false
+  if (before.epoch !== next.epoch || before.seq + 1 !== next.seq) return false
+  const { origin: a } = before
+  const { origin: b } = next
+  if (a === null || b === null) return a === b
+  return (
+    a.session === b.session &&
+    a.requestNumber + 1 === b.requestNumber &&
+    a.answeredBelow === b.answeredBelow &&
+    a.answeredBelow <= a.requestNumber &&
+    a.result.type === 'written' &&
+    b.result.type === 'written' &&
+    a.result.version + 1 === b.result.version &&
+    a.result.number === b.result.number
+  )
+}
+
+/** Encoded entries in one buffer. A batch never changes, and its parts share its bytes. */
+export class EntryBatch implements Iterable<Entry> {
+  readonly length: number
+  readonly #block: EntryBlock
+  /** The index of the first entry in the block. */
+  readonly #from: number
+
+  constructor(block: EntryBlock, from = 0, to = block.length) {
+    this.#block = block
+    this.#from = from
+    this.length = to - from
+  }
+
+  /** Encodes entries into a buffer of their own. */
+  static of(entries: Iterable<Entry>): EntryBatch {
+    writer.begin()
+    for (const entry of entries) writeEntry(writer, entry)
+    const { entries: batch, unreadable } = decodeEntries(writer.end().slice())
+    if (unreadable !== null) throw new RangeError(`entry ${unreadable.seq}: ${unreadable.reason}`)
+    return batch
+  }
+
+  /** Reads a list of entries, and checks all their fields. The batch keeps the reader's payload in memory. */
+  static read(reader: FieldReader): EntryBatch {
+    const length = reader.listLength()
+    if (length === 0) return NO_ENTRIES
+    const block = new EntryBlock(new FieldReader(reader.payload), reader.at)
+    for (let i = 0; i < length; i++) block.read(reader)
+    return new EntryBatch(block)
+  }
+
+  /** Writes the entries as a list. */
+  write(to: FieldWriter): void {
+    to.count(this.length)
+    to.items += this.length + this.#sum(COLUMN.items, this.length)
+    to.copy(this.bytes)
+  }
+
+  /** The entries one after the other, as a log stores them. The caller must not modify the bytes. */
+  get bytes(): Uint8Array {
+    const from = this.#block.get(this.#from - 1, COLUMN.to)
+    return this.#block.reader.payload.subarray(from, from + this.#sum(COLUMN.to, this.length))
+  }
+
+  /** The sum of the `entryBytes` of the entries. */
+  get size(): number {
+    return this.#sum(COLUMN.size, this.length)
+  }
+
+  #sum(column: number, count: number): number {
+    return this.#block.get(this.#from + count - 1, column) - this.#block.get(this.#from - 1, column)
+  }
+
+  /** Returns the least number of entries at the beginning whose size reaches `size`, or the number of all. */
+  countToReach(size: number): number {
+    let [low, high] = [0, this.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#sum(COLUMN.size, middle) < size) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  /** Whether the seqs are consecutive. Everything that takes or gives a seq relies on that. */
+  get isInOrder(): boolean {
+    return this.#block.isInOrder
+  }
+
+  get firstSeq(): Seq {
+    return asSeq(this.#block.firstSeq + this.#from)
+  }
+
+  get lastSeq(): Seq {
+    return asSeq(this.firstSeq + this.length - 1)
+  }
+
+  // The next four take a seq that the batch has.
+
+  positionAt(seq: Seq): LogPosition {
+    return { epoch: asEpoch(this.#block.seek(seq - this.#block.firstSeq).count()), seq }
+  }
+
+  get lastPosition(): LogPosition {
+    return this.positionAt(this.lastSeq)
+  }
+
+  headerAt(seq: Seq): EntryHeader {
+    return readEntryHeader(this.#block.seek(seq - this.#block.firstSeq))
+  }
+
+  /** Decodes an entry. Its values are views of the batch. */
+  entryAt(seq: Seq): Entry {
+    return this.#decode(seq - this.#block.firstSeq)
+  }
+
+  #decode(index: number): Entry {
+    const writes: KeyWrite[] = []
+    this.#block.visitWrites(index, (write) => void writes.push(toKeyWrite(write)))
+    return { writes, ...readEntryHeader(this.#block.seek(index)) }
+  }
+
+  *[Symbol.iterator](): Generator<Entry, void> {
+    for (let i = 0; i < this.length; i++) yield this.#decode(this.#from + i)
+  }
+
+  toJSON(): Entry[] {
+    return [...this]
+  }
+
+  /** Decodes only the entries that delete a key, give it an expiry time, or write a reserved key. */
+  unlessPlain(): readonly Entry[] {
+    let found: Entry[] | null = null
+    for (let i = this.#from; i < this.#from + this.length; i++) {
+      if ((this.#block.get(i, COLUMN.flags) & PLAIN) !== 0) continue
+      found ??= []
+      found.push(this.#decode(i))
+    }
+    return found ?? NOTHING
+  }
+
+  /** Goes through the runs and their writes in order. It copies no value. */
+  visit({ onRun, onWrite }: BatchVisitor): void {
+    const block = this.#block
+    const end = this.#from + this.length
+    for (let start = this.#from, next = start; start < end; start = next) {
+      const first = readEntryHeader(block.seek(start))
+      do next++
+      while (next < end && (block.get(next, COLUMN.flags) & CONTINUES_RUN) !== 0)
+      onRun?.(first, next - start)
+      if (onWrite === undefined) continue
+      let later = 0
+      const visit = (write: WriteInPlace, position: number) =>
+        onWrite(write, asSeq(versionOfWrite(first, position) + later), asSeq(first.seq + later))
+      for (; start + later < next; later++) block.visitWrites(start + later, visit)
+    }
+  }
+
+  /** Returns the entries whose seqs are above `after`, and at most `upTo`. */
+  between(after: number, upTo: number): EntryBatch {
+    const { firstSeq, length } = this
+    const from = Math.max(after + 1 - firstSeq, 0)
+    const to = Math.min(upTo + 1 - firstSeq, length)
+    if (from >= to) return NO_ENTRIES
+    return to - from === length ? this : new EntryBatch(this.#block, this.#from + from, this.#from + to)
+  }
+
+  /** Returns both batches as one, or null unless the bytes of `next` begin where these end. */
+  joinedWith(next: EntryBatch): EntryBatch | null {
+    if (next.#block !== this.#block || next.#from !== this.#from + this.length) return null
+    return new EntryBatch(this.#block, this.#from, next.#from + next.length)
+  }
+
+  /** Adds the entries to a block, to whose end their bytes have been copied. */
+  copyIndexTo(block: EntryBlock): void {
+    block.copyIndex(this.#block, this.#from, this.#from + this.length)
+  }
+}
+
+const writer = new FieldWriter()
+const NOTHING: readonly Entry[] = []
+export const NO_ENTRIES = new EntryBatch(new EntryBlock(new FieldReader(new Uint8Array(0)), 0))
+
+/**
+ * Decodes the entries in one record of the log on disk. If an entry cannot be decoded, this stops and also
+ * returns that entry's position. The entries after it cannot be found, because its length is unknown. The
+ * caller must not modify the bytes later.
+ */
+export function decodeEntries(bytes: Uint8Array): {
+  readonly entries: EntryBatch
+  readonly unreadable: (LogPosition & { readonly reason: string }) | null
+} {
+  const reader = new FieldReader(bytes)
+  const block = new EntryBlock(reader, 0)
+  resetEntryErrorLocation()
+  try {
+    while (!reader.done) block.read(reader)
+    return { entries: new EntryBatch(block), unreadable: null }
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+    return { entries: new EntryBatch(block), unreadable: { ...positionLastRead(), reason: error.message } }
+  }
+}
+
+/** A batch of more bytes gets a buffer of its own. */
+const SHARED_BYTES_MAX = 16 * 1024
+
+/**
+ * Puts the new entries of one log behind the earlier ones, in buffers that hold nothing else. So a log of
+ * many small batches is a few large ones, and keeps no buffer of a socket in memory.
+ */
+export class EntryPacker {
+  readonly #writer = new FieldWriter()
+  #open: EntryBlock | null = null
+
+  encode(entry: Entry): EntryBatch {
+    const to = this.#writer
+    to.begin()
+    writeEntry(to, entry)
+    if (to.length > SHARED_BYTES_MAX) return decodeEntries(ownBytes(to.end())).entries
+    const block = this.#blockFor(entry.seq)
+    const { length } = block
+    block.read(block.seek(length))
+    return new EntryBatch(block, length)
+  }
+
+  copy(entries: EntryBatch): EntryBatch {
+    const { bytes } = entries
+    let block: EntryBlock
+    if (bytes.length > SHARED_BYTES_MAX) block = new EntryBlock(new FieldReader(ownBytes(bytes)), 0)
+    else {
+      this.#writer.begin()
+      this.#writer.copy(bytes)
+      block = this.#blockFor(entries.firstSeq)
+    }
+    const { length } = block
+    entries.copyIndexTo(block)
+    return new EntryBatch(block, length)
+  }
+
+  /** Ends the bytes that were written, and returns the block that they continue or begin. */
+  #blockFor(seq: Seq): EntryBlock {
+    const { memory } = this.#writer
+    const from = this.#writer.endInPlace()
+    const open = this.#open
+    const isAtEnd = open?.reader.payload === memory && open.get(open.length - 1, COLUMN.to) === from
+    this.#open =
+      isAtEnd && open.firstSeq + open.length === seq ? open : new EntryBlock(new FieldReader(memory), from)
+    return this.#open
+  }
+}
+
+/** Copies bytes, unless they fill nearly all of their buffer. */
+const ownBytes = (bytes: Uint8Array): Uint8Array =>
+  bytes.length > 0.9 * bytes.buffer.byteLength ? bytes : bytes.slice()
