@@ -1,10 +1,10 @@
-/** Upgrades real nodes of 0.3.0 beside a writer, goes back, upgrades again, and finishes. */
+/** Runs real nodes of 0.3.0 together with those of this build. */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import type { connect } from '../../client/index.ts'
+import type { Client, connect } from '../../client/index.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { parseChainConfigJson } from '../../protocol/chain-config.ts'
 import { buildOfCommit } from '../support/build-of-commit.ts'
@@ -35,13 +35,16 @@ const formatsOf = (name: string): number[] =>
     (file) => JSON.parse(readFileSync(join(root, name, file), 'utf8')).format,
   )
 
-const versionOfChain = () =>
+const configOfChain = () =>
   withTemporarySession(sessionAt('a'), async (tree) => {
     const { data } = await tree.getData('/catenary/chains/c0')
-    return parseChainConfigJson(Buffer.from(data).toString())?.protocolVersion
+    return parseChainConfigJson(Buffer.from(data).toString())
   })
 
-test('every node can go back to 0.3.0 until the upgrade is finished, and none afterwards', async () => {
+const versionOfChain = async () => (await configOfChain())?.protocolVersion
+
+/** Founds a cluster of three nodes of 0.3.0, and connects a client of each release. */
+async function startEarlierCluster() {
   const release = buildOfCommit('6b98e824')
   const earlier = join(release, 'dist/cli/main.js')
   const runs = new Map<string, Run>()
@@ -56,8 +59,6 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
       await start(name, program).says(REDUNDANT)
     }
   }
-  const health = async () => (await command('health', NAMES)).output
-  const finish = () => command('upgrade finish', NAMES)
 
   const founding = new Run(['node', 'init', ...flagsOf('a', {})], ':', earlier)
   expect(await founding.status, founding.output).toBe(0)
@@ -75,6 +76,13 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
     connectTimeoutMs: 60_000,
   })
   const newClient = await clientOf(NAMES)
+  return { earlier, runs, start, roll, oldClient, newClient }
+}
+
+test('every node can go back to 0.3.0 until the upgrade is finished, and none afterwards', async () => {
+  const { earlier, runs, start, roll, oldClient, newClient } = await startEarlierCluster()
+  const health = async () => (await command('health', NAMES)).output
+  const finish = () => command('upgrade finish', NAMES)
   let isWriting = true
   let count = 0
   const writing = Promise.all(
@@ -128,4 +136,55 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
   }
   expect(count).toBeGreaterThan(100)
   expect((await newClient.get('count'))?.text()).toBe(`${count}`)
+})
+
+test('a chain of 0.3.0 and this build works in every order of its members', async () => {
+  const { earlier, roll, oldClient, newClient } = await startEarlierCluster()
+  const clients = [oldClient, newClient]
+  const isNew = new Set<string>()
+  const members = async () =>
+    (await configOfChain())?.members.map(({ server }) => NAMES[Number(server.slice(1)) - 1] as string) ?? []
+  const orders: string[] = []
+  let count = 0
+
+  /** Sends pipelines with repeated keys, deletions, expiry times and large values, and reads them everywhere. */
+  async function writeAndRead(): Promise<void> {
+    const textOf = (i: number) => `${orders.length}:${i}:`.padEnd(i % 97 === 0 ? 40_000 : 20, '.')
+    const write = (client: Client, key: string, i: number) =>
+      i % 13 === 0
+        ? client.delete(key)
+        : i % 11 === 0
+          ? client.put(key, textOf(i), { expiresInMs: 3_600_000 })
+          : client.put(key, textOf(i))
+    await Promise.all(
+      clients.flatMap((client, c) => [
+        ...Array.from({ length: 600 }, (_, i) => write(client, `${c}:${i % 200}`, i)),
+        client.increment('count'),
+      ]),
+    )
+    count += clients.length
+    const last = Array.from({ length: 200 }, (_, i) => ((400 + i) % 13 === 0 ? null : textOf(400 + i)))
+    const keys = [...clients.keys()].flatMap((c) => last.map((_, i) => `${c}:${i}`))
+    for (const client of clients)
+      for (const readPolicy of ['head', 'tail', 'no-tail'] as const) {
+        const found = await Promise.all([...keys, 'count'].map((key) => client.get(key, { readPolicy })))
+        expect(found.map((one) => one?.text() ?? null)).toEqual([...last, ...last, `${count}`])
+      }
+  }
+
+  try {
+    // The head restarts and becomes the tail. In this sequence, each pattern of three releases occurs once.
+    for (const next of 'NONNNOOO') {
+      const [head = ''] = await members()
+      if (next === 'N') isNew.add(head)
+      else isNew.delete(head)
+      await Promise.all([roll([head], next === 'N' ? PROGRAM : earlier), writeAndRead()])
+      orders.push((await members()).map((name) => (isNew.has(name) ? 'N' : 'O')).join(''))
+      await writeAndRead()
+      expect(await command('scrub', NAMES), 'the stores are equal').toMatchObject({ status: 0 })
+    }
+  } finally {
+    await oldClient.close()
+  }
+  expect(orders).toEqual(['OON', 'ONO', 'NON', 'ONN', 'NNN', 'NNO', 'NOO', 'OOO'])
 })
