@@ -17,7 +17,7 @@ import { applyDuringRecounts } from './recovery/recount.ts'
 import { checkSnapshotIfAtEnd } from './recovery/snapshot-incoming.ts'
 import { durableSeqFromHeadToHere, isHead, isTail, type Replica } from './state.ts'
 
-/** Starts writing entries to the disk that were just appended to the log. They are dirty until they commit. */
+/** Starts writing the log's new entries to the disk. They are dirty until they commit. */
 export function persistNewEntries(replica: Replica, entries: EntryBatch, out: ReplicaOutbox): void {
   out.persist({ type: 'entries', entries })
   replica.hooks.onEntries(replica, entries, out)
@@ -92,8 +92,8 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
 }
 
 /**
- * Returns the next seq at which the store must be seen exactly, because a snapshot or an extension compares it
- * with another replica's there.
+ * Returns the next seq at which the store must be seen exactly, because a snapshot or an extension
+ * compares it with another replica's there.
  */
 function nextStop(replica: Replica): number {
   const ifAhead = (seq: Seq | null) => (seq !== null && seq > replica.log.commit.seq ? seq : Infinity)

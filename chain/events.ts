@@ -237,7 +237,7 @@ export type ResumedRequestEvent = Extract<
 export type WriteAheadLogRecord =
   | {
       readonly type: 'entries'
-      /** At least one entry. */
+      /** The batch has at least one entry. */
       readonly entries: EntryBatch
       /**
        * Set only during recovery, if an entry cannot be decoded: the reason. `entries` then has an empty

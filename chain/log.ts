@@ -60,7 +60,7 @@ export class InMemoryChainLog {
    * save memory.
    */
   readonly #dirtyKeys = new ShortLivedEntryMap<Key, DirtyVersion | DirtyVersion[]>()
-  /** The same versions in the order of the log. */
+  /** Lists the versions of `#dirtyKeys` in the order of the log. */
   #indexed: DirtyVersion[] = []
 
   get base(): LogPosition {
@@ -98,7 +98,7 @@ export class InMemoryChainLog {
     return batches[low] as EntryBatch
   }
 
-  /** Returns the next entries after a seq that lie in one buffer, but none after `upTo`. There may be more. */
+  /** Returns the entries after a seq, up to `upTo` or to the end of their buffer. */
   batchAfter(after: number, upTo: number): EntryBatch {
     return this.#batchAt(after + 1)?.between(after, upTo) ?? NO_ENTRIES
   }

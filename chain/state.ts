@@ -179,7 +179,7 @@ export interface Replica extends ReplicaExtensionState {
   upstreamDurable: Seq
 
   // Writes.
-  /** At the head, the writes that wait for their commit, in the order of their seqs. */
+  /** The writes that wait at the head for their commit, in the order of their seqs. */
   readonly waiters: WriteAwaitingCommit[]
   /** Total size of the values in the results of the writes that wait for their commit. */
   waiterBytes: number

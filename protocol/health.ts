@@ -20,7 +20,7 @@ export interface LinkHealth {
   readonly roundTripMs: number
   /** The shortest round trip that was measured, in milliseconds. It shows the distance between the two. */
   readonly shortestMs: number
-  /** By how many milliseconds the round trip has lately fallen more than once. Absent if by little. */
+  /** The second largest recent fall of the round trip, in milliseconds. It is absent if it is small. */
   readonly jitterMs?: number
 }
 

@@ -199,7 +199,7 @@ function appendReplayed(
     return true
   }
   const known = base !== null && base.seq === first.seq - 1 ? base : first.seq === 1 ? EMPTY : null
-  // If the position before the first entry is unknown, that entry becomes the base, unless the store lacks it.
+  // If the position before it is unknown, the first entry becomes the base, unless the store lacks it.
   const isAfterStore = (known ?? first).seq > applied.seq
   if (isAfterStore && (first.seq !== applied.seq + 1 || first.epoch < applied.epoch)) return false
   log.reset(isAfterStore ? applied : (known ?? first))

@@ -13,7 +13,7 @@ import {
 } from '../entry.ts'
 import { asEpoch, asSeq, type Key, type LogPosition, type Millis, NO_SEQ, type Seq } from '../ids.ts'
 import { positionLastRead, readEntryHeader, resetEntryErrorLocation, writeEntry } from './entry-codec.ts'
-import { FieldWriter } from './field-writer.ts'
+import { beginPayload, FieldWriter } from './field-writer.ts'
 import { CodecError, FieldReader } from './fields.ts'
 
 /** A write whose value is left in a larger array of bytes. */
@@ -41,7 +41,7 @@ export const toKeyWrite = ({ key, bytes, from, to, expiresAtWallMs }: WriteInPla
   expiresAtWallMs,
 })
 
-/** What `EntryBatch.visit` calls. */
+/** The callbacks of `EntryBatch.visit`. */
 export interface BatchVisitor {
   /**
    * Gets the first entry of a *run*, and the number of its entries. The others differ from it only in their
@@ -54,7 +54,7 @@ export interface BatchVisitor {
 
 /**
  * The columns of a row in a block's index. `to` is the offset at which the entry ends. `size` and `items` are
- * sums over the block up to there: of `entryBytes`, and of the list items that count against a payload's limit.
+ * sums over the block up to there: of `entryBytes`, and of the list items, which a payload limits.
  */
 const COLUMN = { to: 0, size: 1, items: 2, writesAt: 3, flags: 4 } as const
 const COLUMNS = 5
@@ -187,7 +187,7 @@ export class EntryBatch implements Iterable<Entry> {
 
   /** Encodes entries into a buffer of their own. */
   static of(entries: Iterable<Entry>): EntryBatch {
-    writer.begin()
+    const writer = beginPayload()
     for (const entry of entries) writeEntry(writer, entry)
     const { entries: batch, unreadable } = decodeEntries(writer.end().slice())
     if (unreadable !== null) throw new RangeError(`entry ${unreadable.seq}: ${unreadable.reason}`)
@@ -331,7 +331,6 @@ export class EntryBatch implements Iterable<Entry> {
   }
 }
 
-const writer = new FieldWriter()
 const NOTHING: readonly Entry[] = []
 export const NO_ENTRIES = new EntryBatch(new EntryBlock(new FieldReader(new Uint8Array(0)), 0))
 

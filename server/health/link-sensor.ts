@@ -50,7 +50,7 @@ export class PeerLinkHealthSensor {
   #sampleCount = 0
   #shortestMs = Number.POSITIVE_INFINITY
   #roundTrips: RecentDurationSamples | null = null
-  /** By how much each round trip was shorter than the one before. Jitter falls often, and a fault ends once. */
+  /** The falls from each round trip to the next. Jitter causes many, and the end of a fault only one. */
   readonly #falls = new RecentDurationSamples(JITTER_SAMPLES)
 
   constructor(incarnation: Incarnation, nowMs: number) {

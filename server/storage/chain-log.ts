@@ -182,7 +182,7 @@ export class ChainWalManager {
       const newest = track.pending[count - 1]
       if (newest === undefined) continue
       track.pending.splice(0, count)
-      durable.push([chain, { ...newest }])
+      durable.push([chain, newest])
     }
     return durable
   }

@@ -152,7 +152,7 @@ export class SimDataServer {
   #extension: SimServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
-   * For each version query (see `askedOf`), how many unsent replies may name a commit point, and the
+   * Counts the unsent replies to each version query (`askedOf`) that may name a commit point. It keeps the
    * violation if a further one does. A slow process may get a query twice in one iteration, first with a
    * lease and then without.
    */

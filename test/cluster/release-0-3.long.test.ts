@@ -147,7 +147,7 @@ test('a chain of 0.3.0 and this build works in every order of its members', asyn
   const orders: string[] = []
   let count = 0
 
-  /** Sends pipelines with repeated keys, deletions, expiry times and large values, and reads them everywhere. */
+  /** Sends pipelines with repeated keys, deletions, expiry times and large values, and reads them. */
   async function writeAndRead(): Promise<void> {
     const textOf = (i: number) => `${orders.length}:${i}:`.padEnd(i % 97 === 0 ? 40_000 : 20, '.')
     const write = (client: Client, key: string, i: number) =>

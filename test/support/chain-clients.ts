@@ -83,7 +83,7 @@ export class Clients implements Watcher {
   readonly #clients: Client[]
   readonly #reads = new Map<RequestId, ReadOp>()
   readonly #writes = new Map<RequestId, WriteOp>()
-  /** For each entry, by `epoch/seq`, the command that the head evaluated and the time that it used. */
+  /** The command that the head evaluated for each `epoch/seq`, and the time that it used. */
   readonly #commands = new Map<string, { command: WriteCommand; wallMs: number }>()
   readonly #opOf = new Map<WriteCommand, WriteOp>()
   readonly #results: WriteResult[] = []

@@ -42,7 +42,7 @@ const story = [
   timedGetAction(18_000, 'client-2', 'x', 'n3'),
 ]
 
-/** The seed of a run in which the manager makes n3 a member just after the links of n1 and n2 have become slow. */
+/** This seed lets the manager make n3 a member just after the links of n1 and n2 have become slow. */
 const SEED = 5
 
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
