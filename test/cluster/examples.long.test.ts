@@ -39,7 +39,7 @@ async function nodes(reader: Reader, count: number): Promise<void> {
 
 /** Kills all processes of these hosts at once. */
 async function crash({ hosts }: Reader, ...addresses: string[]): Promise<void> {
-  await Promise.all(addresses.flatMap((host) => hosts.jobsOn(host)).map((job) => job.end('SIGKILL')))
+  await Promise.all(addresses.map((host) => hosts.crash(host)))
 }
 
 /** The cluster with which a section begins, by the section's title. */

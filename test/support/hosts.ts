@@ -7,7 +7,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileS
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { NamespaceNetwork, type UndoFault } from '../torture/network.ts'
-import { builtEntry } from './cluster.ts'
+import { builtEntry, until } from './cluster.ts'
 import { HOSTS } from './examples.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
@@ -123,6 +123,16 @@ export class Hosts {
   }
 
   /**
+   * Kills all processes of a host, and waits until they have ended. Killing its jobs is not enough, because a
+   * node's coordinator has its own process group.
+   */
+  async crash(host: string): Promise<void> {
+    const jobs = this.jobsOn(host).map((job) => job.end('SIGKILL'))
+    await until(`${host} runs nothing`, async () => (await this.#network.signal(host, 'SIGKILL')) === 0)
+    await Promise.all(jobs)
+  }
+
+  /**
    * Cuts the power of a host. Its links go first, so that no other host is told that a connection has ended.
    *
    * @returns a function that connects the host again. It starts no process.
@@ -131,7 +141,7 @@ export class Hosts {
     const heals: UndoFault[] = []
     for (const other of HOSTS.filter((address) => address !== host))
       heals.push(await this.#network.cut(host, other), await this.#network.cut(other, host))
-    await Promise.all(this.jobsOn(host).map((job) => job.end('SIGKILL')))
+    await this.crash(host)
     return async () => {
       for (const heal of heals) await heal()
     }

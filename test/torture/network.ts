@@ -189,9 +189,18 @@ export class NamespaceNetwork {
     return undoAll(undos)
   }
 
-  /** Returns the ids of all processes in the namespace of `name`. */
-  async pidsIn(name: string): Promise<number[]> {
-    return (await ip('netns', 'pids', this.#namespace(name))).match(/\d+/g)?.map(Number) ?? []
+  /** Sends a signal to all processes in the namespace of `name`. @returns their number. */
+  async signal(name: string, signal: NodeJS.Signals): Promise<number> {
+    const pids = (await ip('netns', 'pids', this.#namespace(name))).match(/\d+/g) ?? []
+    for (const pid of pids) {
+      try {
+        process.kill(Number(pid), signal)
+      } catch (error) {
+        // The process may just have ended.
+        if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
+      }
+    }
+    return pids.length
   }
 
   /**

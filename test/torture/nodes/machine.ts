@@ -97,17 +97,8 @@ export class Machine {
   }
 
   /** Sends a signal to every process of the machine. @returns their number. */
-  async signal(signal: NodeJS.Signals): Promise<number> {
-    const pids = await this.#options.network.pidsIn(this.name)
-    for (const pid of pids) {
-      try {
-        process.kill(pid, signal)
-      } catch (error) {
-        // The process may just have ended.
-        if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
-      }
-    }
-    return pids.length
+  signal(signal: NodeJS.Signals): Promise<number> {
+    return this.#options.network.signal(this.name, signal)
   }
 
   async kill(): Promise<void> {
