@@ -128,10 +128,10 @@ export const hasPastOrCurrentSlotMove = ({ moving, moved }: ChainConfig): boolea
   moving !== undefined || moved !== undefined
 /**
  * Whether a chain has never owned a slot (a hash bucket of keys). Such a chain has never acknowledged a write
- * of a key, so it has no data to lose.
+ * of a key, so it has no data to lose. `moved` does not tell, because a move that was undone sets it, too.
  */
-export const hasNeverOwnedSlots = ({ slots, moved }: ChainConfig): boolean =>
-  slots.length === 0 && moved === undefined
+export const hasNeverOwnedSlots = ({ slots, givenUpTo }: ChainConfig): boolean =>
+  slots.length === 0 && givenUpTo === undefined
 /**
  * Returns the `protocolVersion` of a chain's configuration or of a server's registration. If the field is
  * absent, this is the first version.

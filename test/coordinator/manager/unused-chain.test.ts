@@ -25,5 +25,9 @@ test('a member that has it goes first', () => {
 
 test('a chain that has or had slots waits for the operator', () => {
   expect(next({ ...ADDED, slots: [[0, 0]] })).toEqual([])
-  expect(next({ ...ADDED, moved: { number: 1, with: C0 } })).toEqual([])
+  expect(next({ ...ADDED, moved: { number: 1, with: C0 }, givenUpTo: 7 })).toEqual([])
+})
+
+test('a move to it that was undone does not count as having had slots', () => {
+  expect(next({ ...ADDED, moved: { number: 1, with: C0 } })).toEqual(['n1@2'])
 })
