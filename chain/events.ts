@@ -37,6 +37,20 @@ export interface CacheDelegationHolder {
   readonly call: number
 }
 
+/** The client that sends a mirror's request, and whether the server allows it a delegation. */
+export interface MirrorSender {
+  readonly client: string
+  readonly mayDelegate: boolean
+}
+
+/** Tells how long a write has waited for one client's delegation. */
+export interface EndedRecall {
+  readonly client: string
+  readonly waitedMs: number
+  /** Whether the client has returned the delegation. Otherwise it has expired. */
+  readonly isAnswered: boolean
+}
+
 /** A message or entry that could not be decoded, and the reason. */
 export interface DecodeFailure {
   /** The seq of the entry, or 0 if the error was not in an entry. */
@@ -118,7 +132,12 @@ export type ReplicaEvent =
       readonly isOn: boolean
     }
   /** A client watches for changes (see `changefeed/`). */
-  | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangefeedCommand }
+  | {
+      readonly type: 'changes'
+      readonly request: RequestId
+      readonly command: ChangefeedCommand
+      readonly sender?: MirrorSender
+    }
   /**
    * The write-ahead log is on the disk up to this position.
    *
@@ -323,6 +342,7 @@ export interface ReplicaOutbox {
   defer?(event: ResumedRequestEvent): void
   /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache keys. */
   recall?(holder: CacheDelegationHolder, key: Key): void
+  onRecallEnded?(recall: EndedRecall): void
   /** Tells a client that listens here that one of its writes has committed. The head answers it, too. */
   answerEarly?(client: string, answer: EarlyAnswer): void
   /** Tells the client of a write that it waits for such a recall. The reply follows later. */

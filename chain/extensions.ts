@@ -24,23 +24,25 @@ import {
   newChangefeedState,
   onChangefeedRequest,
   timeOutChangefeedRequests,
+  wakeMirrorsWithNews,
+  wakeRequestsForCommit,
 } from './changefeed/changes.ts'
 import { CacheDelegationTable } from './client-caches/delegation-table.ts'
 import {
   expireCacheDelegations,
-  grantCacheDelegation,
-  onCacheDelegationReturned,
   recallAllCacheDelegations,
   recallDelegationsForEntry,
+  reportEndedRecalls,
+  withCacheDelegation,
 } from './client-caches/delegations.ts'
 import { HeldWriteTable } from './client-caches/held-write-table.ts'
 import {
   holdWriteBehindHeldOnes,
   holdWriteOfCachedKeys,
   onWriteReleased,
-  releaseWritesOfKey,
   reviewHeldWrites,
 } from './client-caches/held-writes.ts'
+import { endFinishedNotices, onDelegationReturned } from './client-caches/mirrors.ts'
 import {
   flagIfEntryHasCollectionParts,
   flagIfLogHasDirtyCollectionParts,
@@ -260,6 +262,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     refreshCleanSeqToVersionOffset(replica)
     if (isHead(replica)) for (const entry of entries.unlessPlain()) rewindExpiryScan(replica.expiry, entry)
     readRangeIfAtPosition(replica)
+    wakeRequestsForCommit(replica, entries)
   },
 
   neededAfter: lastSeqCopiedByTarget,
@@ -298,14 +301,12 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       holdReadIfKeyExpired(replica, read, findExpiredItems(command.keys, values, replica.wallMs))
     )
       return null
-    const delegation =
-      holder === undefined ? null : grantCacheDelegation(replica, command, holder, values[0] ?? null)
-    return delegation === null ? answer : { delegation, ...answer }
+    return holder === undefined ? answer : withCacheDelegation(replica, command, holder, answer)
   },
 
-  answerOtherRead(replica, read, at, out) {
+  answerOtherRead(replica, read, at, out, holder) {
     const { command } = read
-    if (command.type === 'call') answerReadOnlyProgram(replica, read, command, at, out)
+    if (command.type === 'call') answerReadOnlyProgram(replica, read, command, at, out, holder)
     else if (command.type === 'scan' && command.beginsWatch) answerStartOfWatch(replica, read.request, out)
     else if (command.type === 'scan') answerScan(replica, read, command, at, out)
   },
@@ -325,7 +326,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     switch (event.type) {
       case 'lease':
         if (event.untilMs === 0) recallAllCacheDelegations(replica, out) // the server wants to return its lease
-        return
+        return wakeMirrorsWithNews(replica)
       case 'changes':
         try {
           return onChangefeedRequest(replica, event, out)
@@ -333,8 +334,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
           return out.reply(event.request, failureForDamagedRow(replica, error))
         }
       case 'returned':
-        onCacheDelegationReturned(replica, event.key, event.holder, out)
-        return releaseWritesOfKey(replica, event.key, out)
+        return onDelegationReturned(replica, event.key, event.holder, out)
       case 'listen':
         return runUnlessDamaged(replica, out, () => onListen(replica, event))
       case 'peer-down':
@@ -405,7 +405,9 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     sendEarlyAnswers(replica, out)
     releaseHeldWrites(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)
+    endFinishedNotices(replica)
     answerChangefeedRequests(replica, out)
+    reportEndedRecalls(replica, out)
     advanceReadsOfExpiredKeys(replica, out, onRead)
     runBackgroundWork(replica, out)
     runUnlessDamaged(replica, out, continueSlotCleanupIfIdle)

@@ -132,7 +132,13 @@ export interface ReplicaExtensionHooks<Replica> {
     holder: CacheDelegationHolder | undefined,
   ): ValuesReadResult | null
   /** Answers a scan or a program call from the clean store, whose commit point is `at`. */
-  answerOtherRead(replica: Replica, read: CleanStoreRead, at: Seq, out: ReplicaOutbox): void
+  answerOtherRead(
+    replica: Replica,
+    read: CleanStoreRead,
+    at: Seq,
+    out: ReplicaOutbox,
+    holder?: CacheDelegationHolder,
+  ): void
   /**
    * Returns the number of requests that wait in extensions. They count against the limit on waiting reads.
    */

@@ -136,7 +136,7 @@ export const CHAIN_LIMITS: ChainLimits = {
   scanLimitMax: 10_000,
   pageBytesMax: 4 * 1024 * 1024,
   changesPageBytes: 1024 * 1024,
-  changesWaitMsMax: 10_000,
+  changesWaitMsMax: 30_000,
   retainedBytesMax: 64 * 1024 * 1024,
   uncopiedBytesMax: 256 * 1024 * 1024,
   moveReportMs: 2_000,

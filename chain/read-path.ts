@@ -138,7 +138,7 @@ function readAndReply(
   const { request, command } = read
   const at = hooks.admitCleanRead(replica, read, out)
   if (at === null) return
-  if (command.type !== 'get') return hooks.answerOtherRead(replica, read, at, out)
+  if (command.type !== 'get') return hooks.answerOtherRead(replica, read, at, out, holder)
   // Mutant: expired-key-hidden
   const values = readValuesWithinLimit(replica, command.keys, (key) => store.get(key))
   if (values === null) return out.reply(request, replyTooLargeFailure(replica))

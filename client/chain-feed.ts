@@ -15,7 +15,15 @@ import type {
   ChangeRecord,
 } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
-import { asSeq, type ChainId, type Key, type LogPosition, type Millis, NO_EPOCH } from '../protocol/ids.ts'
+import {
+  asMillis,
+  asSeq,
+  type ChainId,
+  type Key,
+  type LogPosition,
+  type Millis,
+  NO_EPOCH,
+} from '../protocol/ids.ts'
 import type { Member } from './key-commands.ts'
 import { type ClusterMapForScans, nextPageCursor, type ScanPageReader } from './scan.ts'
 import type { ValueType } from './stored-value.ts'
@@ -56,8 +64,8 @@ export interface ChangeFeedItem {
  */
 export interface ChangeFeedReadFunctions {
   readonly prefix: Key
-  /** How long a server may hold a request while its chain has no changes. */
-  readonly waitMs: Millis
+  /** Returns how long a server may hold a request while its chain has no changes. */
+  waitMs(): Millis
   askChanges(chain: ChainId, command: ChangefeedCommand): Promise<ChangefeedPage>
   readonly readPage: ScanPageReader
   readMembers(key: Key, type: CollectionType): AsyncIterator<Member, void>
@@ -86,6 +94,7 @@ export interface ChainFeedStartPosition {
 
 const BEGIN_AGAIN = 'discard your copy, and watch again with snapshot: true'
 const PAGE_CHANGES = 1_000
+const AT_ONCE = asMillis(0)
 /**
  * How many members of a collection, such as fields of a hash, are buffered at a time while the snapshot is
  * read.
@@ -229,10 +238,27 @@ export class SingleChainChangeFeed {
     this.markHandled()
   }
 
+  /** Returns the seq up to which the chain has committed now. */
+  async commitPoint(): Promise<number> {
+    return this.#ports.map.endOf(this.chain) ?? (await this.#askChanges(null, AT_ONCE)).next.seq
+  }
+
+  /** Whether the caller has taken the snapshot, and all changes up to this seq. */
+  async hasDelivered(upTo: number): Promise<boolean> {
+    if (!this.isEmpty || !this.isFollowing || this.#after === null) return false
+    if (this.hasEnded || this.#after.seq >= upTo) return true
+    // The feed's own request returns only with a change, so ask whether there is none.
+    const { changes, next, move } = await this.#askChanges(this.#after, AT_ONCE)
+    return changes.length === 0 && move === undefined && next.seq >= upTo
+  }
+
+  #askChanges(after: LogPosition | null, waitMs: Millis): Promise<ChangefeedPage> {
+    const { prefix } = this.#ports
+    return this.#ports.askChanges(this.chain, { type: 'changes', prefix, after, limit: PAGE_CHANGES, waitMs })
+  }
+
   async #nextChanges(): Promise<void> {
-    const { prefix, waitMs } = this.#ports
-    const command = { type: 'changes', prefix, after: this.#after, limit: PAGE_CHANGES, waitMs } as const
-    const { changes, next, move } = await this.#ports.askChanges(this.chain, command)
+    const { changes, next, move } = await this.#askChanges(this.#after, this.#ports.waitMs())
     const fresh = changes.map(readChange).filter((change) => !this.#isKnown(change))
     this.#put(fresh.map((change) => ({ chain: this.chain, change, snapshot: false })))
     if (this.#after === null) this.position = next.seq + 1

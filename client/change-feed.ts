@@ -20,6 +20,9 @@ export interface AllChainsFeedSource extends ChangeFeedReadFunctions {
   onUnknownChain?(from: ChainId, to: ChainId): void
 }
 
+const isLasting = (error: unknown): boolean =>
+  !(error instanceof StoreError) || ERRORS[error.code].retry === 'never'
+
 export class AllChainsChangeFeed {
   #feeds: SingleChainChangeFeed[] = []
   readonly #ports: SingleChainFeedSource
@@ -27,6 +30,8 @@ export class AllChainsChangeFeed {
   #nextFeed = 0
   #error: unknown = null
   #closed = false
+  /** Whether the caller has taken a change, and has not asked for the next one yet. */
+  #isHandling = false
   #wakers: (() => void)[] = []
 
   constructor(starts: readonly ChainFeedStartPosition[], ports: AllChainsFeedSource) {
@@ -81,6 +86,38 @@ export class AllChainsChangeFeed {
     if (this.#error !== null) throw this.#error
   }
 
+  /**
+   * Waits until the caller has handled all changes that had committed before this call.
+   *
+   * @returns false if the feed was closed first.
+   */
+  async caughtUp(): Promise<boolean> {
+    const goals = new Map<SingleChainChangeFeed, number>()
+    const hasReached = async (feed: SingleChainChangeFeed) => {
+      try {
+        const goal = goals.get(feed) ?? (await feed.commitPoint())
+        goals.set(feed, goal)
+        return await feed.hasDelivered(goal)
+      } catch (error) {
+        if (isLasting(error) && !this.#closed) throw error
+        return false
+      }
+    }
+    for (; !this.#closed && this.#error === null; await this.#ports.pause()) {
+      const reached = await Promise.all(this.#feeds.map(hasReached))
+      const hasAllChains = this.#ports.map.chains.every((chain) => this.has(chain))
+      if (
+        reached.every(Boolean) &&
+        reached.length === this.#feeds.length &&
+        hasAllChains &&
+        !this.#isHandling
+      )
+        return !this.#closed
+    }
+    if (this.#error !== null) throw this.#error
+    return false
+  }
+
   get positions(): Readonly<Record<string, number>> {
     const known = this.#feeds.flatMap(({ chain, position }) =>
       position === null ? [] : [[chain, position] as const],
@@ -118,12 +155,15 @@ export class AllChainsChangeFeed {
   take(): ChangeFeedItem | null {
     for (let i = 0; i < this.#feeds.length; i++) {
       const item = this.#feeds[this.#nextFeed++ % this.#feeds.length]?.take() ?? null
-      if (item !== null) return item
+      if (item === null) continue
+      this.#isHandling = true
+      return item
     }
     return null
   }
 
   markHandled(): void {
+    this.#isHandling = false
     for (const feed of this.#feeds) feed.markHandled()
   }
 
@@ -150,14 +190,14 @@ export class AllChainsChangeFeed {
       try {
         return await feed.fill()
       } catch (error) {
-        if (!(error instanceof StoreError) || ERRORS[error.code].retry === 'never') {
+        if (isLasting(error)) {
           if (!this.#closed && this.#feeds.includes(feed)) this.#error ??= error
           return
         }
         await this.#ports.pause()
         // Keys have moved between chains while the feed was starting, perhaps to a chain that it does not
         // read yet. So add every chain of the current map.
-        if (error.code === 'WRONG_CHAIN' && !feed.isFollowing)
+        if (error instanceof StoreError && error.code === 'WRONG_CHAIN' && !feed.isFollowing)
           for (const chain of this.#ports.map.chains)
             this.add({ chain, fromSeq: null, snapshot: this.#snapshot })
       }

@@ -16,9 +16,11 @@ import {
   parseReadPolicyOption,
   parseValueArgument,
   SCAN_PAGE_SIZE_MAX,
+  TIMEOUT_MS_MAX,
   toExpireCommand,
   toWatchStartSeq,
 } from './arguments.ts'
+import type { CacheStats } from './cache-stats.ts'
 import type { ChangeFeedReadFunctions } from './chain-feed.ts'
 import { ClientEventReporter, type ClientEvents } from './client-events.ts'
 import type { OperationResult } from './core/events.ts'
@@ -73,7 +75,7 @@ import { ScanItem, type StoredValue } from './stored-value.ts'
 import { buildTransactionCommand } from './transaction.ts'
 import { ReadModifyWriteRunner, type Updater } from './update.ts'
 import { View, type ViewOptions } from './view.ts'
-import { type Change, Watch } from './watch.ts'
+import { type Change, Watch, watchWaitMs } from './watch.ts'
 
 const NO_OPTIONS = {}
 
@@ -112,6 +114,7 @@ export class Client extends EventEmitter<ClientEvents> {
   readonly #engine: ClientEngine
   readonly #calls: OperationSubmitter
   readonly #updates: ReadModifyWriteRunner
+  #watchCount = 0
 
   /** Applications do not call this constructor. They get a client from `connect`. @internal */
   constructor(options: { engine: ClientEngine; timeoutMs: number; readPolicy: ReadPolicy }) {
@@ -129,6 +132,16 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   get clusterId(): string {
     return this.#engine.clusterId ?? ''
+  }
+
+  /**
+   * Tells how many strong reads the option `cache` has answered, and why it caches nothing new, if that is so.
+   *
+   * @example
+   * const { hits, misses, refusal } = client.cacheStats
+   */
+  get cacheStats(): CacheStats {
+    return this.#engine.cacheStats
   }
 
   /**
@@ -163,8 +176,8 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   #get(key: Bytes, options: GetOptions): Promise<StoredValue | null> {
+    if (options === NO_OPTIONS) return this.#calls.get(key)
     return new Promise((resolve, reject) => {
-      if (options === NO_OPTIONS) return this.#calls.get(parseKeyArgument(key), resolve, reject)
       checkOptionFields('get', options, GET_OPTION_FIELDS)
       const done = (result: OperationResult) => resolve(toStoredValues(result)[0] ?? null)
       this.#calls.read([parseKeyArgument(key)], options, done, reject)
@@ -246,6 +259,8 @@ export class Client extends EventEmitter<ClientEvents> {
    *
    * @param expected - a version (number), a value (string or bytes), or null for an absent key.
    * @param next - the new value; null deletes.
+   * @param options.keepExpiry - as for `put`, the key loses its expiry without this or a new one. To renew a
+   * lock, give `expiresInMs` again.
    *
    * @example
    * const { applied } = await client.compareAndSet('leader', null, 'n1')
@@ -456,7 +471,13 @@ export class Client extends EventEmitter<ClientEvents> {
    * const events = client.view('event:', { codec: msgpackr })
    */
   view<Value = unknown>(prefix = '', options: ViewOptions<Value> = NO_OPTIONS): View<Value> {
-    return new View(prefix, options, { store: this, startWatch: this.#watch.bind(this) })
+    const ports = {
+      store: this,
+      startWatch: this.#watch.bind(this),
+      engine: this.#engine,
+      calls: this.#calls,
+    }
+    return new View(prefix, options, ports)
   }
 
   /**
@@ -603,11 +624,14 @@ export class Client extends EventEmitter<ClientEvents> {
       fromSeq: toWatchStartSeq(fromSeq, chain),
       snapshot,
     }))
-    const ports: Omit<ChangeFeedReadFunctions, 'waitMs'> = {
+    const ports: ChangeFeedReadFunctions = {
       prefix: from,
+      waitMs: () => watchWaitMs(this.#watchCount),
       askChanges: (chain, command) => {
         const lastMove = this.#engine.lastMoveOf(chain)
-        return this.#calls.ask(chain, command.after === null ? { ...command, lastMove } : command, how)
+        const timeoutMs = Math.min(command.waitMs + this.#calls.timeoutOf(NO_OPTIONS), TIMEOUT_MS_MAX)
+        const asked = command.after === null ? { ...command, lastMove } : command
+        return this.#calls.ask(chain, asked, { timeoutMs, ...how })
       },
       map: this.#engine,
       readPage: (chain, after) => {
@@ -617,6 +641,8 @@ export class Client extends EventEmitter<ClientEvents> {
       readMembers: (key, type) => this.members(Buffer.from(key, 'latin1'), type, how),
       pause: () => sleep(this.#engine.loop.timers, WATCH_PAUSE_MS),
     }
+    this.#watchCount++
+    requests.signal.addEventListener('abort', () => this.#watchCount--)
     return new Watch(starts, ports, { toItem, signal, onClose: () => requests.abort() })
   }
 

@@ -20,13 +20,15 @@ import { slotOfKey } from '../protocol/slots.ts'
 import { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
-import { lookUpCachedRead, wantsDelegation } from './core/delegated-reads.ts'
-import type { OperationResult, SubmittedOperation } from './core/events.ts'
+import { type CacheStats, describeCacheRefusal } from './cache-stats.ts'
+import { lookUpCachedValue, wantsDelegation } from './core/delegated-reads.ts'
+import type { MirrorHandle, OperationResult, SubmittedOperation } from './core/events.ts'
 import { FastPath, type FastPathOutbox } from './core/fast-path.ts'
 import type { PutCommand } from './core/fast-puts.ts'
 import type { FastReadOptions } from './core/fast-reads.ts'
 import { CLIENT_TICK_MS } from './core/limits.ts'
-import type { ClientState } from './core/state.ts'
+import type { MirrorItem } from './core/mirrors/items.ts'
+import type { ClientMirror, ClientState } from './core/state.ts'
 import { readClockAndDetectSuspend } from './core/step.ts'
 import { type Refusal, Refusals } from './refusals.ts'
 
@@ -49,6 +51,12 @@ export interface ClientEngineObserver {
   onDown(server: string, reason: string): void
   onAnswer(server: string): void
   onMap(configs: readonly ChainConfig[]): void
+}
+
+/** Hears of one mirror. It must not call the engine back. */
+interface MirrorObserver {
+  onChange(key: Key, item: MirrorItem | null): void
+  onEnd(error: StoreError): void
 }
 
 /**
@@ -91,7 +99,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
    */
   #ticker: TimerHandle | null = null
   #slowTicker: TimerHandle | null = null
-  readonly #sleep: SuspendDetector | null
+  #sleep: SuspendDetector | null
+  readonly #mirrors = new Map<MirrorHandle, MirrorObserver>()
   /** Peers for which `transport.send` has returned false, and so has dropped our messages. */
   #refused: string[] = []
   /** Why the last connection ended or could not be made. */
@@ -114,9 +123,13 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
     this.loop = options.loop
     this.#state = options.state
     this.#fastPath = new FastPath<FastReadCallbacks, OperationResultCallbacks>(options.state, this)
-    const clocks = { monotonicMs: () => this.loop.timers.nowMs(), wallMs: () => this.loop.wallMs() }
-    this.#sleep = options.state.cache === null ? null : new SuspendDetector(clocks)
+    this.#sleep = options.state.cache === null ? null : this.#newSuspendDetector()
     this.#bootstrap = options.bootstrap
+  }
+
+  #newSuspendDetector(): SuspendDetector {
+    const { loop } = this
+    return new SuspendDetector({ monotonicMs: () => loop.timers.nowMs(), wallMs: () => loop.wallMs() })
   }
 
   /**
@@ -156,14 +169,14 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
     return new Promise((ready) => {
       this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, endsIfRefused, ready, refusals }
       for (const map of maps) this.learnMap(map)
-      this.#fastPath.step({ type: 'start', nowMs: this.#now() })
+      this.#fastPath.step({ type: 'start', nowMs: this.nowMs() })
       this.#startTicking()
       if (maps.length > 0 || refusals.final !== null) this.#checkReady()
     })
   }
 
-  /** Returns the monotonic time. Only a client with a cache has to notice suspensions of its machine. */
-  #now(): Millis {
+  /** Returns the monotonic time. Only a cache or a mirror has to notice suspensions of the machine. */
+  nowMs(): Millis {
     return this.#sleep === null
       ? asMillis(this.loop.timers.nowMs())
       : readClockAndDetectSuspend(this.#state, this.#sleep, this)
@@ -193,7 +206,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
   /** Adopts the newer parts of a map that the caller got from another source. */
   learnMap(map: ClusterMap): void {
     const message = { type: 'map-reply', call: 0, map } as const
-    this.#fastPath.step({ type: 'message', nowMs: this.#now(), from: '', message })
+    this.#fastPath.step({ type: 'message', nowMs: this.nowMs(), from: '', message })
   }
 
   endOf(chain: ChainId): number | null {
@@ -213,12 +226,47 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
     return asRequestId(this.#nextId++)
   }
 
+  /** Whether the cluster's replication protocol has caches and mirrors. */
+  get hasDelegations(): boolean {
+    return this.#state.routing.delegates
+  }
+
   /**
-   * Answers a strong read of one key from the client's cache. Returns null on a miss; the caller must then
+   * Answers a strong read of one key from the client's cache. Returns undefined on a miss; the caller must then
    * submit the read.
    */
-  cached(key: Key): OperationResult | null {
-    return this.#sleep === null ? null : lookUpCachedRead(this.#state, key, this.#now(), this)
+  cached(key: Key): VersionedValue | null | undefined {
+    return this.#state.cache === null ? undefined : lookUpCachedValue(this.#state, key, this.nowMs(), this)
+  }
+
+  get cacheStats(): CacheStats {
+    const { cache } = this.#state
+    const refusal = cache === null ? 'off' : (cache.refusal ?? (cache.paysOff ? null : 'no-gain'))
+    return { hits: cache?.hits ?? 0, misses: cache?.misses ?? 0, refusal: describeCacheRefusal(refusal) }
+  }
+
+  /** @throws {StoreError} `CLOSED`: the client is closed. */
+  openMirror(mirror: MirrorHandle, observer: MirrorObserver): ClientMirror {
+    this.#sleep ??= this.#newSuspendDetector()
+    this.#fastPath.step({ type: 'mirror', nowMs: this.nowMs(), mirror, isOpen: true })
+    const opened = this.#state.mirrors.get(mirror)
+    if (opened === undefined) throw new StoreError('CLOSED', 'mirror: the client is closed')
+    this.#mirrors.set(mirror, observer)
+    this.#startTicking()
+    return opened
+  }
+
+  closeMirror(mirror: MirrorHandle): void {
+    this.#fastPath.step({ type: 'mirror', nowMs: this.nowMs(), mirror, isOpen: false })
+  }
+
+  onMirrorChange(mirror: MirrorHandle, key: Key, item: MirrorItem | null): void {
+    this.#mirrors.get(mirror)?.onChange(key, item)
+  }
+
+  onMirrorEnd(mirror: MirrorHandle, error: StoreError): void {
+    this.#mirrors.get(mirror)?.onEnd(error)
+    this.#mirrors.delete(mirror)
   }
 
   /**
@@ -229,8 +277,9 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
   beginFastRead(key: Key, waiter: FastReadCallbacks, options: FastReadOptions): boolean {
     const fastPath = this.#fastPath
     if (wantsDelegation(this.#state)) return false
-    if (!fastPath.hasUnsent) fastPath.setNow(this.#now())
+    if (!fastPath.hasUnsent) fastPath.setNow(this.nowMs())
     if (!fastPath.reads.begin(key, waiter, options)) return false
+    if (this.#state.cache !== null) this.#state.cache.misses++
     this.#startTicking()
     const count = ++this.#unsentReadCount
     // Other requests wait for the end of the iteration, because until then their callers may abort them
@@ -248,7 +297,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
   /** Sends a put on the fast path. @returns false if the caller must submit it. */
   beginFastPut(command: PutCommand, waiter: OperationResultCallbacks, timeoutMs: number): boolean {
     const fastPath = this.#fastPath
-    if (!fastPath.hasUnsent) fastPath.setNow(this.#now())
+    if (!fastPath.hasUnsent) fastPath.setNow(this.nowMs())
     if (!fastPath.puts.begin(command, waiter, timeoutMs)) return false
     this.#startTicking()
     return true
@@ -266,18 +315,18 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
 
   submit(operation: SubmittedOperation, waiter: OperationResultCallbacks, isAbortable = false): void {
     this.#waiters.set(operation.id, waiter)
-    this.#fastPath.step({ type: 'submit', nowMs: this.#now(), operation, isAbortable })
+    this.#fastPath.step({ type: 'submit', nowMs: this.nowMs(), operation, isAbortable })
     if (this.#ticker === null && this.#waiters.size > 0) this.#startTicking()
   }
 
   /** Fails operations that were submitted as abortable, unless they have ended. */
   abort(ids: readonly RequestId[], reason: unknown): void {
-    this.#fastPath.step({ type: 'abort', nowMs: this.#now(), ids, reason })
+    this.#fastPath.step({ type: 'abort', nowMs: this.nowMs(), ids, reason })
   }
 
   async close(): Promise<void> {
     this.#batches.clear()
-    this.#fastPath.step({ type: 'close', nowMs: this.#now() })
+    this.#fastPath.step({ type: 'close', nowMs: this.nowMs() })
     this.#whenReady?.ready(false)
     this.#whenReady = null
     this.#slowTicker?.cancel()
@@ -362,7 +411,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
   }
 
   #onPayload(from: string, payload: Uint8Array): void {
-    const nowMs = this.#now()
+    const nowMs = this.nowMs()
     this.#whenReady?.refusals.delete(from)
     try {
       for (const message of decodeServerToClientBatch(payload)) {
@@ -394,7 +443,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
     // We close connections ourselves to bootstrap peers, and to servers that have left the map.
     if (this.#addresses.has(peer)) this.observer?.onDown(peer, reason)
     this.wasRefused = isRefused
-    this.#fastPath.step({ type: 'down', nowMs: this.#now(), peer, reason })
+    this.#fastPath.step({ type: 'down', nowMs: this.nowMs(), peer, reason })
   }
 
   /**
@@ -417,14 +466,14 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
   #onSlowTick(): void {
     // The servers are asked for the map in rotation. So this also finds those that have died or returned.
     if (this.observer?.hasListeners) this.#state.mapWanted = true
-    this.#fastPath.step({ type: 'slow-tick', nowMs: this.#now() })
+    this.#fastPath.step({ type: 'slow-tick', nowMs: this.nowMs() })
   }
 
   #onTick(): void {
-    this.#fastPath.step({ type: 'tick', nowMs: this.#now() })
+    this.#fastPath.step({ type: 'tick', nowMs: this.nowMs() })
     this.#checkReady()
-    if (this.#waiters.size + this.#fastPath.count > 0 || this.#whenReady !== null || this.#ticker === null)
-      return
+    const isBusy = this.#waiters.size + this.#fastPath.count + this.#mirrors.size > 0
+    if (isBusy || this.#whenReady !== null || this.#ticker === null) return
     this.#ticker.cancel()
     this.#ticker = null
   }

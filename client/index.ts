@@ -5,6 +5,7 @@ export type { ErrorCode } from '../protocol/errors.ts'
 export { ERRORS, StoreError } from '../protocol/errors.ts'
 export type { TlsOptions, TlsSource } from '../transport/tls-options.ts'
 export type { Bytes, ConditionOptions, ConsistencyOption, ExpiryOptions } from './arguments.ts'
+export type { CacheStats } from './cache-stats.ts'
 export type { Client } from './client.ts'
 export type { ClientEvents, DisconnectEvent, ReconfigureEvent, ReconnectEvent } from './client-events.ts'
 export type { ConnectOptions } from './connect.ts'
@@ -15,6 +16,7 @@ export type { ReadPolicy } from './core/read-policy.ts'
 export type { OperationMessage } from './diagnostics.ts'
 export type { Hash, HashFields } from './hash.ts'
 export type { Member, MembersOptions } from './key-commands.ts'
+export type { Mirror, MirrorChange, MirrorEvents, MirrorOptions } from './mirror.ts'
 export type {
   CallOptions,
   DeleteOptions,

@@ -1,3 +1,4 @@
+import { keysOfCommand } from '../protocol/command-keys.ts'
 import type {
   ChangefeedCommand,
   ChangefeedPage,
@@ -23,7 +24,7 @@ import {
   parseReadPolicyOption,
   parseTimeoutOption,
 } from './arguments.ts'
-import type { OperationResult, RequestDestination } from './core/events.ts'
+import type { MirrorHandle, OperationResult, ReadOperation, RequestDestination } from './core/events.ts'
 import type { PutCommand } from './core/fast-puts.ts'
 import type { FastReadOptions } from './core/fast-reads.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
@@ -66,9 +67,18 @@ export class OperationSubmitter {
   }
 
   /** Reads one key with this client's defaults: from the cache, on the fast path, or like any other read. */
-  get(key: Key, resolve: (value: StoredValue | null) => void, reject: Failed): void {
-    const cached = this.#engine.cached(key)
-    if (cached !== null) return resolve(toStoredValues(cached)[0] ?? null)
+  get(given: Bytes): Promise<StoredValue | null> {
+    try {
+      const key = parseKeyArgument(given)
+      const cached = this.#engine.cached(key)
+      if (cached !== undefined) return Promise.resolve(cached === null ? null : new StoredValue(cached, true))
+      return new Promise((resolve, reject) => this.#getFromServer(key, resolve, reject))
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  #getFromServer(key: Key, resolve: (value: StoredValue | null) => void, reject: Failed): void {
     const pending = new PendingGet(key, resolve, reject)
     if (this.#engine.beginFastRead(key, pending, this.#defaults)) return
     const destination = { type: 'slot', slot: slotOfKey(key) } as const
@@ -96,10 +106,6 @@ export class OperationSubmitter {
       if (other === null) done(result)
       else failed(other)
     }
-    const { consistency = 'strong' } = options
-    const mayBeCached = consistency === 'strong' && keys.length === 1 && !options.signal?.aborted
-    const cached = mayBeCached ? this.#engine.cached(first) : null
-    if (cached !== null) return check(cached)
     this.#submitRead({ type: 'slot', slot: slotOfKey(first) }, { type: 'get', keys }, options, check, failed)
   }
 
@@ -153,6 +159,15 @@ export class OperationSubmitter {
     )
   }
 
+  /** Reads one key or, with a `scan`, all keys through a mirror. */
+  askMirror(mirror: MirrorHandle, command: ReadCommand, options: CallOptions): Promise<OperationResult> {
+    const destination = { type: 'slot', slot: slotOfKey(keysOfCommand(command)[0] ?? mirror.prefix) } as const
+    return new Promise((done, failed) => {
+      const operation = { mirror, ...this.#readOperation(destination, command, options) }
+      this.#abortable.submit(operation, { done, failed }, options.signal)
+    })
+  }
+
   #submitRead(
     destination: RequestDestination,
     command: ReadCommand | ChangefeedCommand,
@@ -161,22 +176,28 @@ export class OperationSubmitter {
     failed: Failed,
   ): void {
     this.#abortable.submit(
-      {
-        type: 'read',
-        id: this.#engine.newId(),
-        destination,
-        command,
-        consistency: parseReadConsistencyOption(options.consistency),
-        policy:
-          options.readPolicy === undefined
-            ? this.#defaults.policy
-            : parseReadPolicyOption(options.readPolicy),
-        timeoutMs: this.timeoutOf(options),
-        bytes: bytesOfCommand(command),
-      },
+      this.#readOperation(destination, command, options),
       { done, failed },
       options.signal,
     )
+  }
+
+  #readOperation(
+    destination: RequestDestination,
+    command: ReadCommand | ChangefeedCommand,
+    options: GetOptions,
+  ): ReadOperation {
+    const { consistency, readPolicy } = options
+    return {
+      type: 'read',
+      id: this.#engine.newId(),
+      destination,
+      command,
+      consistency: parseReadConsistencyOption(consistency),
+      policy: readPolicy === undefined ? this.#defaults.policy : parseReadPolicyOption(readPolicy),
+      timeoutMs: this.timeoutOf(options),
+      bytes: bytesOfCommand(command),
+    }
   }
 
   /** Checks the options of a call, and submits its write. If anything throws, the promise rejects. */

@@ -4,7 +4,10 @@ import { isDeepStrictEqual } from 'node:util'
 import { StoreError } from '../protocol/errors.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { badArgumentError } from './arguments.ts'
+import type { ClientEngine } from './engine.ts'
 import type { OptionsSchema } from './fields.ts'
+import { Mirror, type MirrorOptions } from './mirror.ts'
+import type { OperationSubmitter } from './operation-submitter.ts'
 import { checkOptionFields, SCAN_OPTION_FIELDS } from './option-fields.ts'
 import type {
   DeleteOptions,
@@ -81,6 +84,13 @@ type StartWatch = <Item>(
   toItem: (change: Change) => Item,
 ) => Watch<Item>
 
+interface ViewPorts {
+  readonly store: Store
+  readonly startWatch: StartWatch
+  readonly engine: ClientEngine
+  readonly calls: OperationSubmitter
+}
+
 const VIEW: OptionsSchema<ViewOptions<unknown>> = { codec: ['string', 'object'] }
 
 /**
@@ -99,17 +109,17 @@ export class View<Value> {
   /** The text with which all keys of this view begin. */
   readonly prefix: string
   readonly #store: Store
-  readonly #startWatch: StartWatch
+  readonly #ports: ViewPorts
   readonly #codec: Codec<Value>
 
   /** Applications do not call this constructor. They call `client.view`. @internal */
-  constructor(prefix: string, options: ViewOptions<Value>, ports: { store: Store; startWatch: StartWatch }) {
+  constructor(prefix: string, options: ViewOptions<Value>, ports: ViewPorts) {
     if (typeof prefix !== 'string')
       throw badArgumentError(`view: the prefix must be a string, not ${typeof prefix}`)
     checkOptionFields('view', options, VIEW)
     this.prefix = prefix
     this.#store = ports.store
-    this.#startWatch = ports.startWatch
+    this.#ports = ports
     this.#codec = toCodec(options.codec ?? 'json')
   }
 
@@ -208,13 +218,35 @@ export class View<Value> {
    * for await (const { key, value } of users.watch('', { snapshot: true })) console.log(key, value?.name)
    */
   watch(prefix = '', options: WatchOptions = {}): Watch<ViewChange<Value>> {
-    return this.#startWatch(this.#whole(prefix), options, (change): ViewChange<Value> => {
+    return this.#ports.startWatch(this.#whole(prefix), options, (change): ViewChange<Value> => {
       const { key, type, value, chain, seq, epoch, snapshot, expiresAt } = change
       const common = { key: key.slice(this.prefix.length), chain, seq, epoch, snapshot, expiresAt }
       checkNotCollection(key, type)
       if (value === null) return { ...common, deleted: true, value }
       return { ...common, deleted: false, value: this.#decode(key, type, value) }
     })
+  }
+
+  /**
+   * Copies all keys of this view into memory, and keeps the copy current. Its reads are linearizable, and
+   * nearly all are answered without a message. It resolves when the copy is complete. An open mirror keeps the
+   * process alive.
+   *
+   * The writers pay for it. A write of the prefix waits for the farthest mirror, for one or two round trips. If
+   * a mirror has died or is frozen, such writes wait once, for up to a second. A failover of the head takes up
+   * to a second longer. So the user needs the grant `read+cache`, or the right to write.
+   *
+   * @throws {StoreError} `TOO_LARGE`: the keys do not fit into `bytesMax`. `FORBIDDEN`: the user lacks the
+   * grant. `TIMEOUT`: the copy was not complete in time. `BAD_ARGUMENT`: the cluster's replication protocol
+   * has no mirrors, or its upgrade from 0.3.0 is not finished.
+   *
+   * @example
+   * const flags = await client.view<{ isOn: boolean }>('flag:').mirror()
+   * flags.on('change', ({ key, value }) => console.log(key, value?.isOn))
+   */
+  mirror(options: MirrorOptions = {}): Promise<Mirror<Value>> {
+    const { engine, calls } = this.#ports
+    return Mirror.open(this.prefix, options, { engine, calls, decode: this.#decode.bind(this) })
   }
 
   #whole(key: string): string {

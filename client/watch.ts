@@ -1,6 +1,8 @@
 /** Implements `client.watch`: a stream of the committed changes of keys. */
+
 import { isCollectionRoot } from '../protocol/collections.ts'
-import { asMillis } from '../protocol/ids.ts'
+import { StoreError } from '../protocol/errors.ts'
+import { asMillis, type Millis } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
 import type { ChainFeedStartPosition, ChangeFeedItem, ChangeFeedReadFunctions } from './chain-feed.ts'
@@ -16,10 +18,14 @@ import {
 } from './value-formats.ts'
 
 /**
- * How long a replica may hold a watch's request while its chain has no changes (long polling). If there is
- * still no reply one second later, the replica counts as dead.
+ * Returns how long a replica may hold a watch's request while its chain has no changes (long polling). If there
+ * is still no reply one second later, the replica counts as dead. A client with hundreds of watches waits
+ * longer, because each request costs the replica about as much as a write.
+ * @internal
  */
-const WAIT_MS = asMillis(2_000)
+export const watchWaitMs = (watchCount: number): Millis =>
+  asMillis(Math.min(Math.max(2_000, watchCount * 20), 30_000))
+
 const EMPTY = new Uint8Array()
 const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1')
 const toText = (text: string): string => Buffer.from(text, 'latin1').toString('utf8')
@@ -153,7 +159,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
   /** Applications do not call this constructor. They call `client.watch`. @internal */
   constructor(
     starts: readonly ChainFeedStartPosition[],
-    ports: Omit<ChangeFeedReadFunctions, 'waitMs'>,
+    ports: ChangeFeedReadFunctions,
     options: {
       readonly toItem?: (change: Change) => Item
       readonly signal?: AbortSignal | undefined
@@ -161,7 +167,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
     } = {},
   ) {
     const { toItem = (change) => change as Item, signal, onClose = () => {} } = options
-    this.#feed = new AllChainsChangeFeed(starts, { waitMs: WAIT_MS, ...ports })
+    this.#feed = new AllChainsChangeFeed(starts, ports)
     this.#toItem = toItem
     this.#onClose = onClose
     this.#stopListening = onAbort(signal, (aborted) => {
@@ -171,7 +177,8 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
   }
 
   /**
-   * Resolves once the watch has a position in every chain: every later write will be delivered.
+   * Resolves once the watch has a position in every chain: every later write will be delivered. It does not
+   * wait for the snapshot; `caughtUp` does.
    *
    * @example
    * const watch = client.watch('user:')
@@ -180,6 +187,23 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
   async ready(): Promise<void> {
     await this.#feed.ready()
     if (this.#abortError !== null) throw this.#abortError
+  }
+
+  /**
+   * Resolves once the loop over this watch has handled the snapshot, and every write that was acknowledged
+   * before this call. That loop must be running meanwhile. A copy that it feeds is then complete, but is stale
+   * again with the next write; `view.mirror` never is.
+   *
+   * @throws {StoreError} the error that ends the watch, or `CLOSED`.
+   *
+   * @example
+   * const watch = client.watch('user:', { snapshot: true })
+   * const indexing = (async () => { for await (const change of watch) index(change) })()
+   * await watch.caughtUp()
+   */
+  async caughtUp(): Promise<void> {
+    if (await this.#feed.caughtUp()) return
+    throw this.#abortError ?? new StoreError('CLOSED', 'watch: it was closed before it had caught up')
   }
 
   /**

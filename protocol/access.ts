@@ -4,7 +4,7 @@
  */
 import type { ClientToServerMessage } from './client-messages.ts'
 import { keysOfCommand } from './command-keys.ts'
-import type { ReadCommand, WriteCommand } from './commands.ts'
+import type { ChangefeedCommand, ReadCommand, WriteCommand } from './commands.ts'
 import { asKey, type Key } from './ids.ts'
 
 /**
@@ -18,6 +18,8 @@ export interface AccessGrant {
   readonly role: Role
   /** The role applies to all keys with this prefix. An empty prefix means all keys. */
   readonly prefix: Key
+  /** Lets a reader cache and mirror these keys, which makes their writers wait. Writers may always do so. */
+  readonly mayCache?: true
 }
 
 /**
@@ -75,6 +77,10 @@ export function hasRoleOnPrefix({ grants }: Principal, role: Role, prefix: Key):
   return false
 }
 
+/** Whether `principal` may get a delegation of every key that begins with `prefix`. */
+export const mayCachePrefix = ({ grants }: Principal, prefix: Key): boolean =>
+  grants.some((grant) => (grant.role !== 'read' || grant.mayCache) && prefix.startsWith(grant.prefix))
+
 /** The scheme of ZooKeeper's `addauth` with which an admin shows a ticket to our coordinators. */
 export const ADMIN_TICKET_AUTH_SCHEME = 'ticket'
 
@@ -102,7 +108,7 @@ export function whyAccessDenied(principal: Principal, message: ClientToServerMes
     case 'read':
       return missing(principal, 'read', areaOfRead(message.command))
     case 'changes':
-      return missing(principal, 'read', [message.command.prefix])
+      return refusalOfChanges(principal, message.command)
     case 'write':
       return refusalOfWrite(principal, message.command)
     case 'map-request':
@@ -112,6 +118,12 @@ export function whyAccessDenied(principal: Principal, message: ClientToServerMes
     case 'listen': // the member checks the session's owner
       return null
   }
+}
+
+function refusalOfChanges(principal: Principal, { prefix, mirror }: ChangefeedCommand): string | null {
+  if (mirror === undefined || mayCachePrefix(principal, prefix)) return missing(principal, 'read', [prefix])
+  const grant = `read+cache:${prefix.slice(0, KEY_SHOWN)}`
+  return `user ${principal.name} may not mirror these keys; that needs the grant ${JSON.stringify(grant)}, or the right to write them`
 }
 
 const areaOfRead = (command: ReadCommand): readonly Key[] =>
@@ -149,10 +161,10 @@ function missing(principal: Principal, role: Role, areas: readonly Key[]): strin
   return `user ${principal.name} may not ${role} ${area === '' ? 'all keys' : JSON.stringify(area.slice(0, KEY_SHOWN))}`
 }
 
-const GRANT = /^(read|write|admin):(.*)$/s
+const GRANT = /^(read|read\+cache|write|admin):(.*)$/s
 
 /**
- * Parses a grant of the form `role:prefix`. An empty prefix means all keys.
+ * Parses a grant of the form `role:prefix` or `read+cache:prefix`. An empty prefix means all keys.
  *
  * @returns null if the text is not a grant.
  *
@@ -163,11 +175,14 @@ export function grantFromText(text: string): AccessGrant | null {
   const match = GRANT.exec(text)
   if (match?.[1] === undefined) return null
   const utf8 = new TextEncoder().encode(match[2] ?? '')
-  return { role: match[1] as Role, prefix: asKey(String.fromCharCode(...utf8)) }
+  const prefix = asKey(String.fromCharCode(...utf8))
+  return match[1] === 'read+cache'
+    ? { role: 'read', prefix, mayCache: true }
+    : { role: match[1] as Role, prefix }
 }
 
 /** Writes a grant so that `grantFromText` can read it. */
-export function grantToText({ role, prefix }: AccessGrant): string {
+export function grantToText({ role, prefix, mayCache }: AccessGrant): string {
   const bytes = Uint8Array.from(prefix, (char) => char.charCodeAt(0))
-  return `${role}:${new TextDecoder().decode(bytes)}`
+  return `${role}${mayCache ? '+cache' : ''}:${new TextDecoder().decode(bytes)}`
 }

@@ -45,13 +45,14 @@ export type ClientToServerMessage =
       readonly options: ReadOptions
       /**
        * Requests a delegation: the right to answer reads of this key from the client's cache. Allowed only in
-       * a strong read of one key.
+       * a strong read of one key, which may be a program.
        */
       readonly delegate?: true
     }
   /**
    * Gives back the delegation (the lease to cache `key`) that came with the reply to `call`. The client no
-   * longer answers reads of the key from its cache, so writes of it need not wait. There is no reply.
+   * longer answers reads of the key from its cache, so writes of it need not wait. A mirror sends its prefix
+   * as `key`, and its round as `call`. There is no reply.
    */
   | { readonly type: 'returned'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**

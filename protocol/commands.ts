@@ -193,10 +193,43 @@ export interface ChangefeedCommand {
   readonly withEvents?: true
   /**
    * The id of the last move of keys to or from this chain, as far as the client knows. It is used only if
-   * `after` is null.
+   * `after` is null, or for a mirror.
    */
   readonly lastMove?: number
+  /**
+   * Set by a mirror, and only if the chain uses version 10 of the protocol. A change of a collection then
+   * appears as a write of its root.
+   */
+  readonly mirror?: MirrorRequest
 }
+
+/** What a mirror adds to its request for changes (docs/architecture/mirrors.md). */
+export interface MirrorRequest {
+  /** A random number that tells this copy from the client's others. */
+  readonly id: number
+  /** Names the delegation that the reply may carry. It grows with each request. 0 asks for none. */
+  readonly round: number
+  /** The client has stopped using the delegations of all rounds below this one. */
+  readonly returnsBelow: number
+}
+
+/** What a replica adds to a page for a mirror. */
+export interface MirrorPage {
+  /** The replica's wall clock when the request arrived, or a little more. Expiry times count from it. */
+  readonly wallMs: Millis
+  /**
+   * Lets the client answer strong reads of the prefix from its copy, except those of the `dirty` keys. `ms`
+   * counts from when the client sent the request, as in a `CacheDelegation`.
+   */
+  readonly delegation?: { readonly ms: number; readonly dirty: readonly Key[] }
+}
+
+/**
+ * Why a server refuses a client any delegation: its user lacks the grant, this connection has kept writes
+ * waiting, or the user's connections have. They are sent by their index.
+ */
+export const CACHE_REFUSALS = ['no-grant', 'late-connection', 'late-user'] as const
+export type CacheRefusal = (typeof CACHE_REFUSALS)[number]
 
 /** One write of one committed entry. */
 export interface ChangeRecord {
@@ -222,6 +255,8 @@ export interface ChangefeedPage {
   readonly next: LogPosition
   /** Set if the log entry at position `next` moves keys between this chain and another one. */
   readonly move?: ChangefeedSlotMove
+  readonly mirror?: MirrorPage
+  readonly cacheRefusal?: CacheRefusal
 }
 
 /**
@@ -302,6 +337,7 @@ export type ReadResult =
       readonly at: Seq
       /** Set if the client may cache this value. */
       readonly delegation?: CacheDelegation
+      readonly cacheRefusal?: CacheRefusal
       /** Set if the read had to wait because a key was dirty. It names the replica at which no read waits. */
       readonly cleanAt?: ServerId
     }

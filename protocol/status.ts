@@ -97,8 +97,10 @@ const replicaStatusSchema = v.object({
   holdsForeign: optional(flag),
   /** Whether the replica has given slots up, so that their writes wait for the manager's next decision. */
   hasGivenSlotsUp: optional(flag),
-  /** Number of keys that clients may answer from their caches. */
+  /** Number of keys and prefixes that clients may answer from their caches and mirrors. */
   delegations: optional(number),
+  /** How often a write has had to wait for such a client. */
+  recalls: optional(number),
   /** The total time that writes have waited for clients to drop the written keys from their caches. */
   delegationWaitMs: optional(number),
 })
@@ -271,6 +273,9 @@ export const dataServerStatusSchema = v.object({
 
   /** What the server has measured about its disk, its event loop and its links. */
   health: optional(healthReportSchema),
+
+  /** The users who have kept writes waiting, so that their new connections may not cache for now. */
+  usersWithoutCache: optional(v.array(text)),
 
   // The server's load.
   pendingRequests: number,

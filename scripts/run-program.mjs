@@ -10,6 +10,7 @@ const PROGRAMS = {
     cache: ['cached-reads.js', 'a client with a cache against one without'],
     failover: ['failover/main.js', 'the failover of builds, etcd and ZooKeeper'],
     memory: ['million-keys.js', 'import, memory and restart with many keys'],
+    mirrors: ['mirrors.js', 'the reads of a mirror, and what mirrors and idle watches cost a write'],
     page: ['page-times.js', 'the size and the speed of the teaching page'],
     paired: ['paired/main.js', 'two builds, in alternating slices'],
     redis: ['redis/main.js', 'Redis commands against redis-server'],

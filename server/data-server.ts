@@ -275,6 +275,7 @@ export class DataServer implements DataServerComponents {
       ...(this.options.hasGuessableSecret && { hasGuessableSecret: true }),
       ...(this.options.nodeStatus && { node: this.options.nodeStatus() }),
       ...this.replicas.leaseStatus,
+      usersWithoutCache: this.delegations.pausedUsers,
       pendingRequests: this.native.pendingCount + this.local.count,
       ...collectLatenciesAndFailures({ redis: this.local.times, native: this.native.times }),
       durability: this.durability.present,

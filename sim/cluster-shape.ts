@@ -42,6 +42,8 @@ export interface SimClusterAndWorkloadSpec {
    * permission to cache a key).
    */
   readonly cachingClients: number
+  /** How many of the caching clients also have a mirror. */
+  readonly mirroringClients: number
   /**
    * Whether caching clients have the cluster's secret, so that servers trust them. If an untrusted client
    * misses an invalidation, servers forbid it to cache for a while. That would hide bugs in caching.
@@ -114,6 +116,7 @@ export const SMALL_CLUSTER_SPEC: SimClusterAndWorkloadSpec = {
   plainClients: 0,
   pipeliningClients: 0,
   cachingClients: 0,
+  mirroringClients: 0,
   trustedCaches: false,
   delegationMs: 1_000,
   lostRecalls: 0,

@@ -6,9 +6,14 @@ import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type ClusterOptions, isChainMeantToExist } from '../protocol/cluster.ts'
 import type { Entry } from '../protocol/entry.ts'
-import { asChainId, type ChainId } from '../protocol/ids.ts'
+import { asChainId, asKey, type ChainId, type Key } from '../protocol/ids.ts'
 import { InvariantViolation } from '../protocol/invariants.ts'
-import { isLeaderless, REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../protocol/replication.ts'
+import {
+  isLeaderless,
+  REPLICATION_PROTOCOLS,
+  type ReplicationProtocolName,
+  supportsFeature,
+} from '../protocol/replication.ts'
 import { CLUSTER_ZNODE_PATHS } from '../runtime/cluster-znodes.ts'
 import { AbdInvariantObserver } from './abd-observer.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/boundary-values.ts'
@@ -387,6 +392,15 @@ export class SimCluster extends SimWorld {
     return clients - client <= cachingClients * clients
   }
 
+  /** The keys of the workload begin with a hash tag. The third mirror has a part of them. */
+  #mirroredPrefix(client: number): Key | undefined {
+    const { mirroringClients, clients, replication } = this.shape
+    const rank = clients - 1 - client
+    const isOffered = supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
+    if (!isOffered || !this.#caches(client) || rank >= mirroringClients) return undefined
+    return asKey(rank === 2 ? '{1' : '{')
+  }
+
   #pipelines(client: number): boolean {
     return this.shape.clients - client <= this.shape.pipeliningClients
   }
@@ -401,6 +415,7 @@ export class SimCluster extends SimWorld {
       ...(this.#pipelines(index) && { limits: { sessionWindowMax: 2 * SESSION_RESULTS_FEW } }),
       mayLoseMessages: index % 3 === 2,
       caches: this.#caches(index),
+      mirrors: this.#mirroredPrefix(index),
       lostRecalls,
       hasFastPath: this.shape.hasFastPath,
       listens: this.shape.listens,

@@ -1,6 +1,6 @@
 /** Tests key expiry during a run, while faults skew the servers' clocks. */
 
-import { asMillis } from '../protocol/ids.ts'
+import { asKey, asMillis } from '../protocol/ids.ts'
 import { hasFixedMembers, REPLICATION_PROTOCOLS, supportsFeature } from '../protocol/replication.ts'
 import { ExpiryWorkload } from './client/expiring-keys.ts'
 import { SimClient } from './client/sim-client.ts'
@@ -19,13 +19,18 @@ export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): Expir
   const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
   const rng = cluster.clients[0]?.process.rng.fork('expiring keys')
   if (rng === undefined || !leasesHold || !writesStay || !rng.chance(SHARE_OF_RUNS)) return null
-  const { cachingClients, codec, lostRecalls } = cluster.shape
+  const { cachingClients, mirroringClients, codec, replication, lostRecalls } = cluster.shape
+  const mirrors =
+    cachingClients > 0 &&
+    mirroringClients > 0 &&
+    supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
   const client = new SimClient({
     network: cluster.network,
     process: cluster.addProcess('expiry-client'),
     servers: cluster.servers.map(({ name }) => name),
     exactlyOnce: true,
     caches: cachingClients > 0,
+    mirrors: mirrors ? asKey('expiring ') : undefined,
     lostRecalls,
     codec,
     tickMs: CLIENT_TICK_MS,
@@ -34,7 +39,7 @@ export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): Expir
     client,
     rng,
     servers: () => cluster.servers.map(({ process }) => process),
-    asksHead: !hasFixedMembers(cluster.shape.replication),
+    asksHead: !hasFixedMembers(replication),
   })
   keys.start()
   return keys

@@ -159,6 +159,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
     plainClients: rng.pick([0, 0.25, 1]),
     pipeliningClients: rng.fork('pipelines').pick([0, 2]),
     cachingClients: rng.fork('caches').pick([0, 0, 0, 1]),
+    mirroringClients: rng.fork('mirrors').pick([0, 1, 3, 3]),
     trustedCaches: rng.fork('trust').chance(0.5),
     delegationMs: rng.fork('delegations').pick([1_000, 3_000]),
     lostRecalls: rng.fork('recalls').pick([0, 0.05, 0.3]),

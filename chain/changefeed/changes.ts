@@ -3,9 +3,10 @@
  * answers from its own log. Only the start of a watch is a strong read. The rest needs no lease, because
  * committed entries never change, and a replica that is behind only delivers them late. The client keeps its
  * own position. So a replica stores only the waiting request, and a slow client costs it nothing.
+ * A mirror's requests also carry its delegations (`client-caches/mirrors.ts`).
  */
 
-import { decodeCollectionPartKey } from '../../protocol/collections.ts'
+import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import {
   type ChangefeedCommand,
   type ChangefeedPage,
@@ -16,36 +17,37 @@ import {
 } from '../../protocol/commands.ts'
 import { entryVersion } from '../../protocol/entry.ts'
 import {
+  asKey,
   asMillis,
+  asSeq,
+  type Key,
   type LogPosition,
-  type Millis,
   NO_EPOCH,
   NO_SEQ,
   type RequestId,
   type Seq,
 } from '../../protocol/ids.ts'
 import { KEY_EVENTS_CHANGE_KEY } from '../../protocol/key-events.ts'
+import {
+  hasNewsForMirror,
+  isMirrorOfOtherSlots,
+  onMirrorRequest,
+  pageForMirror,
+} from '../client-caches/mirrors.ts'
 import { newFailure } from '../commands/validation.ts'
-import type { ReplicaOutbox } from '../events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../events.ts'
 import { serveStrongRead, validateRead } from '../read-path.ts'
+import { wrongChainFailure } from '../slots/slot-owner.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
 import { clientPositionToLogPosition, logPositionToClientPosition } from '../slots/version-clock.ts'
 import { isLeaseValid, ownMemberRecord, type Replica } from '../state.ts'
-import { isTrimStep, writesForChangefeed } from './visible-writes.ts'
-
-/** A changefeed request that waits for changes after the position `after`. */
-export interface WaitingChangefeedRequest {
-  readonly request: RequestId
-  readonly command: ChangefeedCommand
-  after: LogPosition
-  readonly since: Millis
-  /** Whether the position lay beyond the log when the request came. Such a request never gets changes. */
-  readonly isBeyondLog: boolean
-}
+import { isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'
+import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
+import { skipUnwatchedEntries, visitWatchedKeys, watchedKeyOf } from './watched-keys.ts'
 
 interface Changefeed {
-  waiting: WaitingChangefeedRequest[]
-  /** The commit point up to which all waiting requests have been checked. */
+  readonly waiting: WaitingChangefeedRequests
+  /** The commit point at which the requests that are not idle were last looked at. */
   shownUpTo: Seq
   /**
    * How many log entries all changefeed requests together have scanned in the current event loop iteration.
@@ -59,7 +61,11 @@ declare module '../state.ts' {
   }
 }
 
-export const newChangefeedState = (): Changefeed => ({ waiting: [], shownUpTo: NO_SEQ, lookedAt: 0 })
+export const newChangefeedState = (): Changefeed => ({
+  waiting: new WaitingChangefeedRequests(),
+  shownUpTo: NO_SEQ,
+  lookedAt: 0,
+})
 
 /**
  * Most log entries that one changefeed request scans for one reply. If several requests wait, they share this
@@ -74,26 +80,42 @@ const LOOKED_AT_MIN = 1024
  * sends a thousand requests at once would block the server.
  */
 const LOOKED_AT_IN_ITERATION = 2048
+/** A request that is further behind waits for the end of the iteration, to share its search with others. */
+const LOOKED_AT_ON_ARRIVAL = 64
 /**
  * Large entries count more against the changefeed's limits on scanned entries: an entry counts as one, plus
  * one for every 8 writes in it.
  */
 const WRITES_PER_ENTRY = 8
+/** A request is answered after this time if its client's position has reached the older half of the log. */
+const AGING_WAIT_MS = 2_000
 const NEVER = asMillis(0)
+const ALL_KEYS = asKey('')
 
 export function onChangefeedRequest(
   replica: Replica,
-  { request, command }: { readonly request: RequestId; readonly command: ChangefeedCommand },
+  { request, command, sender }: Extract<ReplicaEvent, { type: 'changes' }>,
   out: ReplicaOutbox,
 ): void {
+  const { changefeed, log, nowMs } = replica
+  onMirrorRequest(replica, { command, sender }, out)
   const refusal = refuse(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
   if (command.after === null) return begin(replica, request, command, out)
   const after = clientPositionToLogPosition(replica, command.after)
-  const waiting = { request, command, after, since: replica.nowMs, isBeyondLog: after.seq > replica.log.last }
-  const isLate = replica.changefeed.lookedAt >= LOOKED_AT_IN_ITERATION
-  if (isLate) replica.changefeed.shownUpTo = NO_SEQ
-  if (isLate || !answer(replica, waiting, out)) replica.changefeed.waiting.push(waiting)
+  const isBeyondLog = after.seq > log.last
+  const waiting = { request, command, after, knownSeq: after.seq, since: nowMs, isBeyondLog, sender }
+  const isNear = log.commit.seq - after.seq <= LOOKED_AT_ON_ARRIVAL
+  if (isNear && changefeed.lookedAt < LOOKED_AT_IN_ITERATION) return answerOrKeep(replica, waiting, out)
+  changefeed.waiting.active.push(waiting)
+  changefeed.waiting.isDue = true
+}
+
+function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
+  if (answer(replica, waiting, out)) return
+  const isIdle = !waiting.isBeyondLog && waiting.after.seq === replica.log.commit.seq
+  if (isIdle) replica.changefeed.waiting.addIdle(waiting)
+  else replica.changefeed.waiting.active.push(waiting)
 }
 
 /**
@@ -129,17 +151,29 @@ export const answerStartOfWatch = (replica: Replica, request: RequestId, out: Re
 const reply = (replica: Replica, request: RequestId, result: ChangefeedPage, out: ReplicaOutbox): void =>
   out.reply(request, { ...result, next: logPositionToClientPosition(replica, result.next) })
 
+function replyWithPage(
+  replica: Replica,
+  waiting: WaitingChangefeedRequest,
+  page: ChangefeedPage,
+  out: ReplicaOutbox,
+): void {
+  const isPlain = waiting.command.mirror === undefined
+  reply(
+    replica,
+    waiting.request,
+    isPlain ? page : { mirror: pageForMirror(replica, waiting, page), ...page },
+    out,
+  )
+}
+
 function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
   const { limits, self, chain } = replica
-  const waitingChanges = replica.changefeed.waiting
+  const { count } = replica.changefeed.waiting
   const member = ownMemberRecord(replica)
   if (!replica.serving || member === null || member.leaving)
     return newFailure('NOT_SERVING', `${self} does not serve reads of ${chain}; ask another replica`)
-  if (waitingChanges.length >= limits.waitingReadsMax)
-    return newFailure(
-      'OVERLOADED',
-      `${self}: ${waitingChanges.length} watches of ${chain} wait; try again later`,
-    )
+  if (count >= limits.waitingReadsMax)
+    return newFailure('OVERLOADED', `${self}: ${count} watches of ${chain} wait; try again later`)
   if (command.limit < 1 || command.limit > limits.scanLimitMax)
     return newFailure(
       'BAD_ARGUMENT',
@@ -151,6 +185,10 @@ function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
 /** Answers a request if possible. @returns false if there are no changes for it yet. */
 function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): boolean {
   const { log } = replica
+  if (isMirrorOfOtherSlots(replica, waiting.command)) {
+    out.reply(waiting.request, wrongChainFailure(replica))
+    return true
+  }
   if (waiting.after.seq < log.base.seq || isOfOtherLog(replica, waiting)) {
     out.reply(waiting.request, lost(replica, waiting.after))
     return true
@@ -159,9 +197,11 @@ function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: Replic
   const page = pageAfter(replica, waiting)
   if (page.changes.length === 0 && page.next.seq >= log.commit.seq && page.move === undefined) {
     waiting.after = page.next
-    return false
+    const isInStep = page.next.seq === log.commit.seq
+    const isDue = waiting.command.waitMs === 0 || hasNewsForMirror(replica, waiting)
+    if (!isInStep || !isDue) return false
   }
-  reply(replica, waiting.request, page, out)
+  replyWithPage(replica, waiting, page, out)
   return true
 }
 
@@ -209,9 +249,12 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
   let bytes = 0
   let next = after
   let move: ChangefeedSlotMove | null = null
-  const share = Math.max(LOOKED_AT_MIN, Math.floor(LOOKED_AT_MAX / (changefeed.waiting.length + 1)))
+  const share = Math.max(LOOKED_AT_MIN, Math.floor(LOOKED_AT_MAX / (changefeed.waiting.active.length + 1)))
+  const shownWrites = command.mirror === undefined ? writesForChangefeed : writesForMirror
   let lookedAt = 0
-  while (next.seq < log.commit.seq && lookedAt < share) {
+  // Mutant: changes-before-commit
+  const upTo = log.commit.seq
+  while (next.seq < upTo && lookedAt < share) {
     if (changes.length >= command.limit || bytes >= limits.changesPageBytes) break
     const entry = log.entryAt((next.seq + 1) as Seq)
     if (entry === null) break
@@ -229,9 +272,8 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
         changes.push({ key: KEY_EVENTS_CHANGE_KEY, seq, epoch, value, expiresAtWallMs: NEVER })
       bytes += value?.length ?? 0
     }
-    for (const { key, value, expiresAtWallMs } of writesForChangefeed(entry.writes)) {
-      const named = decodeCollectionPartKey(key)?.key ?? key
-      if (!named.startsWith(command.prefix)) continue
+    for (const { key, value, expiresAtWallMs } of shownWrites(entry.writes)) {
+      if (!watchedKeyOf(key).startsWith(command.prefix)) continue
       changes.push({ key, seq, epoch, value, expiresAtWallMs })
       bytes += key.length + (value?.length ?? 0)
     }
@@ -240,50 +282,84 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
   return { type: 'changes', changes, next, ...(move !== null && { move }) }
 }
 
+/** Wakes the idle requests that may get something from entries that have just committed. */
+export function wakeRequestsForCommit({ changefeed: { waiting }, log }: Replica, entries: EntryBatch): void {
+  if (!waiting.hasIdle) return
+  const before = log.positionAt(asSeq(entries.firstSeq - 1)) ?? log.base
+  waiting.wakeWatchersOf(ALL_KEYS, before)
+  visitWatchedKeys(entries, (key) =>
+    key === null ? waiting.wakeIf(() => true, before) : waiting.wakeWatchersOf(key, before),
+  )
+}
+
+/** Wakes the idle requests of mirrors whose delegations must be granted, replaced or ended. */
+export function wakeMirrorsWithNews(replica: Replica, prefix?: Key): void {
+  replica.changefeed.waiting.wakeIf((one) => hasNewsForMirror(replica, one), replica.log.commit, prefix)
+}
+
 /**
- * Answers the waiting changefeed requests that now have committed changes to receive. Called at the end of
- * each event loop iteration. If the limit on scanned entries is reached, the next iteration starts with the
- * remaining requests.
+ * Answers the waiting changefeed requests that now have something to receive. Called at the end of each event
+ * loop iteration. If the limit on scanned entries is reached, the next iteration starts with the remaining
+ * requests.
  */
 export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
-  const { log } = replica
-  const waitingChanges = replica.changefeed.waiting
-  if (log.commit.seq !== replica.changefeed.shownUpTo) {
-    // Look at the waiting requests only if new entries have committed. Otherwise they cost no time at all.
-    const left: WaitingChangefeedRequest[] = []
-    let looked = 0
-    for (const waiting of waitingChanges) {
-      if (replica.changefeed.lookedAt >= LOOKED_AT_IN_ITERATION) break
-      looked++
-      const isNews = waiting.after.seq < log.commit.seq
-      if (isNews && out.isWanted?.(waiting.request) === false) continue
-      if (!isNews || !answer(replica, waiting, out)) left.push(waiting)
-    }
-    replica.changefeed.shownUpTo = looked === waitingChanges.length ? log.commit.seq : NO_SEQ
-    replica.changefeed.waiting = [...waitingChanges.slice(looked), ...left]
+  const { log, changefeed } = replica
+  const { waiting } = changefeed
+  const { changed } = replica.delegations.mirrors
+  if (changed.size > 0) {
+    for (const prefix of changed) wakeMirrorsWithNews(replica, prefix)
+    changed.clear()
   }
-  replica.changefeed.lookedAt = 0
+  if (waiting.isDue || log.commit.seq !== changefeed.shownUpTo) {
+    const count = waiting.active.length
+    const lag = log.commit.seq - (waiting.active[0]?.after.seq ?? 0)
+    if (count * lag > LOOKED_AT_IN_ITERATION)
+      skipUnwatchedEntries(
+        log,
+        waiting.active.filter((one) => maySkip(replica, one)),
+      )
+    let looked = 0
+    for (const one of waiting.active) {
+      if (looked === count || changefeed.lookedAt >= LOOKED_AT_IN_ITERATION) break
+      looked++
+      if (out.isWanted?.(one.request) !== false) answerOrKeep(replica, one, out)
+    }
+    if (looked > 0) waiting.active.splice(0, looked)
+    waiting.isDue = looked < count
+    changefeed.shownUpTo = log.commit.seq
+  }
+  changefeed.lookedAt = 0
 }
+
+/** Whether a request is behind in this log, and gets only writes. The empty prefix may get events, too. */
+const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =>
+  waiting.after.seq >= replica.log.base.seq &&
+  waiting.after.seq < replica.log.commit.seq &&
+  waiting.command.prefix !== ALL_KEYS &&
+  !waiting.isBeyondLog &&
+  !isOfOtherLog(replica, waiting)
 
 /**
  * Ends the changefeed requests that have timed out: each gets an empty page and a newer position. Also drops
  * the requests of disconnected clients.
  */
 export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
-  const { nowMs, limits } = replica
-  const waitingChanges = replica.changefeed.waiting
-  if (waitingChanges.length === 0) return
+  const { nowMs, limits, log, changefeed } = replica
+  if (changefeed.waiting.count === 0) return
+  // A client that waits for long could not resume at another replica once its position is trimmed.
+  const agingSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
   const isLate = (waiting: WaitingChangefeedRequest) => {
-    const { since, command, isBeyondLog } = waiting
+    const { since, command, isBeyondLog, knownSeq } = waiting
+    if (knownSeq < agingSeq && !isBeyondLog && nowMs - since >= AGING_WAIT_MS) return true
     if (isBeyondLog && isLeaseValid(replica)) return true
     const waitMs = isBeyondLog && !isOvertakenByLog(replica, waiting) ? Infinity : command.waitMs
     return nowMs - since >= Math.min(waitMs, limits.changesWaitMsMax)
   }
   const isOver = (waiting: WaitingChangefeedRequest) =>
     isLate(waiting) || out.isWanted?.(waiting.request) === false
-  if (!waitingChanges.some(isOver)) return
-  replica.changefeed.waiting = waitingChanges.filter((waiting) => !isOver(waiting))
-  for (const waiting of waitingChanges) if (isLate(waiting)) endWait(replica, waiting, out)
+  for (const waiting of changefeed.waiting.take(isOver, log.commit))
+    if (isLate(waiting) && out.isWanted?.(waiting.request) !== false) endWait(replica, waiting, out)
+  wakeMirrorsWithNews(replica)
 }
 
 /**
@@ -292,20 +368,17 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
  * sends the client to another replica, with a newer cluster map.
  */
 function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
-  const { request, command, after, isBeyondLog } = waiting
+  const { request, after, isBeyondLog } = waiting
   if ((isBeyondLog && isLeaseValid(replica)) || isOvertakenByLog(replica, waiting))
     return out.reply(request, lost(replica, after))
-  const hasAdvanced =
-    command.after !== null && after.seq > clientPositionToLogPosition(replica, command.after).seq
-  if (hasAdvanced || isLeaseValid(replica))
-    return reply(replica, request, { type: 'changes', changes: [], next: after }, out)
+  if (after.seq > waiting.knownSeq || isLeaseValid(replica))
+    return replyWithPage(replica, waiting, { type: 'changes', changes: [], next: after }, out)
   const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`
   out.reply(request, newFailure('NOT_SERVING', message))
 }
 
 export function failChangefeedRequests(replica: Replica, reason: string, out: ReplicaOutbox): void {
-  const waitingChanges = replica.changefeed.waiting
-  replica.changefeed.waiting = []
+  const all = replica.changefeed.waiting.take(() => true, replica.log.commit)
   const message = `${replica.self} ${reason}; ask another replica`
-  for (const { request } of waitingChanges) out.reply(request, newFailure('NOT_SERVING', message))
+  for (const { request } of all) out.reply(request, newFailure('NOT_SERVING', message))
 }

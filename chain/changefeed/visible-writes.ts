@@ -63,6 +63,10 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
   return shown
 }
 
+/** Returns the writes of one entry as a mirror sees them. It holds no members, so it gets only the roots. */
+export const writesForMirror = (writes: readonly KeyWrite[]): readonly KeyWrite[] =>
+  writes.filter(({ key }) => !isReservedKey(key))
+
 function withNotesApplied(writes: readonly KeyWrite[]): readonly KeyWrite[] {
   const noted = new Set<Key>()
   for (const { key } of writes) if (isChangefeedHintKey(key)) noted.add(targetKeyOfChangefeedHint(key))

@@ -4,6 +4,8 @@
  */
 import { asMillis, asSeq, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import type { CacheDelegationHolder } from '../events.ts'
+import { MirrorTable } from './mirror-table.ts'
+import { RecallLog } from './recall-log.ts'
 
 interface Held {
   readonly key: Key
@@ -38,41 +40,45 @@ interface Client {
 }
 
 /**
- * The delegations (rights of clients to cache a key) that one replica has granted. An expired delegation
- * stays in the table until `expire` is called.
+ * The delegations (rights of clients to cache a key) that one replica has granted. Those of whole prefixes are
+ * in `mirrors`, and count here too. An expired delegation stays in the table until `expire` is called.
  */
 export class CacheDelegationTable {
+  readonly recalls = new RecallLog()
+  readonly mirrors = new MirrorTable(this.recalls)
   readonly #clients = new Map<string, Client>()
   /** All delegations by key, and then by client. */
   readonly #byKey = new Map<Key, Map<string, Held>>()
-  /** The delegations that their clients were asked to return. */
-  readonly #recalled = new Set<Held>()
+  /** The delegations that their clients were asked to return, and when. */
+  readonly #recalled = new Map<Held, Millis>()
   /** The delegations that keep a write from committing, ordered by the seq of that write. */
   readonly #awaited = new Set<Held>()
   /** The seq of the newest write that has had to wait until a client stopped caching its key. */
   #newestWaiting = NO_SEQ
-  #waitingSince = asMillis(0)
   #count = 0
-  /** The total time during which at least one recall was unanswered. */
-  waitedMs = 0
 
   get count(): number {
-    return this.#count
+    return this.#count + this.mirrors.count
   }
 
   get keys(): readonly Key[] {
     return [...this.#byKey.keys()]
   }
 
-  /** Whether any client may still cache this key. */
+  /** Whether any client may still answer reads of this key by itself. */
   has(key: Key): boolean {
+    return this.isCached(key) || this.mirrors.has(key)
+  }
+
+  /** Whether this very key is delegated. */
+  isCached(key: Key): boolean {
     return this.#byKey.has(key)
   }
 
-  /** Whether a recall of any key that passes `test` is unanswered. */
+  /** Whether a recall of any key that passes `test` is unanswered. A mirror may have any key. */
   hasRecalled(test: (key: Key) => boolean): boolean {
-    for (const { key } of this.#recalled) if (test(key)) return true
-    return false
+    for (const { key } of this.#recalled.keys()) if (test(key)) return true
+    return this.mirrors.count > 0
   }
 
   /**
@@ -80,9 +86,12 @@ export class CacheDelegationTable {
    * that writes a key which a client still caches.
    */
   get freeUpTo(): Seq {
+    // Mutant: commit-passes-mirror
+    const forMirrors = this.mirrors.count === 0 ? FREE : Math.min(FREE, this.mirrors.firstWaiting - 1)
     // Mutant: write-does-not-wait
-    if (this.#awaited.size > 0) for (const { awaitedBy } of this.#awaited) return asSeq(awaitedBy - 1)
-    return FREE
+    if (this.#awaited.size > 0)
+      for (const { awaitedBy } of this.#awaited) return asSeq(Math.min(awaitedBy - 1, forMirrors))
+    return asSeq(forMirrors)
   }
 
   /**
@@ -129,9 +138,9 @@ export class CacheDelegationTable {
       const owner = this.#clients.get(delegation.client)
       if (owner === undefined || delegation.keyEndsAt <= nowMs) this.#remove(delegation, nowMs)
       else if (!this.#recalled.has(delegation)) {
-        if (this.#recalled.size === 0) this.#waitingSince = nowMs
+        this.recalls.begin(nowMs)
         delegation.endsAt = asMillis(Math.min(owner.untilMs, delegation.keyEndsAt))
-        this.#recalled.add(delegation)
+        this.#recalled.set(delegation, nowMs)
         owner.recalls++
         asked.push(delegation)
       }
@@ -166,12 +175,14 @@ export class CacheDelegationTable {
    */
   giveBack(key: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): void {
     const found = this.#byKey.get(key)?.get(client)
-    if (found?.call === call) this.#remove(found, nowMs)
+    if (found?.call === call) this.#remove(found, nowMs, true)
   }
 
   /** Removes the delegations that have expired. */
   expire(nowMs: Millis): void {
-    for (const delegation of this.#recalled) if (delegation.endsAt <= nowMs) this.#remove(delegation, nowMs)
+    this.mirrors.expire(nowMs)
+    for (const delegation of this.#recalled.keys())
+      if (delegation.endsAt <= nowMs) this.#remove(delegation, nowMs)
     for (const [name, { untilMs, keys }] of this.#clients) {
       if (untilMs > nowMs) continue
       for (const key of keys) {
@@ -182,7 +193,7 @@ export class CacheDelegationTable {
     }
   }
 
-  #remove(delegation: Held, nowMs: Millis): void {
+  #remove(delegation: Held, nowMs: Millis, isAnswered = false): void {
     const { key, client } = delegation
     this.#count--
     this.#clients.get(client)?.keys.delete(key)
@@ -190,8 +201,10 @@ export class CacheDelegationTable {
     holders?.delete(client)
     if (holders?.size === 0) this.#byKey.delete(key)
     this.#awaited.delete(delegation)
-    if (this.#recalled.delete(delegation) && this.#recalled.size === 0)
-      this.waitedMs += nowMs - this.#waitingSince
+    const recalledAtMs = this.#recalled.get(delegation)
+    this.#recalled.delete(delegation)
+    if (recalledAtMs !== undefined)
+      this.recalls.end({ client, waitedMs: nowMs - recalledAtMs, isAnswered }, nowMs)
   }
 }
 

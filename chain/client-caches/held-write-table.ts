@@ -10,7 +10,7 @@ import type { ClientWrite } from '../events.ts'
 export interface HeldWrite {
   readonly write: ClientWrite
   readonly bytes: number
-  /** The keys that were recalled for this write. They get no new delegation while it is in the table. */
+  /** The keys that this write is expected to change. They get no new delegation while it is in the table. */
   readonly keys: Set<Key>
   /** Those of `keys` that some client may still cache. */
   readonly cachedKeys: Set<Key>
@@ -49,7 +49,7 @@ export class HeldWriteTable {
     return this.#byRequest.get(request)
   }
 
-  /** Returns the writes for which `key` was recalled, oldest first. */
+  /** Returns the writes of `key`, oldest first. */
   ofKey(key: Key): Iterable<HeldWrite> {
     return this.#byKey.get(key) ?? []
   }
@@ -66,7 +66,23 @@ export class HeldWriteTable {
   blocks(key: Key): boolean {
     // Mutant: script-chases-delegations
     if (this.#unpredictable.size > 0) return true
+    return this.has(key)
+  }
+
+  /** Whether a script that writes other keys in each run has met this prefix, so that mirrors could starve it. */
+  blocksPrefix(prefix: Key): boolean {
+    for (const { keys } of this.#unpredictable)
+      for (const key of keys) if (key.startsWith(prefix)) return true
+    return false
+  }
+
+  /** Whether a write of this key is held. */
+  has(key: Key): boolean {
     return this.#byKey.has(key)
+  }
+
+  get keys(): Iterable<Key> {
+    return this.#byKey.keys()
   }
 
   /** Returns the record of a write that must wait. It is added unless the table has it already. */
@@ -111,7 +127,7 @@ export class HeldWriteTable {
     return identity.requestNumber < (this.#sessions.get(identity.session)?.answeredBelow ?? 0)
   }
 
-  /** Notes that `key` was recalled for a write. */
+  /** Notes that a write is expected to change `key`. */
   addKey(held: HeldWrite, key: Key): void {
     held.keys.add(key)
     this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(held))
@@ -120,10 +136,7 @@ export class HeldWriteTable {
   /** Notes that an evaluation of a write has written these cached keys, and was discarded. */
   addEvaluation(held: HeldWrite, cachedKeys: readonly Key[]): void {
     if (++held.evaluations > 1) this.#unpredictable.add(held)
-    for (const key of cachedKeys) {
-      this.addKey(held, key)
-      held.cachedKeys.add(key)
-    }
+    for (const key of cachedKeys) held.cachedKeys.add(key)
   }
 
   delete(held: HeldWrite): void {

@@ -9,6 +9,7 @@
  *
  * A write that names a held one as its predecessor is held, too. All other writes pass.
  */
+import { isReservedKey } from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { KeyWrite } from '../../protocol/entry.ts'
 import type { Key, RequestId } from '../../protocol/ids.ts'
@@ -16,7 +17,7 @@ import { newFailure } from '../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../events.ts'
 import { isHead, type Replica } from '../state.ts'
 import { onWrite } from '../write-path.ts'
-import { recallKey } from './delegations.ts'
+import { recallForWrite } from './delegations.ts'
 import type { HeldWrite } from './held-write-table.ts'
 
 /**
@@ -39,10 +40,12 @@ export function holdWriteOfCachedKeys(
   // Mutant: recall-inside-the-log
   if (replica.delegations.count === 0) return false
   const cached: Key[] = []
-  for (const { key } of writes) if (recallKey(replica, key, out)) cached.push(key)
+  for (const one of writes) if (recallForWrite(replica, one, null, out)) cached.push(one.key)
   if (cached.length === 0) return false
   const held = holdUnlessFull(replica, write, out)
-  if (held !== null) replica.heldWrites.addEvaluation(held, cached)
+  if (held === null) return true
+  for (const { key } of writes) if (!isReservedKey(key)) replica.heldWrites.addKey(held, key)
+  replica.heldWrites.addEvaluation(held, cached)
   return true
 }
 
@@ -72,7 +75,7 @@ export function holdWriteBehindHeldOnes(replica: Replica, write: ClientWrite, ou
   // only read some of its keys, and its user may have no right to write those.
   const keys = command.type === 'transaction' ? command.writes.map(({ key }) => key) : keysOfCommand(command)
   for (const key of keys) {
-    recallKey(replica, key, out)
+    recallForWrite(replica, { key }, null, out)
     heldWrites.addKey(held, key)
   }
   return true

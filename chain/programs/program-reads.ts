@@ -1,7 +1,8 @@
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { ProgramCall } from '../../protocol/commands.ts'
 import type { Seq } from '../../protocol/ids.ts'
-import type { CleanStoreRead, ReplicaOutbox } from '../events.ts'
+import { withCacheDelegation } from '../client-caches/delegations.ts'
+import type { CacheDelegationHolder, CleanStoreRead, ReplicaOutbox } from '../events.ts'
 import { holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
 import { mayAnswerLocally, scheduleReadAnswer, toWaitingRead } from '../read-path.ts'
 import { admitReadIfSlotOwner, isAboutToOwnMovedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
@@ -30,6 +31,7 @@ export function answerReadOnlyProgram(
   call: ProgramCall,
   at: Seq,
   out: ReplicaOutbox,
+  holder?: CacheDelegationHolder,
 ): void {
   const paused = replica.longReads.size === 0 ? undefined : replica.longReads.get(read.request)
   if (paused !== undefined) return resumeLongRead(replica, read, paused, out)
@@ -44,9 +46,10 @@ export function answerReadOnlyProgram(
     isOwn: () => ownedKeyFilter(replica),
   })
   if (isDiscarded(replica, read, used.all, out) || holdReadIfKeyExpired(replica, read, expired)) return
-  if (outcome.paused === undefined)
-    out.reply(read.request, readOnlyProgramAnswer(outcome, at, replica.limits))
-  else pauseLongRead(replica, read, new LongRead(outcome.paused, at), out)
+  if (outcome.paused !== undefined) return pauseLongRead(replica, read, new LongRead(outcome.paused, at), out)
+  const answer = readOnlyProgramAnswer(outcome, at, replica.limits)
+  const mayBeCached = holder !== undefined && answer.type === 'values' && used.all === null
+  out.reply(read.request, mayBeCached ? withCacheDelegation(replica, call, holder, answer) : answer)
 }
 
 /** Lets the read come back through the scheduler, like one that has waited for the tail. */

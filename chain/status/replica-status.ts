@@ -43,7 +43,8 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     predecessor: upstream === null ? null : { server: upstream.server, linked: upstream.linked },
     receivingSnapshot: replica.incoming !== null,
     delegations: replica.delegations.count,
-    delegationWaitMs: Math.round(replica.delegations.waitedMs),
+    recalls: replica.delegations.recalls.count,
+    delegationWaitMs: Math.round(replica.delegations.recalls.waitedMs),
     waitingReads:
       replica.waitingReads.length + (replica.query?.reads.length ?? 0) + replica.expiry.verdicts.count,
     suspects: replica.suspects,
@@ -63,7 +64,7 @@ export const isReplicaIdle = (replica: Replica): boolean =>
   replica.log.dirtyCount === 0 &&
   replica.space.held.length === 0 &&
   replica.query === null &&
-  replica.behindReads.length + replica.changefeed.waiting.length + replica.parked.length === 0 &&
+  replica.behindReads.length + replica.changefeed.waiting.count + replica.parked.length === 0 &&
   replica.expiry.verdicts.count === 0 &&
   !hasBackgroundWork(replica) &&
   replica.delegations.count + replica.heldWrites.count === 0 &&

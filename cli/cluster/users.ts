@@ -4,6 +4,7 @@ import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type AccessGrant, grantFromText, grantToText } from '../../protocol/access.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
+import { describeWaitForUpgrade, mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import {
   GRANTS_PER_USER_MAX,
@@ -21,17 +22,21 @@ import {
 } from '../target/connect-coordinators.ts'
 import { discoverCluster } from '../target/discover-cluster.ts'
 import { resolveClusterTarget } from '../target/target.ts'
+import { readClusterMetadata } from './cluster-tree.ts'
 
 export const userPositional = {
   user: requiredStringOption('Name of the user, such as ann'),
 } as const
 
 export const grantsPositional = {
-  grants: requiredStringListOption('role:prefix, such as write:users/; an empty prefix means all keys'),
+  grants: requiredStringListOption(
+    'role:prefix, such as write:users/ or read+cache:flag:; an empty prefix means all keys',
+  ),
 } as const
 
 export const GRANTS_HELP = [
   'Roles: read; write, which includes read; admin, which includes both. A user with the grant "admin:" may also take backups, see and close the connections of others, and delete everything.',
+  'With read+cache, a reader may also cache and mirror keys, which makes their writers wait for it.',
   'A grant applies to the keys that begin with its prefix.',
 ].join(' ')
 
@@ -69,12 +74,11 @@ export const parseGrants = (texts: readonly string[]): AccessGrant[] =>
     const grant = grantFromText(text)
     if (grant !== null) return grant
     throw new UsageError(
-      `grant ${JSON.stringify(text)}: use read, write or admin, a colon, and a prefix of keys, such as write:users/ or read:`,
+      `grant ${JSON.stringify(text)}: use read, read+cache, write or admin, a colon, and a prefix of keys, such as write:users/ or read:`,
     )
   })
 
-const isSame = (one: AccessGrant) => (other: AccessGrant) =>
-  one.role === other.role && one.prefix === other.prefix
+const isSame = (one: AccessGrant) => (other: AccessGrant) => grantToText(one) === grantToText(other)
 
 /** Returns a user's permissions (grants) with `added` appended, without duplicates. */
 export const withGrants = (had: readonly AccessGrant[], added: readonly AccessGrant[]): AccessGrant[] => [
@@ -118,7 +122,7 @@ export async function listUsers(client: CoordinatorClient): Promise<readonly Lis
 export async function addUser(client: CoordinatorClient, name: string, znode: UserZnode): Promise<void> {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
   try {
-    await client.create(userZnodePath(name), jsonOf(znode))
+    await client.create(userZnodePath(name), await jsonOf(client, znode))
   } catch (error) {
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     throw new Error(
@@ -149,7 +153,7 @@ export async function changeUser(
       )
     const next = change(znode)
     try {
-      await client.setData(userZnodePath(name), jsonOf(next), stat.version)
+      await client.setData(userZnodePath(name), await jsonOf(client, next), stat.version)
       return next
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
@@ -166,7 +170,11 @@ export async function removeUser(client: CoordinatorClient, name: string): Promi
 }
 
 /** @throws {UsageError} servers would not accept this user. */
-function jsonOf(znode: UserZnode): string {
+async function jsonOf(client: CoordinatorClient, znode: UserZnode): Promise<string> {
+  // A server of 0.3.0 would refuse the whole user.
+  const needsUpgrade = znode.grants.some(({ mayCache }) => mayCache)
+  if (needsUpgrade && mayGoBackToRelease03((await readClusterMetadata(client)).options))
+    throw new Error(describeWaitForUpgrade('The grant read+cache'))
   const json = userToJson(znode)
   if (userFromJson(json) !== null) return json
   throw new UsageError(

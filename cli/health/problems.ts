@@ -112,6 +112,12 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...chains.flatMap(laggingMembers),
     ...cutOffServers(findings),
     ...certificateProblems(findings),
+    ...[
+      ...new Set(statusesOfAnsweringServers(servers).flatMap((status) => status.usersWithoutCache ?? [])),
+    ].map(
+      (user) =>
+        `the caches or mirrors of the user ${user} keep writes waiting, so its new connections may not cache for a minute: look for a process that hangs or restarts in a loop`,
+    ),
     ...(statusesOfAnsweringServers(servers).some((status) => status.hasGuessableSecret)
       ? [
           'the secret was not made by `catenary secret`, so whoever reaches a port can try to guess it offline: replace it, as "Introducing or changing the secret" in docs/SECURITY.md says',

@@ -6,15 +6,22 @@ import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.ts'
 import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
-import { asSeq, asSessionId, type ChainId, type RequestId } from '../../protocol/ids.ts'
+import { asSeq, asSessionId, type ChainId, type RequestId, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { chooseMemberForWrite } from './any-writer.ts'
 import type { ChainWriteSession } from './chain-session.ts'
 import { keyOfStrongGet, seekDelegation } from './delegated-reads.ts'
 import { describeOperationForError } from './describe.ts'
-import type { ClientOutbox, OperationResult, ReadOperation, WriteOperation } from './events.ts'
+import type {
+  ClientOutbox,
+  OperationResult,
+  ReadOperation,
+  SubmittedOperation,
+  WriteOperation,
+} from './events.ts'
 import { requestClusterMapIfDue } from './map-refresh.ts'
+import type { ChainRoute } from './routing.ts'
 import {
   type ClientState,
   createPendingRequest,
@@ -35,7 +42,7 @@ import {
 } from './write-order.ts'
 
 /** The id of the client's internal requests, which no caller waits for. */
-const NOBODY = 0 as RequestId
+export const NOBODY = 0 as RequestId
 
 const TOO_MANY_WRITES = {
   code: 'OVERLOADED',
@@ -146,11 +153,35 @@ function dispatchRead(
   state.routing.nextRead(state)
   const key = avoid === null ? keyOfStrongGet(operation) : null
   const tail = route && key !== null ? state.hotKeys.redirect(key, route, operation.policy) : null
-  const server = route && (tail ?? state.routing.reader(route, operation.policy, state.health, avoid))
+  const server =
+    route &&
+    (tail ??
+      headForMirror(state, operation, route, avoid) ??
+      state.routing.reader(route, operation.policy, state.health, avoid))
   if (route === null || server === null) return backOffBeforeRetry(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
   const head = avoid === null ? seekDelegation(state, operation, { route, server }, out) : null
   sendRequestAttempt(state, request, head ?? server, out, head !== null)
+}
+
+/** Whether this is the request of a mirror that renews its delegation. */
+export const asksForPrefixDelegation = (operation: SubmittedOperation): boolean =>
+  operation.type === 'read' &&
+  operation.command.type === 'changes' &&
+  (operation.command.mirror?.round ?? 0) > 0
+
+/**
+ * Returns the head if a mirror asks for a delegation. Writes wait for that request, so it goes there even if the
+ * head is slow. While the head is down, another replica keeps the mirror up to date.
+ */
+function headForMirror(
+  { health }: ClientState,
+  operation: ReadOperation,
+  { head, allReaders }: ChainRoute,
+  avoid: string | null,
+): ServerId | null {
+  if (!asksForPrefixDelegation(operation) || head === null) return null
+  return head !== avoid && allReaders.includes(head) && !health.isSuspect(head) ? head : null
 }
 
 /**
@@ -488,7 +519,7 @@ export function completeRequest(
   out: ClientOutbox,
 ): void {
   forget(state, request)
-  if (request.opens === null) out.complete(request.operation.id, result)
+  if (request.opens === null) report(state, request, result, out)
   else if (result.type === 'written') {
     request.opens.opening = null
     request.opens.open(asSessionId(result.version))
@@ -497,8 +528,8 @@ export function completeRequest(
 }
 
 /**
- * Fails a request. For a write, the error's `outcome` is `definite` (it did not happen) only if none of its
- * attempts can have been applied.
+ * Fails a request. The error's `outcome` is `definite` (it did not happen) unless it is a write, and one of its
+ * attempts may have been applied.
  */
 export function failRequest(
   state: ClientState,
@@ -512,13 +543,24 @@ export function failRequest(
   else {
     const end = doubt ? '; the write may have happened' : ''
     const message = `${describeOperationForError(request.operation)}: ${failure.message}${end}`
-    const isWrite = request.operation.type === 'write'
-    const outcome = isWrite ? { outcome: doubt ? ('indefinite' as const) : ('definite' as const) } : {}
-    out.fail(
-      request.operation.id,
-      new StoreError(failure.code, message, { ...outcome, cause: failure.cause }),
-    )
+    const outcome = doubt ? 'indefinite' : 'definite'
+    report(state, request, new StoreError(failure.code, message, { outcome, cause: failure.cause }), out)
   }
+}
+
+/** Passes the end of a request to its caller, or to the mirror that has made it. */
+function report(
+  state: ClientState,
+  request: PendingRequest,
+  outcome: OperationResult | StoreError,
+  out: ClientOutbox,
+): void {
+  const { operation } = request
+  if (operation.id === NOBODY && operation.type === 'read' && operation.mirror !== undefined) {
+    request.outcome = outcome
+    state.dueMirrors.add(operation.mirror)
+  } else if ('type' in outcome) out.complete(operation.id, outcome)
+  else out.fail(operation.id, outcome)
 }
 
 /**

@@ -9,19 +9,34 @@
  */
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import { type CacheDelegation, STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
-import type { ChainId, Key, Millis, ServerId } from '../../protocol/ids.ts'
+import { type CacheDelegation, STRONG_READ_OPTIONS, type VersionedValue } from '../../protocol/commands.ts'
+import { type ChainId, type Key, type Millis, NO_SEQ, type ServerId } from '../../protocol/ids.ts'
 import { UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
 import type { ClientOutbox, OperationResult, ReadOperation, SubmittedOperation } from './events.ts'
-import type { CachedRead, DelegationExpiry, ValueResult } from './read-cache.ts'
+import type { CacheableRead, CachedKey, DelegationExpiry, ReadCache, ValueResult } from './read-cache.ts'
 import type { ChainRoute } from './routing.ts'
 import { type CacheFill, type ClientState, getChainWriteSession, type PendingRequest } from './state.ts'
 
-/**
- * Returns the key if this is a strong read of one key, the only kind of read that the client may cache.
- * Otherwise returns null.
- */
+/** Returns the end of a time that a replica has granted, if the request was sent at `sentAtMs`. */
+export const delegatedUntilMs = (sentAtMs: number, ms: number): number =>
+  sentAtMs + ms * (1 - CLOCK_DRIFT_FRACTION_MAX) - UNDETECTED_SUSPEND_MS_MAX
+
+/** Returns the command of a strong read that the cache may answer, otherwise null. */
+function cacheableCommand(operation: SubmittedOperation): CacheableRead | null {
+  if (operation.type !== 'read' || operation.mirror !== undefined) return null
+  const { command, consistency } = operation
+  if (command.type === 'call') return command.keys.length === 1 ? command : null
+  return command.type === 'get' && consistency.type === 'strong' ? command : null
+}
+
+/** Returns the name under which the cache keeps the answer to a program, or null for a `get`. */
+const programOf = (command: CacheableRead): string | null =>
+  command.type === 'get' ? null : command.payload.reduce((text, byte) => text + String.fromCharCode(byte), '')
+
+const getOf = (key: Key): CacheableRead => ({ type: 'get', keys: [key] })
+
+/** Returns the key if this is a strong `get` of one key, otherwise null. */
 export function keyOfStrongGet(operation: SubmittedOperation): Key | null {
   if (operation.type !== 'read' || operation.consistency.type !== 'strong') return null
   const { command } = operation
@@ -44,7 +59,7 @@ export function wantsDelegation({ cache, routing }: ClientState): boolean {
 /**
  * Asks for a delegation of a read's key, if it is worth it. Only the head grants one. If the read policy
  * prefers other replicas, or the head is distant, the caller must not wait for it. A second read then fills
- * the cache.
+ * the cache. So do reads of single keys beside a read of several.
  *
  * @param chosen - the replica that the read would go to without a cache.
  * @returns the head if the read itself must go there and ask, otherwise null.
@@ -55,30 +70,38 @@ export function seekDelegation(
   chosen: { readonly route: ChainRoute; readonly server: ServerId },
   out: ClientOutbox,
 ): ServerId | null {
-  const key = state.cache === null ? null : keyOfStrongGet(operation)
+  const command = state.cache === null ? null : cacheableCommand(operation)
   const { route, server } = chosen
   const { head, allReaders, readers, config } = route
   const { health } = state
-  if (key === null || head === null || !allReaders.includes(head) || health.isAvoided(head)) return null
+  if (command === null || head === null || !allReaders.includes(head) || health.isAvoided(head)) return null
+  const { chain } = config
+  if (command.keys.length > 1) {
+    for (const key of new Set(command.keys.slice(0, CACHE_FILLS_MAX))) {
+      if (state.cache?.find(key, state.nowMs)?.value || !wantsDelegation(state)) continue
+      state.cache?.count('delegation')
+      fillCache(state, { server: head, chain, command: getOf(key) }, out)
+    }
+    return null
+  }
   if (!wantsDelegation(state)) return null
   state.cache?.count('delegation')
   const isNear = health.latencyMs(head) <= health.latencyMs(server) + DISTANT_MS
   if (isNear && readers[operation.policy].includes(head)) return head
-  fillCache(state, { server: head, chain: config.chain, key }, out)
+  fillCache(state, { server: head, chain, command }, out)
   return null
 }
 
 /** Sends a read that no caller waits for. `onCacheFilled` takes its answer. */
 function fillCache(
   state: ClientState,
-  { server, chain, key }: Pick<CacheFill, 'server' | 'chain' | 'key'>,
+  { server, chain, command }: Pick<CacheFill, 'server' | 'chain' | 'command'>,
   out: ClientOutbox,
 ): void {
   const { cacheFills } = state
   const call = state.nextCall++
-  cacheFills.set(call, { call, server, sentAtMs: state.nowMs, chain, key })
+  cacheFills.set(call, { call, server, sentAtMs: state.nowMs, chain, command })
   if (cacheFills.size > CACHE_FILLS_MAX) cacheFills.delete(cacheFills.keys().next().value ?? call)
-  const command = { type: 'get', keys: [key] } as const
   out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS, delegate: true })
 }
 
@@ -112,25 +135,57 @@ export function tryAnswerFromCache(
     for (const key of keysOfCommand(operation.command)) giveBack(state, key, cache.take(key), out)
     return false
   }
-  const key = keyOfStrongGet(operation)
-  const result = key === null ? null : lookUpCachedRead(state, key, state.nowMs, out)
-  if (result !== null) out.complete(operation.id, result)
-  return result !== null
+  const command = cacheableCommand(operation)
+  if (command === null) return false
+  const program = programOf(command)
+  const found: { key: Key; read: CachedKey; result: ValueResult }[] = []
+  for (const key of command.keys) {
+    const read = cache.find(key, state.nowMs)
+    const result = program === null ? read?.value : read?.programs?.get(program)
+    if (!read || !result) break
+    found.push({ key, read, result })
+  }
+  if (found.length < command.keys.length || found.length === 0) {
+    cache.misses++
+    return false
+  }
+  // All delegations hold at this moment, so the values are one snapshot.
+  cache.hits++
+  let at = NO_SEQ
+  for (const { key, read, result } of found) {
+    if (noteHit(cache, read, state.nowMs))
+      refresh(state, program === null ? getOf(key) : command, read.time, state.nowMs, out)
+    if (result.at > at) at = result.at
+  }
+  const values = found.map(({ result }) => cache.copyOf(result.values[0]))
+  out.complete(operation.id, { type: 'values', values, committed: true, at })
+  return true
 }
 
-/** Returns the cached answer to a strong read of one key, or null if a replica must be asked. */
-export function lookUpCachedRead(
+/**
+ * Answers a strong `get` of one key from the cache, without an operation.
+ *
+ * @returns null if the key is absent, and undefined if a replica must be asked.
+ */
+export function lookUpCachedValue(
   state: ClientState,
   key: Key,
   nowMs: Millis,
   out: ClientOutbox,
-): OperationResult | null {
+): VersionedValue | null | undefined {
   const { cache } = state
-  const read = cache?.find(key, nowMs) ?? null
-  if (cache === null || read === null) return null
-  if (read.time.untilMs - nowMs < read.time.lengthMs * REFRESH_BELOW)
-    refresh(state, key, read.time, nowMs, out)
-  return cache.copyOf(read.result)
+  const read = cache?.find(key, nowMs)
+  if (cache === null || !read?.value) return undefined
+  cache.hits++
+  if (noteHit(cache, read, nowMs)) refresh(state, getOf(key), read.time, nowMs, out)
+  return cache.copyOf(read.value.values[0])
+}
+
+/** Counts a hit of a key. @returns whether its delegation should be renewed. */
+function noteHit(cache: ReadCache, read: CachedKey, nowMs: number): boolean {
+  read.isUsed = true
+  cache.count('hit')
+  return read.time.untilMs - nowMs < read.time.lengthMs * REFRESH_BELOW
 }
 
 /**
@@ -146,7 +201,7 @@ const REFRESH_AGAIN_MS = 200
  */
 function refresh(
   state: ClientState,
-  key: Key,
+  command: CacheableRead,
   time: DelegationExpiry,
   nowMs: Millis,
   out: ClientOutbox,
@@ -159,7 +214,7 @@ function refresh(
   if (state.delegations.get(nameOf(server, chain)) !== time) return
   time.refreshedAtMs = nowMs
   state.nowMs = nowMs
-  fillCache(state, { server, chain, key }, out)
+  fillCache(state, { server, chain, command }, out)
 }
 
 const nameOf = (server: string, chain: ChainId) => `${server} ${chain}`
@@ -173,20 +228,24 @@ export function cacheDelegatedRead(
   result: OperationResult,
   out: ClientOutbox,
 ): void {
-  if (result.type !== 'values' || result.delegation === undefined) return
+  if (state.cache === null || result.type !== 'values') return
   const { chain, operation } = request
-  const key = keyOfStrongGet(operation)
+  const command = cacheableCommand(operation)
   // A delegation (the lease to cache the key) starts at the time when the read was sent. If the read was
   // retried, we know the send time only of its latest attempt. So a delegation in the reply to an earlier
   // attempt counts as expired, and is given back.
   const sentAtMs = call === request.call ? request.sentAtMs : Number.NEGATIVE_INFINITY
-  if (key !== null && chain !== null)
-    keepOrReturn(state, { call, server: from, sentAtMs, chain, key }, result, out)
+  if (command !== null && chain !== null)
+    keepOrReturn(state, { call, server: from, sentAtMs, chain, command }, result, out)
 }
 
 function keepOrReturn(state: ClientState, read: CacheFill, result: ValueResult, out: ClientOutbox): void {
-  const { call, server, sentAtMs, chain, key } = read
-  if (state.cache === null || result.delegation === undefined) return
+  const { call, server, sentAtMs, chain, command } = read
+  const [key] = command.keys
+  if (state.cache === null || key === undefined) return
+  if (result.cacheRefusal !== undefined) state.cache.refusal = result.cacheRefusal
+  if (result.delegation === undefined) return
+  state.cache.refusal = null
   const time = state.closed ? null : prolong(state, read, result.delegation)
   if (time === null) {
     // At the replica, this delegation has replaced any earlier one of the key. So a cached answer of an
@@ -195,8 +254,9 @@ function keepOrReturn(state: ClientState, read: CacheFill, result: ValueResult, 
     return out.send(server, { type: 'returned', call, chain, key })
   }
   const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - CLOCK_DRIFT_FRACTION_MAX)
-  const cached = { result, time, call, sentAtMs, keyUntilMs }
-  for (const [other, gone] of state.cache.keep(key, cached)) giveBack(state, other, gone, out)
+  const answer = { program: programOf(command), result }
+  const evicted = state.cache.keep(key, { time, call, sentAtMs, keyUntilMs }, answer, state.nowMs)
+  for (const [other, gone] of evicted) giveBack(state, other, gone, out)
 }
 
 /**
@@ -214,7 +274,7 @@ function prolong(
   { ms, recalls }: CacheDelegation,
 ): DelegationExpiry | null {
   const { delegations, nowMs, sleptAtMs } = state
-  const untilMs = sentAtMs + ms * (1 - CLOCK_DRIFT_FRACTION_MAX) - UNDETECTED_SUSPEND_MS_MAX
+  const untilMs = delegatedUntilMs(sentAtMs, ms)
   if (untilMs <= nowMs || sentAtMs <= sleptAtMs) return null
   const known = delegations.get(nameOf(server, chain))
   // Mutant: lost-recall-forgotten
@@ -259,7 +319,7 @@ export function returnAllDelegations(state: ClientState, out: ClientOutbox): voi
  * Tells the replica that we no longer cache this key, so that writes of it need not wait. Nothing is sent if
  * the delegation (the lease on the key) has expired.
  */
-function giveBack(state: ClientState, key: Key, read: CachedRead | null, out: ClientOutbox): void {
+function giveBack(state: ClientState, key: Key, read: CachedKey | null, out: ClientOutbox): void {
   if (read === null || read.time.untilMs <= state.nowMs) return
   const { server, chain } = read.time
   out.send(server, { type: 'returned', call: read.call, chain, key })

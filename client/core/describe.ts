@@ -12,6 +12,8 @@ export function describeOperationForError(operation: SubmittedOperation): string
       return `status of ${operation.server}`
     case 'read': {
       const { command } = operation
+      if (operation.mirror !== undefined && command.type !== 'get')
+        return `mirror ${quote(operation.mirror.prefix)}`
       if (command.type === 'changes') return `watch ${quote(command.prefix)}`
       return command.type === 'scan' ? `scan ${quote(command.prefix)}` : `get ${describeKeys(command.keys)}`
     }

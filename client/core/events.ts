@@ -14,8 +14,9 @@ import type {
   WriteResult,
 } from '../../protocol/commands.ts'
 import type { StoreError } from '../../protocol/errors.ts'
-import type { ChainId, Millis, RequestId, ServerId } from '../../protocol/ids.ts'
+import type { ChainId, Key, Millis, RequestId, ServerId } from '../../protocol/ids.ts'
 import type { Address } from '../../protocol/transport.ts'
+import type { MirrorItem } from './mirrors/items.ts'
 import type { ReadPolicy } from './read-policy.ts'
 
 /**
@@ -25,6 +26,12 @@ import type { ReadPolicy } from './read-policy.ts'
 export type RequestDestination =
   | { readonly type: 'slot'; readonly slot: number }
   | { readonly type: 'chain'; readonly chain: ChainId }
+
+/** Stands for one mirror in events and effects. The caller creates it, and its identity counts. */
+export interface MirrorHandle {
+  readonly prefix: Key
+  readonly bytesMax: number
+}
 
 interface OperationBase {
   readonly id: RequestId
@@ -42,6 +49,11 @@ export interface ReadOperation extends OperationBase {
   readonly command: ReadCommand | ChangefeedCommand
   readonly consistency: Consistency
   readonly policy: ReadPolicy
+  /**
+   * The mirror that answers this strong `get` of one key if it can. A `scan` then stands for all its keys,
+   * and gets the result `mirrored`.
+   */
+  readonly mirror?: MirrorHandle
 }
 
 export interface WriteOperation extends OperationBase {
@@ -97,6 +109,13 @@ export type ClientStateMachineEvent =
   | { readonly type: 'slow-tick'; readonly nowMs: Millis }
   /** The monotonic clock stopped for an unknown time, because the machine was suspended. */
   | { readonly type: 'slept'; readonly nowMs: Millis }
+  /** The application opens or closes a mirror. */
+  | {
+      readonly type: 'mirror'
+      readonly nowMs: Millis
+      readonly mirror: MirrorHandle
+      readonly isOpen: boolean
+    }
   /** The client closes. All outstanding requests fail. */
   | { readonly type: 'close'; readonly nowMs: Millis }
 
@@ -105,7 +124,13 @@ interface StatusResult {
   readonly json: string
 }
 
-export type OperationResult = ReadResult | ChangefeedPage | WriteResult | StatusResult
+/** All keys of a mirror, in byte order. */
+interface MirroredResult {
+  readonly type: 'mirrored'
+  readonly items: readonly MirrorItem[]
+}
+
+export type OperationResult = ReadResult | ChangefeedPage | WriteResult | StatusResult | MirroredResult
 
 /**
  * The actions that the client's state machine asks its caller to carry out, in order, such as sending a
@@ -125,6 +150,9 @@ export interface ClientOutbox {
   /** Ends an operation. Each operation gets exactly one `complete` or `fail`. */
   complete(id: RequestId, result: OperationResult): void
   fail(id: RequestId, error: StoreError): void
+  /** Tells that a mirror has applied a committed change. The item is null if the key was deleted. */
+  onMirrorChange?(mirror: MirrorHandle, key: Key, item: MirrorItem | null): void
+  onMirrorEnd?(mirror: MirrorHandle, error: StoreError): void
 }
 
 /** A source of random numbers. */

@@ -1,4 +1,4 @@
-import type { ReadResult } from '../../protocol/commands.ts'
+import type { CacheRefusal, ReadCommand, ReadResult, VersionedValue } from '../../protocol/commands.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
 import { SlabAllocator } from '../../protocol/slab.ts'
 
@@ -12,6 +12,9 @@ export interface CacheLimits {
 
 /** The default limits of the cache. */
 export const DEFAULT_CACHE_LIMITS: CacheLimits = { keysMax: 10_000, bytesMax: 64 * 1024 * 1024 }
+
+/** A read that the cache can answer: a `get`, or a read-only program on one key. */
+export type CacheableRead = Exclude<ReadCommand, { type: 'scan' }>
 
 export type ValueResult = Extract<ReadResult, { type: 'values' }>
 
@@ -34,15 +37,25 @@ export interface DelegationExpiry {
   refreshedAtMs: number
 }
 
-/** A cached answer to a read. It is valid while its delegation (the replica's lease on the key) lasts. */
-export interface CachedRead {
-  readonly result: ValueResult
+/** The delegation of a cached key: the replica's lease on it. */
+export interface KeyDelegation {
   readonly time: DelegationExpiry
-  /** The id of the read whose reply was cached, and the time at which that read was sent. */
+  /** The id of the read whose reply has granted it, and the time at which that read was sent. */
   readonly call: number
   readonly sentAtMs: number
   /** When the key itself expires, by this client's clock. Infinity if it never does. */
   readonly keyUntilMs: number
+}
+
+/** The cached answers to reads of one key. They are valid while its delegation lasts. */
+export interface CachedKey extends KeyDelegation {
+  /** The answer to a `get`, if there has been one. */
+  value: ValueResult | null
+  /** The answers to read-only programs, such as reads of a hash's fields, by their payloads. */
+  programs: Map<string, ValueResult> | null
+  bytes: number
+  /** Whether the key has had a hit since the search for a key to evict last passed it. */
+  isUsed: boolean
 }
 
 /**
@@ -50,7 +63,7 @@ export interface CachedRead {
  * that the user may have lost the permission to read the key, and only a replica can check that.
  */
 const KEPT_MS_MAX = 5_000
-/** Size of an entry without its key and value. */
+/** Size of an answer without its key and value. */
 const ENTRY_BYTES = 256
 
 /**
@@ -67,12 +80,16 @@ const SAVINGS_MIN = 1024
 
 /**
  * The client's cache of strong reads. Each entry is valid while a replica's lease on its key lasts. When the
- * cache is full, the least recently used entry is evicted.
+ * cache is full, it evicts a key that has had no hit for a while (the CLOCK algorithm).
  */
 export class ReadCache {
+  hits = 0
+  misses = 0
+  /** Why a server has refused a delegation, unless one was granted since. */
+  refusal: CacheRefusal | null = null
   readonly #limits: CacheLimits
-  /** The least recently used key comes first. */
-  readonly #reads = new Map<Key, CachedRead>()
+  /** The next key to be considered for eviction comes first. */
+  readonly #reads = new Map<Key, CachedKey>()
   #bytes = 0
   readonly #slab = new SlabAllocator()
   /** The credit at the beginning, which is enough to fill the cache. It never grows beyond that. */
@@ -100,67 +117,102 @@ export class ReadCache {
     this.#credit = Math.max(-DEBT_MAX, Math.min(this.#creditMax, this.#credit + CREDIT[what]))
   }
 
-  /** Returns the answer to a read of this key; null if the key must be read from a replica. */
-  find(key: Key, nowMs: number): CachedRead | null {
+  /** Returns what is cached of a key, or null if it must be read from a replica. */
+  find(key: Key, nowMs: number): CachedKey | null {
     const read = this.#reads.get(key)
     if (read === undefined) return null
-    if (nowMs >= read.time.untilMs || nowMs >= read.keyUntilMs || nowMs >= read.sentAtMs + KEPT_MS_MAX) {
-      this.take(key)
-      return null
-    }
-    this.#reads.delete(key)
-    this.#reads.set(key, read)
-    this.count('hit')
-    return read
+    if (nowMs < read.time.untilMs && nowMs < read.keyUntilMs && nowMs < read.sentAtMs + KEPT_MS_MAX)
+      return read
+    this.take(key)
+    return null
   }
 
   /**
-   * Copies an answer, for two reasons. The application may modify the bytes that it gets. And a reply's bytes
+   * Copies a value, for two reasons. The application may modify the bytes that it gets. And a reply's bytes
    * are a view of a large buffer, which the cache would keep in memory.
    */
-  copyOf({ values, at }: ValueResult): ValueResult {
-    const found = values[0] ?? null
-    const copy = found === null ? null : { ...found, value: this.#copyOfBytes(found.value) }
-    return { type: 'values', values: [copy], committed: true, at }
+  copyOf(found: VersionedValue | null | undefined): VersionedValue | null {
+    if (!found) return null
+    const value = this.#slab.allocate(found.value.length)
+    value.set(found.value)
+    return { value, version: found.version, expiresAtWallMs: found.expiresAtWallMs }
   }
 
-  #copyOfBytes(bytes: Uint8Array): Uint8Array {
-    const copy = this.#slab.allocate(bytes.length)
-    copy.set(bytes)
-    return copy
-  }
-
-  /** Caches an answer, replacing any older one for the key. Returns the entries that were evicted. */
-  keep(key: Key, read: CachedRead): (readonly [Key, CachedRead])[] {
+  /**
+   * Caches an answer under a new delegation of its key. The key's other answers stay if their delegation has
+   * lasted until now, because no write of the key can then have committed.
+   *
+   * @param program - the payload of the program that was answered, or null for a `get`.
+   * @returns the keys that were evicted.
+   */
+  keep(
+    key: Key,
+    { time, call, sentAtMs, keyUntilMs }: KeyDelegation,
+    { program, result }: { readonly program: string | null; readonly result: ValueResult },
+    nowMs: number,
+  ): (readonly [Key, CachedKey])[] {
+    const old = this.find(key, nowMs)
     this.take(key)
-    this.#reads.set(key, { ...read, result: this.copyOf(read.result) })
-    this.#bytes += bytesOf(key, read)
-    const gone: (readonly [Key, CachedRead])[] = []
-    for (const [oldest, old] of this.#reads) {
-      if (this.#reads.size <= this.#limits.keysMax && this.#bytes <= this.#limits.bytesMax) break
-      this.take(oldest)
-      gone.push([oldest, old])
+    const { value = null, programs = null, bytes = key.length } = old ?? {}
+    const read: CachedKey = {
+      time,
+      call,
+      sentAtMs,
+      keyUntilMs,
+      value,
+      programs,
+      bytes,
+      isUsed: old?.isUsed ?? false,
+    }
+    const copy: ValueResult = {
+      type: 'values',
+      values: [this.copyOf(result.values[0])],
+      committed: true,
+      at: result.at,
+    }
+    const replaced = program === null ? value : (programs?.get(program) ?? null)
+    if (replaced === null)
+      read.bytes += ENTRY_BYTES + (program?.length ?? 0) + (copy.values[0]?.value.length ?? 0)
+    if (program === null) read.value = copy
+    else read.programs = (programs ?? new Map()).set(program, copy)
+    const gone = this.#makeRoom(read.bytes)
+    if (read.bytes > this.#limits.bytesMax) return [...gone, [key, read]]
+    this.#reads.set(key, read)
+    this.#bytes += read.bytes
+    return gone
+  }
+
+  #makeRoom(bytes: number): (readonly [Key, CachedKey])[] {
+    const gone: (readonly [Key, CachedKey])[] = []
+    if (bytes > this.#limits.bytesMax) return gone
+    for (const [key, read] of this.#reads) {
+      if (this.#reads.size < this.#limits.keysMax && this.#bytes + bytes <= this.#limits.bytesMax) break
+      if (read.isUsed) {
+        read.isUsed = false
+        this.#reads.delete(key)
+        this.#reads.set(key, read)
+      } else {
+        this.take(key)
+        gone.push([key, read])
+      }
     }
     return gone
   }
 
-  /** Removes the answer for a key. */
-  take(key: Key): CachedRead | null {
+  /** Removes the answers for a key. */
+  take(key: Key): CachedKey | null {
     const read = this.#reads.get(key)
     if (read === undefined) return null
     this.#reads.delete(key)
-    this.#bytes -= bytesOf(key, read)
+    this.#bytes -= read.bytes
     return read
   }
 
   /** Removes all answers. */
-  takeAll(): (readonly [Key, CachedRead])[] {
+  takeAll(): (readonly [Key, CachedKey])[] {
     const all = [...this.#reads]
     this.#reads.clear()
     this.#bytes = 0
     return all
   }
 }
-
-const bytesOf = (key: Key, { result }: CachedRead): number =>
-  ENTRY_BYTES + key.length + (result.values[0]?.value.length ?? 0)

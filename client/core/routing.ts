@@ -87,6 +87,8 @@ export class RequestRouter {
   clusterId: string | null
   /** The newest generation of our cluster that any map has named. */
   generation = 0
+  /** Grows whenever the configuration of a chain is replaced. */
+  changeCount = 0
   /**
    * Which replicas answer strong reads in this cluster: any, only the head, or only the tail. This overrides
    * the client's read policy.
@@ -270,6 +272,7 @@ export class RequestRouter {
   }
 
   #fillSlots(): void {
+    this.changeCount++
     this.#slots.fill(null)
     // Two chains may claim the same slot if their configurations came from different maps, one from before
     // the slot moved and one from after. Sort by epoch, so that the chain with the higher epoch gets the

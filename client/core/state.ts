@@ -1,9 +1,9 @@
-import type { ErrorCode } from '../../protocol/errors.ts'
+import type { CacheRefusal } from '../../protocol/commands.ts'
+import type { ErrorCode, StoreError } from '../../protocol/errors.ts'
 import {
   asMillis,
   type ChainId,
   type Epoch,
-  type Key,
   type Millis,
   NO_EPOCH,
   type RequestId,
@@ -13,13 +13,14 @@ import {
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { ChainWriteSession } from './chain-session.ts'
 import { type EarlyAnswerOptions, EarlyAnswers } from './early-answers.ts'
-import type { ClientRng, SubmittedOperation } from './events.ts'
+import type { ClientOutbox, ClientRng, MirrorHandle, OperationResult, SubmittedOperation } from './events.ts'
 import { ServerHealthTracker } from './health.ts'
 import { HotKeys } from './hot-keys.ts'
 import { type WriteOrderQueueNode, WriteOrderQueues } from './lanes.ts'
 import { type ClientLimits, checkClientLimits } from './limits.ts'
+import type { MirrorItem, MirrorItems } from './mirrors/items.ts'
 import type { RequestPhase } from './phases.ts'
-import { type CacheLimits, type DelegationExpiry, ReadCache } from './read-cache.ts'
+import { type CacheableRead, type CacheLimits, type DelegationExpiry, ReadCache } from './read-cache.ts'
 import { RequestRouter } from './routing.ts'
 
 /** The state of one operation, from its submission until it completes or fails. */
@@ -79,6 +80,8 @@ export interface PendingRequest {
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** For an internal `open-session` request: the session that it opens. Null for an application's request. */
   readonly opens: ChainWriteSession<PendingRequest> | null
+  /** How a read has ended that a mirror has made for itself. Null until then, and for all other requests. */
+  outcome: OperationResult | StoreError | null
 }
 
 export interface SentAttempt {
@@ -90,7 +93,32 @@ export interface SentAttempt {
 /** A read that no caller waits for. It only fetches a delegation. */
 export interface CacheFill extends SentAttempt {
   readonly chain: ChainId
-  readonly key: Key
+  readonly command: CacheableRead
+}
+
+/** A copy of all keys with one prefix, which answers strong reads. `mirrors/mirror.ts` implements it. */
+export interface ClientMirror {
+  readonly handle: MirrorHandle
+  /** The newest known state of each key. It stays while the keys are read again, as after a slot move. */
+  readonly items: MirrorItems
+  /** Why the mirror has ended or is about to, or null. */
+  error: StoreError | null
+  /** Why a head has refused the last delegation, or null. */
+  refusal: CacheRefusal | null
+  /**
+   * Answers a strong read of the key with this name, which lacks the prefix.
+   *
+   * @returns null if the key is absent, and undefined if the chain must be asked.
+   */
+  find(name: string, nowMs: number): MirrorItem | null | undefined
+  /** Takes a strong `get` of one key of the prefix, or a `scan`, which stands for all keys at once. */
+  onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void
+  /** Does all that has become possible: after an answer to one of the mirror's own reads, and at each tick. */
+  advance(state: ClientState, out: ClientOutbox): void
+  /** Returns the delegation of one chain, or of all. The mirror goes on, and asks for new ones. */
+  giveBack(state: ClientState, out: ClientOutbox, chain?: ChainId | null): void
+  /** Ends the mirror for good, and frees its memory. Reads that are on their way to a chain go on. */
+  end(state: ClientState, error: StoreError, out: ClientOutbox): void
 }
 
 interface Refresh {
@@ -149,6 +177,9 @@ export interface ClientState {
   readonly delegations: Map<string, DelegationExpiry>
   /** The unanswered reads that only fetch a delegation, by their calls, oldest first. */
   readonly cacheFills: Map<number, CacheFill>
+  readonly mirrors: Map<MirrorHandle, ClientMirror>
+  /** The mirrors that have something to do once the current event has been handled. */
+  readonly dueMirrors: Set<MirrorHandle>
   /**
    * When the client last noticed that the machine had been suspended. The clock stops during a suspension, so
    * a lease that was requested before this time cannot be trusted. A new generation of the cluster sets it too.
@@ -214,6 +245,8 @@ export function createClientState(options: ClientOptions): ClientState {
     cache: options.cache ? new ReadCache(options.cache) : null,
     delegations: new Map(),
     cacheFills: new Map(),
+    mirrors: new Map(),
+    dueMirrors: new Set(),
     sleptAtMs: Number.NEGATIVE_INFINITY,
     nowMs: asMillis(0),
     tickedAtMs: 0,
@@ -268,6 +301,7 @@ export const createPendingRequest = (
   positions: NO_POSITIONS,
   lastFailure: null,
   opens,
+  outcome: null,
 })
 
 export function setClientTime(state: ClientState, nowMs: Millis): void {

@@ -18,6 +18,7 @@ import { asMillis, type Millis } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import {
+  asksForPrefixDelegation,
   backOffBeforeRetry,
   completeRequest,
   dispatchRequest,
@@ -39,7 +40,7 @@ import {
   tryAnswerFromCache,
 } from './delegated-reads.ts'
 import { describeOperationForError } from './describe.ts'
-import type { ClientOutbox, ClientStateMachineEvent, OperationResult } from './events.ts'
+import type { ClientOutbox, ClientStateMachineEvent, OperationResult, SubmittedOperation } from './events.ts'
 import {
   mergeClusterMap,
   onClusterMapArrived,
@@ -48,10 +49,12 @@ import {
   requestClusterMapIfDue,
   sendClusterMapRequest,
 } from './map-refresh.ts'
+import { MirrorState } from './mirrors/mirror.ts'
 import { REQUEST_PHASE_TRANSITIONS } from './phases.ts'
 import { keepsWaiting, noteWriteProgress } from './resends.ts'
 import { countReadCandidates } from './routing.ts'
 import {
+  type ClientMirror,
   type ClientState,
   createPendingRequest,
   type PendingRequest,
@@ -95,14 +98,39 @@ export function step(state: ClientState, event: ClientStateMachineEvent, out: Cl
     case 'slept':
       distrustDelegations(state, out)
       break
+    case 'mirror':
+      onMirror(state, event, out)
+      break
     case 'close':
       onClose(state, out)
       break
     default:
       unreachable(event)
   }
+  if (state.dueMirrors.size > 0) advanceMirrors(state, out)
   dispatchUnblockedWrites(state, out)
 }
+
+/** Lets each mirror go on that has news. What that causes at once, such as a refusal, waits for the next tick. */
+function advanceMirrors(state: ClientState, out: ClientOutbox): void {
+  for (const handle of [...state.dueMirrors]) state.mirrors.get(handle)?.advance(state, out)
+  state.dueMirrors.clear()
+}
+
+function onMirror(
+  state: ClientState,
+  { mirror, isOpen }: ClientStateMachineEvent & { type: 'mirror' },
+  out: ClientOutbox,
+): void {
+  if (!isOpen)
+    return state.mirrors.get(mirror)?.end(state, new StoreError('CLOSED', 'the mirror was closed'), out)
+  if (state.closed) return
+  state.mirrors.set(mirror, new MirrorState(mirror))
+  state.dueMirrors.add(mirror)
+}
+
+const mirrorOf = ({ mirrors }: ClientState, operation: SubmittedOperation): ClientMirror | undefined =>
+  operation.type === 'read' && operation.mirror !== undefined ? mirrors.get(operation.mirror) : undefined
 
 function onSubmit(
   state: ClientState,
@@ -137,7 +165,9 @@ function onSubmit(
   if (operation.type === 'write' && usesWriteSessions(state))
     request.positions = state.lanes.join(operation, request)
   if (event.isAbortable) state.abortable.set(operation.id, request)
-  dispatchRequest(state, request, out)
+  const mirror = mirrorOf(state, operation)
+  if (mirror !== undefined) mirror.onRead(state, request, out)
+  else dispatchRequest(state, request, out)
 }
 
 /**
@@ -241,6 +271,8 @@ function onEarlyAnswer(state: ClientState, from: string, answer: EarlyAnswer, ou
   completeRequest(state, request, answer.result, out)
 }
 
+type ServerResult = Exclude<OperationResult, { type: 'status' | 'mirrored' }>
+
 const READ_RESULTS: ReadonlySet<OperationResult['type']> = new Set(['values', 'page', 'changes'])
 
 function onResult(
@@ -275,8 +307,7 @@ function onResult(
   if (result.type === 'refused' && result.code === 'WRONG_CHAIN')
     return restartAsNewWrite(state, request, out)
   // Without a leader there is no common log, and a version is not a position in one.
-  if (kind !== 'status' && !state.routing.isLeaderless)
-    noteSeen(request, result as Exclude<OperationResult, { type: 'status' }>)
+  if (kind !== 'status' && !state.routing.isLeaderless) noteSeen(request, result as ServerResult)
   cacheDelegatedRead(state, { request, call, from }, result, out)
   completeRequest(state, request, result, out)
 }
@@ -285,7 +316,7 @@ function onResult(
  * Remembers the newest seq that the client has seen in this chain. Later eventual or bounded reads send it,
  * so that they never return an older state (docs/architecture/chain.md).
  */
-function noteSeen({ session }: PendingRequest, result: Exclude<OperationResult, { type: 'status' }>): void {
+function noteSeen({ session }: PendingRequest, result: ServerResult): void {
   if (session === null) return
   switch (result.type) {
     case 'values':
@@ -346,6 +377,8 @@ function distrustDelegations(state: ClientState, out: ClientOutbox): void {
   returnAllDelegations(state, out)
   // The next key from a replica would share that replica's old expiry time, which is now too late.
   state.delegations.clear()
+  // Mutant: mirror-survives-suspension
+  for (const mirror of state.mirrors.values()) mirror.giveBack(state, out)
 }
 
 /** Whether the attempt in flight may be repeated, and went to a server that no longer takes such requests. */
@@ -374,6 +407,10 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   }
   endRequestAttempt(request, { mayBeAnswered: false })
   if (code !== 'OUT_OF_ORDER') request.lastFailure = failure
+  // A head that leaves refuses a mirror's request, and waits for its delegation.
+  const { operation } = request
+  if (code === 'NOT_SERVING' && asksForPrefixDelegation(operation))
+    mirrorOf(state, operation)?.giveBack(state, out, request.chain)
   if (code === 'OTHER_CLUSTER') return onOtherCluster(state, request, failure, out)
   if (code === 'SESSION_EXPIRED') return onSessionExpired(state, request, out)
   if (code === 'POSITION_LOST') return onPositionLost(state, request, failure, out)
@@ -514,6 +551,7 @@ function onTick(state: ClientState, out: ClientOutbox): void {
   }
   if (state.outstandingCount > 0 && nowMs - state.mapAtMs > state.limits.mapAgeMaxMs) state.mapWanted = true
   sendClusterMapRequest(state, out)
+  for (const handle of state.mirrors.keys()) state.dueMirrors.add(handle)
   state.tickedAtMs = nowMs
 }
 
@@ -590,6 +628,8 @@ function onClose(state: ClientState, out: ClientOutbox): void {
   state.refresh = null
   state.mapWanted = false
   returnAllDelegations(state, out)
+  for (const mirror of state.mirrors.values())
+    mirror.end(state, new StoreError('CLOSED', 'the client was closed'), out)
   const requests = new Set([...state.calls.values(), ...state.waiting])
   for (const session of state.sessions.values()) session.queue.length = 0
   for (const request of requests) {

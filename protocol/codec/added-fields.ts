@@ -69,8 +69,10 @@ export function readAddedField<Value>(
  * @throws {CodecError} one of them is required.
  */
 export function skipUnknownFields(reader: FieldReader): void {
-  if (reader.peek(0) === MARK) skipUpTo(reader, TAG_MAX)
+  if (hasAddedField(reader)) skipUpTo(reader, TAG_MAX)
 }
+
+export const hasAddedField = (reader: FieldReader): boolean => reader.peek(0) === MARK
 
 function skipUpTo(reader: FieldReader, tagMax: number): void {
   let previous = -1
@@ -86,4 +88,4 @@ function skipUpTo(reader: FieldReader, tagMax: number): void {
 }
 
 const nextTag = (reader: FieldReader): number | null =>
-  reader.peek(0) === MARK ? reader.peek(1) & TAG_MAX : null
+  hasAddedField(reader) ? reader.peek(1) & TAG_MAX : null

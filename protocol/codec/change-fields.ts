@@ -1,9 +1,45 @@
 /** Encodes the changefeed's command and its pages. */
-import type { ChangefeedCommand, ChangefeedPage, ChangefeedSlotMove, ChangeRecord } from '../commands.ts'
+import type {
+  ChangefeedCommand,
+  ChangefeedPage,
+  ChangefeedSlotMove,
+  ChangeRecord,
+  MirrorPage,
+  MirrorRequest,
+} from '../commands.ts'
 import { asChainId, asSeq } from '../ids.ts'
-import { readLogPosition, writeLogPositions } from './command-fields.ts'
+import type { AddedMessageField } from './added-fields.ts'
+import { readKeyField, readLogPosition, writeKeyField, writeLogPositions } from './command-fields.ts'
 import type { FieldWriter } from './field-writer.ts'
 import type { FieldReader } from './fields.ts'
+
+/** Follows a request for changes. A server of 0.3.0 would send the wrong changes, so it is required. */
+export const MIRROR_REQUEST: AddedMessageField<MirrorRequest> = {
+  tag: 0,
+  isRequired: true,
+  write(to, { id, round, returnsBelow }) {
+    for (const count of [id, round, returnsBelow]) to.count(count)
+  },
+  read: (reader) => ({ id: reader.count(), round: reader.count(), returnsBelow: reader.count() }),
+}
+
+/** Follows the page that answers such a request. */
+export const MIRROR_PAGE: AddedMessageField<MirrorPage> = {
+  tag: 0,
+  isRequired: false,
+  write(to, { wallMs, delegation }) {
+    to.millis(wallMs)
+    to.flag(delegation !== undefined)
+    if (delegation === undefined) return
+    to.count(delegation.ms)
+    to.list(delegation.dirty, writeKeyField)
+  },
+  read(reader) {
+    const wallMs = reader.millis()
+    if (!reader.flag()) return { wallMs }
+    return { wallMs, delegation: { ms: reader.count(), dirty: reader.list(readKeyField) } }
+  },
+}
 
 export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedCommand): void {
   to.key(command.prefix)

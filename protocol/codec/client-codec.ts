@@ -5,7 +5,15 @@
  */
 
 import type { ClientToServerMessage, ExactlyOnceWriteId, ServerToClientMessage } from '../client-messages.ts'
-import type { ChangefeedPage, Failure, ReadCommand, ReadResult, WriteResult } from '../commands.ts'
+import {
+  CACHE_REFUSALS,
+  type CacheRefusal,
+  type ChangefeedPage,
+  type Failure,
+  type ReadCommand,
+  type ReadResult,
+  type WriteResult,
+} from '../commands.ts'
 import { isErrorCode } from '../errors.ts'
 import {
   asChainId,
@@ -27,8 +35,16 @@ import {
   REPLIES_PER_PAYLOAD_MAX,
 } from '../limits.ts'
 import { SLOT_COUNT } from '../slots.ts'
-import { type AddedMessageField, readAddedField, skipUnknownFields, writeAddedField } from './added-fields.ts'
 import {
+  type AddedMessageField,
+  hasAddedField,
+  readAddedField,
+  skipUnknownFields,
+  writeAddedField,
+} from './added-fields.ts'
+import {
+  MIRROR_PAGE,
+  MIRROR_REQUEST,
   readChangefeedCommand,
   readChangefeedPage,
   readChangefeedSlotMove,
@@ -111,6 +127,17 @@ const CLEAN_AT: AddedMessageField<ServerId> = {
   write: (to, server) => to.name(server),
   read: (reader) => asServerId(reader.name()),
 }
+
+/** Follows the value or the page for which a client has asked for a delegation. */
+const CACHE_REFUSAL: AddedMessageField<CacheRefusal | undefined> = {
+  tag: 1,
+  isRequired: false,
+  write: (to, refusal) => to.byte(CACHE_REFUSALS.indexOf(refusal as CacheRefusal)),
+  read: (reader) => CACHE_REFUSALS[reader.byte()], // a later release may know other reasons
+}
+
+/** Follows a read-only program that asks for a delegation. A server of 0.3.0 skips it, and grants none. */
+const DELEGATE: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
 
 const STRONG = { type: 'strong' } as const
 const STRONG_OPTIONS = { consistency: STRONG, atLeast: NO_SEQ } as const
@@ -248,7 +275,11 @@ function writeRead(to: FieldWriter, message: ClientToServerMessage & { type: 're
   }
   writeHead(to, CLIENT[command.type], call)
   to.name(chain)
-  if (command.type === 'call') return writeProgramCall(to, command)
+  if (command.type === 'call') {
+    writeProgramCall(to, command)
+    if (message.delegate === true) writeAddedField(to, DELEGATE, true)
+    return
+  }
   writeConsistency(to, options.consistency)
   to.count(options.atLeast)
   if (command.type === 'get') return to.list(command.keys, writeKeyField)
@@ -284,6 +315,7 @@ function writeChanges(
   writeHead(to, CLIENT.changes, call)
   to.name(chain)
   writeChangefeedCommand(to, command)
+  if (command.mirror !== undefined) writeAddedField(to, MIRROR_REQUEST, command.mirror)
 }
 
 function writeIdentity(to: FieldWriter, identity: ExactlyOnceWriteId | null): void {
@@ -352,12 +384,27 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
       const command = { type: 'scan', prefix, after, limit, lastMove: reader.count() } as const
       return { type: 'read', call, chain, command, options }
     }
-    case CLIENT.call:
-      return { type: 'read', call, chain, command: readProgramCall(reader), options: STRONG_OPTIONS }
+    case CLIENT.call: {
+      const read = {
+        type: 'read',
+        call,
+        chain,
+        command: readProgramCall(reader),
+        options: STRONG_OPTIONS,
+      } as const
+      return readAddedField(reader, DELEGATE) ? { delegate: true, ...read } : read
+    }
     case CLIENT.write:
       return { type: 'write', call, chain, identity: readIdentity(reader), command: readWriteCommand(reader) }
-    case CLIENT.changes:
-      return { type: 'changes', call, chain, command: readChangefeedCommand(reader) }
+    case CLIENT.changes: {
+      const [command, mirror] = [readChangefeedCommand(reader), readAddedField(reader, MIRROR_REQUEST)]
+      return {
+        type: 'changes',
+        call,
+        chain,
+        command: mirror === undefined ? command : { mirror, ...command },
+      }
+    }
     default:
       return throwUnknownKind('client message', kind)
   }
@@ -408,10 +455,19 @@ function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): vo
 }
 
 function writeChangesReply(to: FieldWriter, call: number, result: ChangefeedPage): void {
-  const { move } = result
+  const { move, mirror, cacheRefusal } = result
   writeHead(to, move === undefined ? SERVER.changes : SERVER['changes-moved'], call)
   writeChangefeedPage(to, result)
   if (move !== undefined) writeChangefeedSlotMove(to, move)
+  if (mirror !== undefined) writeAddedField(to, MIRROR_PAGE, mirror)
+  if (cacheRefusal !== undefined) writeAddedField(to, CACHE_REFUSAL, cacheRefusal)
+}
+
+function readChangesReply(reader: FieldReader, hasMove: boolean): ChangefeedPage {
+  const page = readChangefeedPage(reader)
+  const move = hasMove ? readChangefeedSlotMove(reader) : undefined
+  const [mirror, cacheRefusal] = [readAddedField(reader, MIRROR_PAGE), readAddedField(reader, CACHE_REFUSAL)]
+  return { ...page, ...(move && { move }), ...(mirror && { mirror }), ...(cacheRefusal && { cacheRefusal }) }
 }
 
 function writeWriteReply(to: FieldWriter, call: number, result: WriteResult): void {
@@ -450,6 +506,7 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
     to.count(result.at)
     writeVersionedValue(to, only)
     if (result.cleanAt !== undefined) writeAddedField(to, CLEAN_AT, result.cleanAt)
+    if (result.cacheRefusal !== undefined) writeAddedField(to, CACHE_REFUSAL, result.cacheRefusal)
     return
   }
   writeHead(to, SERVER.values, call)
@@ -466,8 +523,13 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       const at = asSeq(reader.count())
       const values = [readVersionedValue(reader)]
       const result = { type: 'values', values, committed: true, at } as const
-      const cleanAt = readAddedField(reader, CLEAN_AT)
-      return { type: 'read-reply', call, result: cleanAt === undefined ? result : { cleanAt, ...result } }
+      if (!hasAddedField(reader)) return { type: 'read-reply', call, result }
+      const [cleanAt, cacheRefusal] = [
+        readAddedField(reader, CLEAN_AT),
+        readAddedField(reader, CACHE_REFUSAL),
+      ]
+      const added = { ...(cleanAt !== undefined && { cleanAt }), ...(cacheRefusal && { cacheRefusal }) }
+      return { type: 'read-reply', call, result: { ...added, ...result } }
     }
     case SERVER['delegated-value']: {
       const [ms, recalls] = [reader.count(), reader.count()]
@@ -500,11 +562,8 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       return { type: 'early-answer', call, requestNumber, at, result: readWriteResult(reader) }
     }
     case SERVER.changes:
-      return { type: 'changes-reply', call, result: readChangefeedPage(reader) }
-    case SERVER['changes-moved']: {
-      const result = { ...readChangefeedPage(reader), move: readChangefeedSlotMove(reader) }
-      return { type: 'changes-reply', call, result }
-    }
+    case SERVER['changes-moved']:
+      return { type: 'changes-reply', call, result: readChangesReply(reader, kind !== SERVER.changes) }
     case SERVER.failed: {
       const failure = readFailure(reader)
       return {

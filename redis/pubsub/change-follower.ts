@@ -355,7 +355,7 @@ export class KeyChangeFeedFollower {
     const { store, ports, onBug } = this.#listener
     const feed: AllChainsChangeFeed = new AllChainsChangeFeed([], {
       prefix: ALL,
-      waitMs: WAIT_MS,
+      waitMs: () => WAIT_MS,
       map: createLiveClusterMapForScan(store, () => []), // starts empty: `#probe` adds each chain
       askChanges: (chain, command) =>
         callStoreAsPromise<ChangefeedPage>(store, (done) =>

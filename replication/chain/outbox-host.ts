@@ -1,6 +1,7 @@
 import { trimLogToBytes } from '../../chain/commit.ts'
 import type {
   CacheDelegationHolder,
+  EndedRecall,
   ReplicaOutbox,
   ResumedRequestEvent,
   ScrubConditions,
@@ -51,7 +52,7 @@ export abstract class ChainOutboxHost
     if (needsLease(event, this.replica)) this.noteReader()
     if (event.type === 'message' && event.message.type === 'snapshot-page')
       for (const { key, value } of event.message.items) this.server.space.spend(key.length + value.length)
-    if (event.type === 'read' && event.holder !== undefined && isHead(this.replica)) this.#isCaching = true
+    if (asksForDelegation(event) && isHead(this.replica)) this.#isCaching = true
     super.step(event)
     if (event.type === 'tick' && this.replica.damage !== null) this.#discardIfReplaced()
   }
@@ -162,6 +163,10 @@ export abstract class ChainOutboxHost
     this.server.delegations.recall(holder, this.chain, key)
   }
 
+  onRecallEnded(recall: EndedRecall): void {
+    this.server.delegations.onRecallEnded(recall)
+  }
+
   onWriteHeld(request: RequestId): void {
     this.server.native.onHeld(request)
   }
@@ -171,12 +176,17 @@ export abstract class ChainOutboxHost
   }
 }
 
+const asksForDelegation = (event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): boolean =>
+  event.type === 'read'
+    ? event.holder !== undefined
+    : event.type === 'changes' && event.sender?.mayDelegate === true
+
 /** Whether an event shows that the replica has a reader, for whom the server must keep its lease. */
 function needsLease(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent, replica: Replica): boolean {
   if (event.type === 'read') return event.options.consistency.type !== 'eventual'
   if (event.type === 'message')
     return event.message.type === 'version-query' || event.message.type === 'slots-query'
-  return event.type === 'changes' || (event.type === 'tick' && replica.changefeed.waiting.length > 0)
+  return event.type === 'changes' || (event.type === 'tick' && replica.changefeed.waiting.count > 0)
 }
 
 /**

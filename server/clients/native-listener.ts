@@ -6,6 +6,7 @@
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { type Principal, sessionOwnerName, whyAccessDenied } from '../../protocol/access.ts'
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type {
   ChangefeedCommand,
   ChangefeedPage,
@@ -144,8 +145,7 @@ export class NativeProtocolListener {
         const kind = latencyCategoryOfRead(command, options.consistency)
         const request = this.#pending.add(client, call, kind, this.times.stamp, user)
         const event = { type: 'read', request, command, options } as const
-        const delegates =
-          message.delegate === true && this.#server.delegations.mayGive(client, principal, command)
+        const delegates = message.delegate === true && this.#mayDelegate(client, user, keysOfCommand(command))
         hosted.step(delegates ? { holder: { client, call }, ...event } : event)
         return
       }
@@ -167,7 +167,11 @@ export class NativeProtocolListener {
         const hosted = this.#hostOf(client, message)
         if (hosted === null) return
         const request = this.#pending.add(client, call, 0, 0, user)
-        hosted.step({ type: 'changes', request, command: { lastMove: 0, ...message.command } })
+        const { prefix, mirror } = message.command
+        const event = { type: 'changes', request, command: { lastMove: 0, ...message.command } } as const
+        if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
+          return hosted.step(event)
+        hosted.step({ sender: { client, mayDelegate: this.#mayDelegate(client, user, [prefix]) }, ...event })
         return
       }
       case 'map-request':
@@ -184,6 +188,15 @@ export class NativeProtocolListener {
         return this.#server.outgoing.toClient(client, { type: 'status-reply', call, json })
       }
     }
+  }
+
+  /** Whether a request may get a delegation of these keys or prefixes. If not, its reply tells a user why. */
+  #mayDelegate(client: string, user: UserAwaitingReply | null, prefixes: readonly Key[]): boolean {
+    const { delegations } = this.#server
+    if (user === null || !delegations.areOffered) return delegations.areOffered
+    const refusal = delegations.refusalOf(client, user.principal, prefixes)
+    if (refusal !== null) user.cacheRefusal = refusal
+    return refusal === null
   }
 
   #onListen(client: string, message: ClientToServerMessage & { type: 'listen' }, principal: Principal): void {
@@ -265,10 +278,12 @@ export class NativeProtocolListener {
     return pending !== null && !this.#server.outgoing.refuses(pending.client)
   }
 
-  reply(request: RequestId, result: WriteResult | ReadResult | ChangefeedPage | Failure): void {
+  reply(request: RequestId, given: WriteResult | ReadResult | ChangefeedPage | Failure): void {
     const pending = this.#pending.take(request)
     if (pending === null) return // the client has disconnected
     const { client, call } = pending
+    const cacheRefusal = pending.user?.cacheRefusal
+    const result = cacheRefusal === undefined ? given : { cacheRefusal, ...given }
     if (result.type === 'failure') return this.#fail(client, call, result)
     const refusal = pending.user?.refusal() ?? null
     if (refusal !== null) return this.#forbid(client, call, refusal)

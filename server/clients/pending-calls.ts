@@ -1,5 +1,5 @@
 import type { Principal } from '../../protocol/access.ts'
-import type { Failure } from '../../protocol/commands.ts'
+import type { CacheRefusal, Failure } from '../../protocol/commands.ts'
 import { asRequestId, type RequestId } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import type { RequestLatencyCategory } from './listener-times.ts'
@@ -26,6 +26,8 @@ export interface UserAwaitingReply {
   readonly weight: number
   /** Returns why the user may no longer receive the reply, or null if the user may. */
   refusal(): string | null
+  /** Why the user gets no delegation with the reply, if the request has asked for one. */
+  cacheRefusal?: CacheRefusal
 }
 
 /** The answer to a write that a replica has taken, if nobody waits for its outcome any longer. */

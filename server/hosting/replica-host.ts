@@ -5,7 +5,12 @@
  *
  * A group of replicas is called a chain here, whichever protocol replicates it.
  */
-import type { CacheDelegationHolder, ListenEvent, WriteAheadLogRecord } from '../../chain/events.ts'
+import type {
+  CacheDelegationHolder,
+  ListenEvent,
+  MirrorSender,
+  WriteAheadLogRecord,
+} from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -194,7 +199,12 @@ export type ReplicaHostEvent =
       readonly command: WriteCommand
     }
   /** A client requests a page of the changefeed. Sent only if the protocol supports `changes`. */
-  | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangefeedCommand }
+  | {
+      readonly type: 'changes'
+      readonly request: RequestId
+      readonly command: ChangefeedCommand
+      readonly sender?: MirrorSender
+    }
   /** A client has stopped answering reads of this key from its cache. */
   | { readonly type: 'returned'; readonly key: Key; readonly holder: CacheDelegationHolder }
   /** The timer event, about every `tickMs`. */

@@ -229,7 +229,12 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
     'Strong reads that travelled the chain',
     (of) => of.counters.barrierReads,
   ),
-  gaugeOfEach('catenary_delegations', 'Keys that clients may read from their caches', (of) => of.delegations),
+  gaugeOfEach(
+    'catenary_delegations',
+    'Keys and prefixes that clients may read from their own memory',
+    (of) => of.delegations,
+  ),
+  counterOfEach('catenary_recalls_total', 'Delegations that a write has had to wait for', (of) => of.recalls),
   counterOfEach(
     'catenary_delegation_wait_seconds_total',
     'Time that writes waited for clients that cache their keys',

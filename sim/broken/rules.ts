@@ -8,6 +8,7 @@ import { BREAKABLE_FAST_PATH_RULES } from './fast-path-rules.ts'
 import { BREAKABLE_HEALTH_RULES } from './health-rules.ts'
 import { BREAKABLE_HERMES_RULES } from './hermes-rules.ts'
 import { BREAKABLE_LEASE_RULES } from './lease-rules.ts'
+import { BREAKABLE_MIRROR_RULES } from './mirror-rules.ts'
 import { BREAKABLE_WRITE_ORDER_RULES } from './order-rules.ts'
 import { BREAKABLE_PRIMARY_BACKUP_RULES } from './primary-backup-rules.ts'
 import { BREAKABLE_RAFT_RULES } from './raft-rules.ts'
@@ -27,6 +28,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_SLOT_MOVE_RULES,
   ...BREAKABLE_WRITE_ORDER_RULES,
   ...BREAKABLE_CLIENT_CACHE_RULES,
+  ...BREAKABLE_MIRROR_RULES,
   ...BREAKABLE_KEY_EXPIRY_RULES,
   ...BREAKABLE_RESEND_RULES,
   ...BREAKABLE_SCRUB_RULES,

@@ -2,6 +2,7 @@ import { keyOfStrongGet } from '../../client/core/delegated-reads.ts'
 import type { EarlyAnswerOptions } from '../../client/core/early-answers.ts'
 import type {
   ClientStateMachineEvent,
+  MirrorHandle,
   OperationResult,
   SubmittedOperation,
 } from '../../client/core/events.ts'
@@ -19,6 +20,7 @@ import {
   asRequestId,
   type ChainId,
   type Key,
+  NO_SEQ,
   type RequestId,
   type Seq,
 } from '../../protocol/ids.ts'
@@ -63,12 +65,15 @@ interface SimClientOptions extends Pick<EarlyAnswerOptions, 'listens'> {
    * stop caching a key.
    */
   readonly lostRecalls: number
+  /** A prefix that the client mirrors. Its strong `get`s of such keys go through the mirror. Default: none. */
+  readonly mirrors?: Key | undefined
   /** Whether a plain strong read takes the fast path if it can. Default: false. */
   readonly hasFastPath?: boolean
 }
 
 /** A cache so small that keys are evicted while the client is still allowed to cache them. */
 const SMALL_CACHE = { keysMax: 4, bytesMax: 1024 * 1024 }
+const REOPEN_MS = 1_000
 
 /** Receives the result of an operation. It is called once, unless the process crashes first. */
 export interface OperationCallbacks {
@@ -86,6 +91,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
   readonly #losses: Rng
   #state: ClientState | null = null
   #fastPath: FastPath<OperationCallbacks, OperationCallbacks> | null = null
+  #mirror: MirrorHandle | null = null
   #clock: SuspendDetector | null = null
   #transport: SimTransport | null = null
   #waiters = new Map<RequestId, OperationCallbacks>()
@@ -111,7 +117,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
     const { network, process, servers, exactlyOnce, caches } = this.#options
     process.start(() => {
       process.onCrash(() => this.#ended())
-      this.#clock = caches ? process.newClock() : null
+      this.#clock = caches || this.#options.mirrors !== undefined ? process.newClock() : null
       this.#state = createClientState({
         bootstrap: servers,
         rng: process.rng.fork(`core ${process.incarnation}`),
@@ -134,11 +140,29 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
         },
       })
       this.#step({ type: 'start', nowMs: this.#now() })
+      this.#openMirror()
+      this.#startTicking()
+    })
+  }
+
+  #openMirror(): void {
+    const { mirrors } = this.#options
+    if (mirrors === undefined || this.#state === null) return
+    this.#mirror = { prefix: mirrors, bytesMax: Infinity }
+    this.#step({ type: 'mirror', nowMs: this.#now(), mirror: this.#mirror, isOpen: true })
+  }
+
+  /** A mirror ends only with a lasting error, such as a damaged row. The application then opens a new one. */
+  onMirrorEnd(): void {
+    this.#mirror = null
+    this.process.timers.after(REOPEN_MS, () => {
+      this.#openMirror()
       this.#startTicking()
     })
   }
 
   #ended(): void {
+    this.#mirror = null
     this.#state = null
     this.#fastPath = null
     this.#transport = null
@@ -161,10 +185,10 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
    * Starts an operation. @returns false if the client's process is down, so that the operation was not
    * started.
    */
-  submit(operation: DistributiveOmit<SubmittedOperation, 'id'>, waiter: OperationCallbacks): boolean {
+  submit(operation: DistributiveOmit<SubmittedOperation, 'id'>, caller: OperationCallbacks): boolean {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
-    const submitted = { ...operation, id }
+    const [submitted, waiter] = this.#throughMirror({ ...operation, id }, caller)
     if (!this.#beginsOnFastPath(submitted, waiter)) {
       this.#waiters.set(id, waiter)
       this.#step({ type: 'submit', nowMs: this.#now(), operation: submitted })
@@ -173,12 +197,36 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
     return true
   }
 
+  /** Lets the mirror answer a strong `get` of its keys. For several keys, it lists all and picks those. */
+  #throughMirror(
+    operation: SubmittedOperation,
+    caller: OperationCallbacks,
+  ): [SubmittedOperation, OperationCallbacks] {
+    const mirror = this.#mirror
+    if (mirror === null || operation.type !== 'read' || operation.consistency.type !== 'strong')
+      return [operation, caller]
+    const keys = operation.command.type === 'get' ? operation.command.keys : []
+    const [first] = keys
+    if (!first?.startsWith(mirror.prefix)) return [operation, caller]
+    if (keys.length === 1) return [{ mirror, ...operation }, caller]
+    const command = { type: 'scan', prefix: mirror.prefix, after: null, limit: Infinity } as const
+    const done = (result: OperationResult) => {
+      const items = result.type === 'mirrored' ? result.items : []
+      const values = keys.map((key) => items.find((item) => item.key === key) ?? null)
+      caller.done({ type: 'values', values, committed: true, at: NO_SEQ })
+    }
+    return [
+      { ...operation, command, mirror },
+      { done, failed: (error) => caller.failed(error) },
+    ]
+  }
+
   get #isWaiting(): boolean {
-    return this.#waiters.size + (this.#fastPath?.count ?? 0) > 0
+    return this.#mirror !== null || this.#waiters.size + (this.#fastPath?.count ?? 0) > 0
   }
 
   #beginsOnFastPath(operation: SubmittedOperation, waiter: OperationCallbacks): boolean {
-    const fastPath = this.#options.hasFastPath && !this.#options.caches ? this.#fastPath : null
+    const fastPath = this.#options.hasFastPath && this.#clock === null ? this.#fastPath : null
     if (fastPath === null || operation.type === 'status' || operation.destination.type !== 'slot')
       return false
     fastPath.setNow(this.#now())

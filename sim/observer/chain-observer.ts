@@ -13,7 +13,8 @@ import {
   type Replica,
 } from '../../chain/state.ts'
 import { awaitsSecondMember, type ChainConfig, findMember, type Member } from '../../protocol/chain-config.ts'
-import type { Entry } from '../../protocol/entry.ts'
+import { isReservedKey } from '../../protocol/collections.ts'
+import type { Entry, KeyWrite } from '../../protocol/entry.ts'
 import { asSeq, isSameLogPosition, type LogPosition } from '../../protocol/ids.ts'
 import { subtractRanges } from '../../protocol/slots.ts'
 import { checkEntrySurvivesPowerCut } from '../rules/committed-entries.ts'
@@ -508,10 +509,18 @@ function checkTail({ last }: CommittedLog, replica: Replica): void {
  * Checks the invariant RecallBeforeAppend. The head's own deletions of expired keys may meet a delegation
  * after a jump of its clock, so a deletion counts only if it has a client's session.
  */
-function checkRecalled(replica: Replica, { writes, origin }: Entry): void {
-  if (replica.delegations.count === 0 || !isHead(replica)) return
+function checkRecalled(replica: Replica, { writes, origin, copied }: Entry): void {
+  const { delegations } = replica
+  if (delegations.count === 0 || !isHead(replica)) return
+  // A mirror has no keys of other chains, and does not show a key that is past its time.
+  const isMirrored = ({ key, value, expiresAtWallMs }: KeyWrite) =>
+    copied === undefined &&
+    !isReservedKey(key) &&
+    (value !== null || expiresAtWallMs === 0) &&
+    delegations.has(key)
   const cached = writes.find(
-    ({ key, value }) => (value !== null || origin !== null) && replica.delegations.has(key),
+    (write) =>
+      isMirrored(write) || ((write.value !== null || origin !== null) && delegations.isCached(write.key)),
   )
   assertInvariant(
     'RecallBeforeAppend',

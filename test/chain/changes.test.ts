@@ -142,11 +142,11 @@ describe('what has been committed behind a position', () => {
     one.put('a', 'x')
     one.commit()
     expect(one.shown(waiting)).toBeNull()
-    expect(one.replica.changefeed.waiting[0]?.after.seq).toBe(1)
+    expect(one.replica.changefeed.waiting.active).toEqual([])
     one.put('z', '!')
     one.commit()
     expect(one.shown(waiting)).toBe('2z! next 2')
-    expect(one.replica.changefeed.waiting).toEqual([])
+    expect(one.replica.changefeed.waiting.count).toBe(0)
   })
 
   test('is shown page by page', () => {
@@ -175,13 +175,34 @@ test('however many ask for old changes at once, an iteration looks at some thous
   }
   expect(one.shown(other)).toBe(`${COUNT}a next ${COUNT}`)
   expect(iterations).toBeLessThan(100)
-  for (
-    iterations = 0;
-    greedy.some((request) => one.shown(request) === null) && iterations < 1000;
-    iterations++
-  )
-    one.commit()
+  one.commit()
+  one.clock(one.replica.limits.changesWaitMsMax)
+  one.tick()
   expect(greedy.every((request) => /^next \d+$/.test(one.shown(request) ?? ''))).toBe(true)
+})
+
+test('thousands of watches that are behind share one pass over the log, and each gets its own changes', () => {
+  const one = soleMember()
+  for (let i = 0; i < 20_000; i++) one.put(i === 15_000 ? 'p7:k' : 'a', '')
+  one.commit()
+  const entryAt = vi.spyOn(one.replica.log, 'entryAt')
+  const all = Array.from({ length: 2000 }, (_, i) => one.changes(i, { prefix: `p${(i + 1000) % 2000}:` }))
+  for (let i = 0; i < 10; i++) one.commit()
+  expect(one.replica.changefeed.waiting.active).toEqual([])
+  expect(entryAt.mock.calls.length).toBeLessThan(50_000)
+  expect(all.map(one.shown).filter((page) => page?.includes(':k'))).toEqual([
+    expect.stringMatching(/^15001p7:k/),
+  ])
+})
+
+test('a long wait ends before the position that the client knows is trimmed', () => {
+  const one = soleMember({ retainedBytesMax: 3000 })
+  const waiting = one.changes(0, { prefix: 'z', waitMs: 30_000 })
+  for (let i = 0; i < 50; i++) one.put('a', 'x'.repeat(50))
+  one.commit()
+  one.clock(2000)
+  one.tick()
+  expect(one.shown(waiting)).toBe('next 50')
 })
 
 test('who waits too long is told how far the feed has come; who has gone is forgotten', () => {
@@ -190,14 +211,14 @@ test('who waits too long is told how far the feed has come; who has gone is forg
   one.unwanted.add(gone)
   one.put('a', 'x')
   one.commit()
-  expect(one.replica.changefeed.waiting.length).toBe(1)
+  expect(one.replica.changefeed.waiting.count).toBe(1)
   one.clock(499)
   one.tick()
   expect(one.shown(waiting)).toBeNull()
   one.clock(500)
   one.tick()
   expect(one.shown(waiting)).toBe('next 1')
-  expect([one.replies.has(gone), one.replica.changefeed.waiting.length]).toEqual([false, 0])
+  expect([one.replies.has(gone), one.replica.changefeed.waiting.count]).toEqual([false, 0])
 })
 
 test('a position that is no longer kept, too many who wait, and a replica that leaves', () => {
@@ -227,7 +248,7 @@ test('a position of a log that was set back since, by a restore or a reset, is l
   expect(one.shown(one.changes(3))).toBe('LOG_SET_BACK')
   const [committed, held] = [one.changes(1), one.changes(2)]
   one.commit()
-  expect([withoutLease, committed, held].map(one.shown)).toEqual([null, '2by next 2', null])
+  expect([withoutLease, committed, held].map(one.shown)).toEqual(['LOG_SET_BACK', '2by next 2', null])
   // A client resumes the changefeed after seq 1, and names the epoch in which it saw that entry. If the log
   // has an entry of another epoch at that seq, the client gets LOG_SET_BACK.
   expect([one.changes(1, { epoch: 1 }), one.changes(1, { epoch: 2 })].map(one.shown)).toEqual([
@@ -270,7 +291,7 @@ test('a head that may have been removed sends the client elsewhere, if its own w
   const one = soleMember()
   const request = one.changes(2, { epoch: 2 })
   for (const key of ['a', 'b', 'c']) one.put(key, 'x')
-  one.clock(10_000)
+  one.clock(one.replica.limits.changesWaitMsMax)
   one.tick()
   expect(one.shown(request)).toBe('NOT_SERVING')
 })

@@ -66,6 +66,46 @@ test('an absent key is cached, too', async () => {
   expect((await caching.get('later'))?.text()).toBe('here')
 })
 
+test.for([
+  [
+    'getMany',
+    () => caching.getMany(['{many}a', '{many}b']).then(([, b]) => b?.text()),
+    (text: string) => other.put('{many}b', text),
+  ],
+  [
+    'a field of a hash',
+    () =>
+      caching
+        .hash('hash')
+        .get('f')
+        .then((f) => f?.text()),
+    (text: string) => other.hash('hash').set('f', text),
+  ],
+] as const)('%s is answered from memory, and sees each write', async ([, read, write]) => {
+  // This field is too large to be stored in the root of its hash.
+  for (const text of ['small', 'large'.repeat(2000), 'small again']) {
+    await write(text)
+    const isHit = async () => {
+      const { hits } = caching.cacheStats
+      expect(await read()).toBe(text)
+      return caching.cacheStats.hits > hits
+    }
+    await expect.poll(isHit).toBe(true)
+  }
+})
+
+test('a cached field does not hide that its key holds a hash', async () => {
+  await other.hash('typed').set('f', '1')
+  for (let n = 0; n < 3; n++) {
+    await caching.hash('typed').get('f')
+    await expect(caching.get('typed')).rejects.toMatchObject({ code: 'WRONG_TYPE' })
+  }
+})
+
+test('a client without a cache says so', () => {
+  expect(other.cacheStats).toEqual({ hits: 0, misses: 0, refusal: expect.stringContaining('option cache') })
+})
+
 test('a closed client keeps nobody waiting', async () => {
   const brief = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
   const [chain] = solo.server.view.chains

@@ -1,7 +1,7 @@
 /** Tests watches in a cluster where chain c1 has given its slots to c0 at version 20. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { Watch } from '../../client/watch.ts'
+import { Watch, watchWaitMs } from '../../client/watch.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
@@ -23,6 +23,7 @@ function watchOf(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
   ]
   return new Watch(starts, {
     prefix: asKey(''),
+    waitMs: () => watchWaitMs(1),
     map: {
       chains: [C0, C1],
       lastMoveOf: () => 1,
@@ -70,6 +71,7 @@ test('a chain that a running watch first sees after a refusal is read from its f
   const map = { chains: [C0], lastMoveOf: () => 0, endOf: () => null }
   const watch = new Watch([{ chain: C0, fromSeq: 1, snapshot: false }], {
     prefix: asKey(''),
+    waitMs: () => watchWaitMs(1),
     map,
     askChanges: async (chain, { after }) => {
       await nextIteration()

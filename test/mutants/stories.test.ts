@@ -1,6 +1,7 @@
 import { test } from 'vitest'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
+import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
 import { SHORT_READ_STORIES } from '../redis/short-read-stories.ts'
@@ -10,6 +11,7 @@ const STORIES = {
   ...FAST_CLIENT_STORIES,
   ...SHORT_READ_STORIES,
   ...CACHE_STORIES,
+  ...MIRROR_STORIES,
   ...EARLY_ANSWER_STORIES,
 }
 

@@ -1,8 +1,10 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
+
 import assert from 'node:assert/strict'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
+import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
 import { SLOW_DISK_STORIES } from '../coordinator/raft/slow-disk-stories.ts'
@@ -51,6 +53,7 @@ const stories = [
   FAST_CLIENT_STORIES,
   SHORT_READ_STORIES,
   CACHE_STORIES,
+  MIRROR_STORIES,
   EARLY_ANSWER_STORIES,
   SCENARIOS,
 ].flatMap((some) => Object.entries(some))

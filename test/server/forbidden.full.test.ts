@@ -100,7 +100,7 @@ test('a watch that waits tells nothing more once its grant has been taken away',
   const next = changes.next()
   next.catch(() => {})
   await expect
-    .poll(() => replicaIn(solo.server, asChainId('c0'))?.changefeed.waiting.length)
+    .poll(() => replicaIn(solo.server, asChainId('c0'))?.changefeed.waiting.count)
     .toBeGreaterThan(0)
   bobs.grants = []
   await operator.put('orders/2', 'not for him')
@@ -124,7 +124,7 @@ test('a user who lets very much wait leaves room for others, and all of it when 
   const after = replicaIn(solo.server, chain)?.log.commit ?? null
   const [prefix, waitMs] = [asKey('public/'), asMillis(60_000)]
   const command = { type: 'changes', prefix, after, limit: 1, waitMs } as const
-  const waiting = () => replicaIn(solo.server, chain)?.changefeed.waiting.length
+  const waiting = () => replicaIn(solo.server, chain)?.changefeed.waiting.count
   for (const client of ['client-a', 'client-b']) {
     const messages = Array.from(
       { length: 40_000 },

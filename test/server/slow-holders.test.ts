@@ -1,15 +1,17 @@
 /**
- * A user who never returns delegations (rights to cache a key) must not block a chain's writes repeatedly.
+ * A client that does not return its delegations (rights to cache a key) must not hold up writes again and again.
+ * But it may not cost other clients their caches.
  */
 
 import { expect, onTestFinished, test } from 'vitest'
+import { type AccessGrant, grantFromText } from '../../protocol/access.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { CRAQ, replicaIn } from '../support/protocols.ts'
 import { portsWithoutDisk } from '../support/solo-server.ts'
 
-const [id, chain, key, incarnation] = [asServerId('n1'), asChainId('c0'), asKey('k'), asIncarnation(1)]
+const [id, chain, incarnation] = [asServerId('n1'), asChainId('c0'), asIncarnation(1)]
 const unexpected = (error: unknown) => {
   throw error
 }
@@ -18,6 +20,9 @@ async function startServer() {
   const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
   const ends: (() => void)[] = []
   const heard: ServerToClientMessage[] = []
+  const warnings: unknown[] = []
+  const ports = portsWithoutDisk(unexpected)
+  const logger = { ...ports.logger, warn: (fields: unknown) => void warnings.push(fields) }
   const server = new DataServer(
     {
       id,
@@ -28,7 +33,7 @@ async function startServer() {
       onReport: () => {},
       onStorageFailed: unexpected,
     },
-    { ...portsWithoutDisk(unexpected), clock, atIterationEnd: (end) => ends.push(end) },
+    { ...ports, logger, clock, atIterationEnd: (end) => ends.push(end) },
   )
   onTestFinished(() => server.stop())
   const toClient = (_: string, messages: readonly ServerToClientMessage[]) => heard.push(...messages) > 0
@@ -37,75 +42,134 @@ async function startServer() {
   const members = [{ server: id, incarnation, serving: true, leaving: false }]
   await server.learnConfig({ chain, epoch: asEpoch(1), members, joining: null, slots: [[0, 16383]] })
   let calls = 0
+  let serial = 0
   const say = (name: string, client: string, message: ClientToServerMessage) => {
-    const principal = { name, member: false, grants: [{ role: 'write', prefix: asKey('') }] } as const
+    const grant = name === 'reader' ? 'read:' : name === 'ann' ? 'read+cache:' : 'write:'
+    const principal = { name, member: false, grants: [grantFromText(grant) as AccessGrant] }
     server.incoming.onBatch(client, { type: 'client', messages: [message] }, principal)
     while (ends.length > 0) ends.shift()?.()
   }
+  /** Reads a key for a cache. @returns `granted`, or why not. */
   const gets = (name: string, client: string, wanted = asKey('other')) => {
     const options = { consistency: { type: 'strong' }, atLeast: NO_SEQ } as const
     const command = { type: 'get', keys: [wanted] } as const
     say(name, client, { type: 'read', call: ++calls, chain, command, options, delegate: true })
     const reply = heard.at(-1)
-    return reply?.type === 'read-reply' && 'delegation' in reply.result
+    const result = reply?.type === 'read-reply' && reply.result.type === 'values' ? reply.result : null
+    return result?.delegation === undefined ? result?.cacheRefusal : 'granted'
   }
-  expect(gets('ann', 'first', key)).toBe(true)
-  const command = { type: 'increment', key, by: 1 } as const
-  say('bob', 'writer', { type: 'write', call: ++calls, chain, identity: null, command })
-  expect(heard.slice(-2).map(({ type }) => type)).toEqual(['recall', 'held'])
-  const giveBack = (instead: object = {}, name = 'ann') =>
-    say(name, 'first', { type: 'returned', call: 1, chain, key, ...instead })
-  return { clock, gets, giveBack, server }
+  const pass = (ms: number) => {
+    clock.ms += ms
+    server.replicas.atPresentTime(chain)?.step({ type: 'tick' })
+    gets('bob', 'bystander')
+  }
+  /** Lets a client of ann cache a key that is then written. @returns a function that gives it back. */
+  const recall = (client: string) => {
+    const key = asKey(`k${++serial}`)
+    if (gets('ann', client, key) !== 'granted') return null
+    const call = calls
+    const command = { type: 'increment', key, by: 1 } as const
+    say('bob', 'writer', { type: 'write', call: ++calls, chain, identity: null, command })
+    expect(heard.slice(-2).map(({ type }) => type)).toEqual(['recall', 'held'])
+    return (instead: object = {}, name = 'ann') =>
+      say(name, client, { type: 'returned', call, chain, key, ...instead })
+  }
+  /** Runs for so many seconds, with a recall in each that is not answered. @returns how many were possible. */
+  const holdUp = (seconds: number, clientOf: (second: number) => string) =>
+    Array.from({ length: seconds }, (_, second) => {
+      const isHeld = recall(clientOf(second)) !== null
+      pass(1000)
+      return isHeld
+    }).filter(Boolean).length
+  const heldWrites = () => replicaIn(server, chain)?.heldWrites.count
+  return { gets, pass, recall, holdUp, heldWrites, server, warnings }
 }
 
-test('a prompt return has no consequences', async () => {
-  const { clock, gets, giveBack } = await startServer()
-  clock.ms += 20
-  giveBack()
-  expect(gets('ann', 'first')).toBe(true)
+test('a reader without the grant read+cache is told why it may not cache', async () => {
+  const { gets } = await startServer()
+  expect([gets('reader', 'first'), gets('ann', 'second')]).toEqual(['no-grant', 'granted'])
 })
 
 test('a server that is about to stop grants no more delegations', async () => {
-  const { gets, giveBack, server } = await startServer()
-  giveBack()
+  const { gets, server } = await startServer()
   await server.delegations.end()
-  expect(gets('ann', 'first')).toBe(false)
+  expect(gets('ann', 'first')).toBeUndefined()
 })
 
-test('after a late return, the user gets no delegation for ten times as long', async () => {
-  const { clock, gets, giveBack } = await startServer()
-  clock.ms += 100
-  giveBack()
-  clock.ms += 999
-  expect([gets('ann', 'first'), gets('bob', 'second')]).toEqual([false, true])
-  clock.ms += 1
-  expect(gets('ann', 'first')).toBe(true)
+test('a distant client keeps its cache', async () => {
+  const { pass, recall } = await startServer()
+  for (let n = 0; n < 200; n++) {
+    const giveBack = recall('far')
+    pass(n % 2 === 0 ? 150 : 250)
+    expect(giveBack).not.toBeNull()
+    giveBack?.()
+  }
 })
 
-test('a delegation that is never returned counts with its whole time, for all clients of the user', async () => {
-  const { clock, gets } = await startServer()
-  const answers = [500, 500, 9999, 1].map((ms) => {
-    clock.ms += ms
-    return gets('ann', `client at ${clock.ms}`)
-  })
-  expect(answers).toEqual([false, false, false, true])
+test('a client that was paused once keeps its cache', async () => {
+  const { gets, holdUp } = await startServer()
+  holdUp(1, () => 'paused')
+  expect(gets('ann', 'paused')).toBe('granted')
+})
+
+test('a connection that never returns holds up writes for a tenth of the time, and only it is punished', async () => {
+  const { gets, holdUp, warnings } = await startServer()
+  expect(holdUp(100, () => 'deaf')).toBeLessThanOrEqual(12)
+  expect([gets('ann', 'deaf'), gets('ann', 'other'), warnings]).toEqual(['late-connection', 'granted', []])
+})
+
+test('many clients that die at once, or one after the other in a deployment, cost no other its cache', async () => {
+  const { gets, pass, recall, holdUp, warnings } = await startServer()
+  for (let n = 0; n < 100; n++) recall(`at once ${n}`)
+  pass(1000)
+  for (let n = 0; n < 25; n++) gets('ann', `old ${n}`)
+  pass(5000)
+  expect(holdUp(25, (second) => `old ${second}`)).toBe(25)
+  for (let n = 0; n < 100; n++) {
+    expect(holdUp(1, () => `young ${n}`)).toBe(1)
+    pass(9000)
+  }
+  expect(warnings).toEqual([])
+})
+
+test('a user who holds up writes with ever new connections is stopped, and that is told', async () => {
+  const { gets, holdUp, server, warnings } = await startServer()
+  gets('ann', 'honest')
+  expect(holdUp(20, (second) => `new ${second}`)).toBeLessThanOrEqual(7)
+  expect([gets('ann', 'honest'), gets('ann', 'next'), gets('bob', 'next')]).toEqual([
+    'granted',
+    'late-user',
+    'granted',
+  ])
+  expect([server.status().usersWithoutCache, warnings]).toEqual([['ann'], [{ user: 'ann' }]])
+  expect(holdUp(600, (second) => `newer ${second}`)).toBeLessThanOrEqual(70)
+})
+
+test('connections that were opened in advance do not help that user', async () => {
+  const { gets, holdUp } = await startServer()
+  for (let n = 0; n < 1000; n++) gets('ann', `spare ${n}`)
+  const clientOf = (second: number) => {
+    if (second % 20 === 0) for (let n = second; n < 1000; n++) gets('ann', `spare ${n}`)
+    return `spare ${second}`
+  }
+  expect(holdUp(1000, clientOf)).toBeLessThan(300)
 })
 
 test.each([{ key: asKey('wrong') }, { chain: asChainId('c7') }, { call: 2 }])(
-  'a prompt return that names another delegation (%o) does not count',
+  'a return that names another delegation (%o) does not count',
   async (instead) => {
-    const { clock, gets, giveBack } = await startServer()
-    giveBack(instead)
-    clock.ms += 1000
-    expect(gets('ann', 'first')).toBe(false)
+    const { recall, heldWrites } = await startServer()
+    recall('first')?.(instead)
+    expect(heldWrites()).toBe(1)
   },
 )
 
-test('another user who takes the name of a client neither returns its delegations nor takes the blame', async () => {
-  const { clock, gets, giveBack, server } = await startServer()
-  expect(gets('bob', 'first')).toBe(false)
-  giveBack({}, 'bob')
-  expect(replicaIn(server, chain)?.delegations.keys).toEqual([key])
-  clock.ms += 1000
-  expect([gets('ann', 'second'), gets('bob', 'third')]).toEqual([false, true])
+test('another user who takes the name of a client neither returns its delegations nor gets any', async () => {
+  const { gets, recall, heldWrites } = await startServer()
+  const giveBack = recall('first')
+  expect(gets('bob', 'first')).not.toBe('granted')
+  giveBack?.({}, 'bob')
+  expect(heldWrites()).toBe(1)
+  giveBack?.()
+  expect(heldWrites()).toBe(0)
 })

@@ -3,7 +3,7 @@
  */
 import { expect, test } from 'vitest'
 import type { OperationResult } from '../../client/core/events.ts'
-import { type Change, Watch } from '../../client/watch.ts'
+import { type Change, Watch, watchWaitMs } from '../../client/watch.ts'
 import type { ChangefeedPage, ReadResult } from '../../protocol/commands.ts'
 import { type Entry, entryVersion } from '../../protocol/entry.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
@@ -52,6 +52,7 @@ function watcher(
   const starts = chains.map((chain) => ({ chain, fromSeq, snapshot }))
   const watch = new Watch(starts, {
     prefix,
+    waitMs: () => watchWaitMs(1),
     askChanges: (chain, command) => submit<ChangefeedPage>(chain, command),
     readPage: (chain, after) => submit<ReadResult>(chain, { type: 'scan', prefix, after, limit: 3 }),
     map: { chains, lastMoveOf: () => 0, endOf: () => null },

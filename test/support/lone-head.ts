@@ -67,13 +67,17 @@ export class LoneHead {
   readonly replica: Replica
   readonly entries: Entry[] = []
   readonly replies: Parameters<ReplicaOutbox['reply']>[1][] = []
+  onReply: ReplicaOutbox['reply'] | null = null
   /** The messages that this head has sent to other chains. */
   readonly told: ChainMessage[] = []
   /** The most that one iteration of the event loop has read from the store. */
   readonly mostRead = { items: 0, bytes: 0 }
   readonly #out: ReplicaOutbox = {
     persist: (record) => void (record.type === 'entries' && this.entries.push(...record.entries)),
-    reply: (_request, result) => void this.replies.push(result),
+    reply: (request, result) => {
+      this.replies.push(result)
+      this.onReply?.(request, result)
+    },
     tellChain: (_chain, _to, message) => void this.told.push(message),
     send() {},
     report() {},

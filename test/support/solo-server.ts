@@ -16,6 +16,7 @@ import {
 } from '../../protocol/ids.ts'
 import { splitSlotsEvenly } from '../../protocol/slots.ts'
 import { SuspendDetector } from '../../protocol/suspend-detector.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import type { RedisAuthenticator } from '../../redis/access/logins.ts'
 import {
   openRedisListener,
@@ -238,6 +239,7 @@ function configOf(number: number, slots: ChainConfig['slots'][number], head: Ser
     members: head === null ? [member(ID)] : [member(head), member(ID)],
     joining: null,
     slots: [slots],
+    protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
   }
 }
 

@@ -181,7 +181,7 @@ describe('retries', () => {
     const id = driver.get({ timeoutMs: 500, key: 'user:42' })
     const [sent] = driver.takeRequests()
     driver.after(500)
-    expect(driver.ending(id)).toBe('TIMEOUT indefinite')
+    expect(driver.ending(id)).toBe('TIMEOUT definite')
     expect(driver.errors.get(id)?.message).toBe(
       `get "user:42": no reply from ${sent?.to} (advertised at 127.0.0.1:7001) in 500 ms`,
     )
@@ -261,7 +261,7 @@ describe('the map', () => {
     driver.step({ type: 'start' })
     const [read, write] = [driver.get({ timeoutMs: 3_000 }), driver.put('k', 3_000)]
     for (let i = 0; i < 31; i++) driver.after(100)
-    expect(driver.ending(read)).toBe('TIMEOUT indefinite')
+    expect(driver.ending(read)).toBe('TIMEOUT definite')
     expect(driver.ending(write)).toBe('TIMEOUT definite')
     expect(new Set(driver.take().map((sent) => sent.to))).toEqual(new Set(['@a', '@b']))
   })

@@ -190,6 +190,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       hasExpiringKeys: 'skip',
       deletions: 'skip', // only Redis's WATCH asks for them
       verdicts: 'skip',
+      changefeed: 'skip', // no client watches here
       heldWrites: 'skip', // no client caches keys here
     },
     open: (value) => {

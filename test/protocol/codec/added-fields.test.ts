@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import {
   type AddedMessageField,
   readAddedField,
@@ -7,10 +8,23 @@ import {
 } from '../../../protocol/codec/added-fields.ts'
 import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
 import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
-import { encodeClientBatch, encodeServerToClientBatch } from '../../../protocol/codec/client-codec.ts'
+import {
+  decodeClientBatch,
+  encodeClientBatch,
+  encodeServerToClientBatch,
+} from '../../../protocol/codec/client-codec.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
-import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
+import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asKey,
+  asMillis,
+  asSeq,
+  asServerId,
+} from '../../../protocol/ids.ts'
 
 const text = (tag: number, isRequired = false): AddedMessageField<string> => ({
   tag,
@@ -103,5 +117,46 @@ test('the reply to a read names the replica at which its key is clean, if it was
   const messages = [{ ...clean, cleanAt: asServerId('n3') }, clean].map(
     (result, call) => ({ type: 'read-reply', call, result }) as const,
   )
+  expect(decodeMessageBatch(encodeServerToClientBatch(messages))).toEqual({ type: 'server', messages })
+})
+
+test('requests and replies carry what caches and mirrors add to them', () => {
+  const [chain, key, next] = [asChainId('c0'), asKey('f:k'), { epoch: asEpoch(1), seq: asSeq(7) }]
+  const changes = {
+    type: 'changes',
+    prefix: key,
+    after: next,
+    limit: 1,
+    waitMs: asMillis(0),
+    lastMove: 0,
+  } as const
+  const program = { type: 'call', keys: [key], payload: Uint8Array.of(1) } as const
+  const requests: ClientToServerMessage[] = [
+    {
+      type: 'changes',
+      call: 1,
+      chain,
+      command: { ...changes, mirror: { id: 2 ** 48, round: 3, returnsBelow: 2 } },
+    },
+    { type: 'read', call: 2, chain, command: program, options: STRONG_READ_OPTIONS, delegate: true },
+    { type: 'changes', call: 3, chain, command: changes },
+  ]
+  expect(decodeClientBatch(encodeClientBatch(requests))).toEqual(requests)
+  const page = { type: 'changes', changes: [], next } as const
+  const [wallMs, move] = [asMillis(5), { chain, upTo: null }]
+  const value = { type: 'values', values: [null], committed: true, at: next.seq } as const
+  const messages: ServerToClientMessage[] = [
+    {
+      type: 'changes-reply',
+      call: 1,
+      result: { ...page, mirror: { wallMs, delegation: { ms: 9, dirty: [key] } } },
+    },
+    {
+      type: 'changes-reply',
+      call: 2,
+      result: { ...page, move, mirror: { wallMs }, cacheRefusal: 'late-user' },
+    },
+    { type: 'read-reply', call: 3, result: { ...value, cacheRefusal: 'no-grant' } },
+  ]
   expect(decodeMessageBatch(encodeServerToClientBatch(messages))).toEqual({ type: 'server', messages })
 })

@@ -1,0 +1,23 @@
+import type { CacheRefusal } from '../protocol/commands.ts'
+
+/** Tells how well a cache or a mirror works. */
+export interface CacheStats {
+  /** The number of strong reads that were answered from memory. */
+  readonly hits: number
+  /** The number of those that a server had to answer. */
+  readonly misses: number
+  /** A sentence that says why nothing new is cached at present, or null if nothing speaks against it. */
+  readonly refusal: string | null
+}
+
+const REFUSALS = {
+  off: 'the client was connected without the option cache',
+  'no-gain': 'the keys are written or evicted before they are read again, so the client caches few of them',
+  'no-grant': 'the user may only read these keys; caching needs the grant read+cache, or the right to write',
+  'late-connection': 'this client has kept writes waiting, so it may not cache for some seconds',
+  'late-user': 'the clients of this user keep writes waiting, so new ones may not cache for a minute',
+} as const satisfies Record<CacheRefusal | 'off' | 'no-gain', string>
+
+/** @internal */
+export const describeCacheRefusal = (refusal: keyof typeof REFUSALS | null): string | null =>
+  refusal === null ? null : REFUSALS[refusal]

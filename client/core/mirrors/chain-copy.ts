@@ -1,0 +1,274 @@
+/**
+ * The part of a mirror that one chain supplies. It reads a snapshot, and then follows the head's changefeed,
+ * whose pages carry the delegations (`chain/client-caches/mirrors.ts` has the protocol).
+ *
+ * A copy is tied to the slots that its chain had when it began. The chain refuses it once slots have moved, and
+ * the mirror then replaces it.
+ */
+import type {
+  ChangefeedCommand,
+  ChangefeedPage,
+  ChangeRecord,
+  ReadResult,
+} from '../../../protocol/commands.ts'
+import { StoreError } from '../../../protocol/errors.ts'
+import { asMillis, asSeq, type ChainId, type Key, type LogPosition, NO_EPOCH } from '../../../protocol/ids.ts'
+import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
+import { delegatedUntilMs } from '../delegated-reads.ts'
+import type { PendingRequest } from '../state.ts'
+import { isSameItem, type MirrorItem, MirrorItems, newMirrorItem } from './items.ts'
+import { beginOwnRead, cancelOwnRead, isLastingError, type MirrorContext } from './own-reads.ts'
+
+/** The slots of a chain, and the number of the last move that has changed them. */
+export interface ChainLayout {
+  readonly chain: ChainId
+  readonly slots: readonly SlotRange[]
+  readonly lastMove: number
+  readonly generation: number
+}
+
+/** The keys that were read so far. They replace the mirror's only when they show one state of the chain. */
+interface Snapshot {
+  readonly items: MirrorItems
+  after: Key | null
+  hasMorePages: boolean
+}
+
+/** A request for the next page of the snapshot or of changes. `round` is 0 for the snapshot. */
+interface Asked {
+  readonly request: PendingRequest
+  readonly round: number
+  readonly atMs: number
+}
+
+const NEVER = Number.NEGATIVE_INFINITY
+const PAGE_KEYS = 1_024
+/** How long a replica without news may hold a request. The head renews a delegation sooner. */
+const WAIT_MS = asMillis(500)
+/** The pause after a request that has failed. */
+const PAUSE_MS = 100
+
+export class ChainCopy {
+  readonly layout: ChainLayout
+  /** When the delegation ends, by the client's monotonic clock. */
+  #untilMs = NEVER
+  /** The names of the keys that the delegation does not cover. */
+  readonly #dirty = new Set<string>()
+  /** Whether the chain no longer has the changes that this copy needs, so that it must be replaced. */
+  isLost = false
+  /** A version that a listing waits for. */
+  wanted = 0
+  readonly #id: number
+  #snapshot: Snapshot | null
+  #position: LogPosition | null = null
+  /** The newest version that any item of this copy may show. */
+  #changedUpTo = 0
+  /** The round of the delegation that the head believes to be in use, and that head. */
+  #held: { readonly round: number; readonly server: string | null } | null = null
+  /** The newest wall-clock time of a replica, and a moment before it on the client's monotonic clock. */
+  #clock = { wallMs: 0, atMs: NEVER }
+  #next: Asked | null = null
+  /** A request for the changes up to `wanted`, which does not wait for the head's next news. */
+  #catchUp: PendingRequest | null = null
+  #pausedUntilMs = NEVER
+
+  constructor({ state, mirror }: MirrorContext, layout: ChainLayout) {
+    this.layout = layout
+    this.#id = Math.floor(state.rng.next() * 2 ** 48)
+    this.#snapshot = { items: new MirrorItems(mirror.handle.prefix), after: null, hasMorePages: true }
+  }
+
+  /** The version of the chain that the mirror's items show, or null while the snapshot is being read. */
+  get version(): number | null {
+    return this.#snapshot === null ? (this.#position?.seq ?? null) : null
+  }
+
+  get snapshotBytes(): number {
+    return this.#snapshot?.items.bytes ?? 0
+  }
+
+  owns(key: Key): boolean {
+    return rangesContainSlot(this.layout.slots, slotOfKey(key))
+  }
+
+  /** Whether the delegation covers the key with this name. */
+  covers(name: string, nowMs: number): boolean {
+    return nowMs < this.#untilMs && (this.#dirty.size === 0 || !this.#dirty.has(name))
+  }
+
+  /** Whether an item that the delegation covers may be shown. */
+  mayShow(item: MirrorItem, nowMs: number): boolean {
+    return !item.isCollection && !this.isPastItsTime(item, nowMs)
+  }
+
+  /** Whether all keys of this copy may be shown. */
+  mayShowAll({ special }: MirrorItems, nowMs: number): boolean {
+    if (nowMs >= this.#untilMs || this.#dirty.size > 0) return false
+    for (const item of special) if (!this.mayShow(item, nowMs) && this.owns(item.key)) return false
+    return true
+  }
+
+  /** Whether an item's time to live may have ended. Only the chain can tell. */
+  // Mutant: mirror-shows-expired
+  isPastItsTime({ expiresAtWallMs }: MirrorItem, nowMs: number): boolean {
+    const { wallMs, atMs } = this.#clock
+    return expiresAtWallMs !== 0 && nowMs >= delegatedUntilMs(atMs, expiresAtWallMs - wallMs)
+  }
+
+  /** Takes the answers that have come, and sends the next requests. */
+  advance(context: MirrorContext): void {
+    const [next, catchUp] = [this.#next, this.#catchUp]
+    if (catchUp?.outcome) {
+      this.#catchUp = null
+      if (catchUp.outcome instanceof StoreError) this.#onFailure(context, catchUp.outcome)
+      else if (catchUp.outcome.type === 'changes') this.#onChanges(context, catchUp.outcome)
+    }
+    const outcome = next?.request.outcome
+    if (next && outcome) {
+      this.#next = null
+      if (outcome instanceof StoreError) this.#onFailure(context, outcome)
+      else if (outcome.type === 'page') this.#onSnapshotPage(outcome)
+      else if (outcome.type === 'changes') this.#onRound(context, outcome, next)
+    }
+    this.ask(context)
+  }
+
+  /** Sends the requests that are due. */
+  ask(context: MirrorContext): void {
+    if (this.isLost || context.mirror.error !== null || context.state.nowMs < this.#pausedUntilMs) return
+    if (this.#next === null) this.#askNext(context)
+    if (this.#catchUp === null && (this.version ?? Infinity) < this.wanted)
+      this.#catchUp = this.#askChanges(context, { round: 0, returnsBelow: 0 }, asMillis(0))
+  }
+
+  #askNext(context: MirrorContext): void {
+    const { state, mirror } = context
+    const { chain, lastMove } = this.layout
+    if (this.#snapshot?.hasMorePages) {
+      const { after } = this.#snapshot
+      const scan = { type: 'scan', prefix: mirror.handle.prefix, after, limit: PAGE_KEYS, lastMove } as const
+      this.#next = { request: beginOwnRead(context, chain, scan), round: 0, atMs: state.nowMs }
+      return
+    }
+    if (state.nowMs >= this.#untilMs) this.giveBack(context)
+    // The ids of calls are unique, so that no `returned` message of a cached key can be taken for this round.
+    const round = state.nextCall++
+    const request = this.#askChanges(context, { round, returnsBelow: this.#held?.round ?? round }, WAIT_MS)
+    this.#next = { request, round, atMs: state.nowMs }
+  }
+
+  #askChanges(
+    context: MirrorContext,
+    rounds: { readonly round: number; readonly returnsBelow: number },
+    waitMs: ChangefeedCommand['waitMs'],
+  ): PendingRequest {
+    const { chain, lastMove } = this.layout
+    return beginOwnRead(context, chain, {
+      type: 'changes',
+      prefix: context.mirror.handle.prefix,
+      after: this.#position,
+      limit: PAGE_KEYS,
+      waitMs,
+      lastMove,
+      mirror: { id: this.#id, ...rounds },
+    })
+  }
+
+  /** Each page shows another version. All changes since the lowest of them are applied on top afterwards. */
+  #onSnapshotPage({ keys, values, more, at, skippedTo }: ReadResult & { type: 'page' }): void {
+    const snapshot = this.#snapshot
+    if (snapshot === null) return
+    for (const [i, key] of keys.entries()) {
+      const found = values[i]
+      if (found !== undefined) snapshot.items.set(key, newMirrorItem(key, found))
+    }
+    snapshot.after = skippedTo ?? keys.at(-1) ?? snapshot.after
+    snapshot.hasMorePages = more
+    this.#position = { epoch: NO_EPOCH, seq: asSeq(Math.min(at, this.#position?.seq ?? at)) }
+    this.#changedUpTo = Math.max(at, this.#changedUpTo)
+  }
+
+  #onChanges(context: MirrorContext, { changes, next }: ChangefeedPage): void {
+    const known = this.#position?.seq ?? 0
+    for (const change of changes) {
+      if (change.seq <= known) continue
+      this.#changedUpTo = Math.max(change.seq, this.#changedUpTo)
+      if (this.#snapshot !== null) this.#snapshot.items.set(change.key, itemOf(change))
+      else {
+        // The head does not wait for a key that it believes to be past its time here, or to be a collection.
+        // Mutant: mirror-catch-up-is-clean
+        this.#dirty.add(context.mirror.items.nameOf(change.key))
+        applyChange(context, change.key, itemOf(change))
+      }
+    }
+    if (next.seq >= known) this.#position = next
+  }
+
+  #onRound(context: MirrorContext, page: ChangefeedPage, asked: Asked): void {
+    const { state, mirror } = context
+    this.#onChanges(context, page)
+    mirror.refusal = page.cacheRefusal ?? null
+    if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: asked.atMs }
+    const isNewest = page.next.seq >= this.#changedUpTo
+    if (this.#snapshot !== null && isNewest) this.#install(context, this.#snapshot)
+    const delegation = page.mirror?.delegation
+    const { server } = asked.request
+    if (delegation === undefined || !isNewest || asked.atMs <= state.sleptAtMs) return this.giveBack(context)
+    if (server !== this.#held?.server) this.giveBack(context)
+    this.#held = { round: asked.round, server }
+    // Mutant: mirror-lease-from-the-reply
+    const sinceMs = asked.atMs
+    this.#untilMs = delegatedUntilMs(sinceMs, delegation.ms)
+    this.#dirty.clear()
+    // Mutant: mirror-reads-dirty-key
+    for (const key of delegation.dirty) this.#dirty.add(mirror.items.nameOf(key))
+  }
+
+  /** Makes the mirror's keys of this copy's slots equal to the snapshot. Only the differences are reported. */
+  #install(context: MirrorContext, { items }: Snapshot): void {
+    const { byName } = context.mirror.items
+    for (const [name, { key }] of byName)
+      if (!items.byName.has(name) && this.owns(key)) applyChange(context, key, null)
+    for (const [name, item] of items.byName) {
+      const old = byName.get(name)
+      if (old === undefined || !isSameItem(old, item)) applyChange(context, item.key, item)
+    }
+    this.#snapshot = null
+  }
+
+  #onFailure(context: MirrorContext, error: StoreError): void {
+    if (isLastingError(error)) context.mirror.error ??= error
+    this.isLost ||= error.code === 'POSITION_LOST'
+    this.#pausedUntilMs = context.state.nowMs + PAUSE_MS
+  }
+
+  /** Stops using the delegation, and tells its head, which the next request may not reach. */
+  giveBack(context: MirrorContext): void {
+    this.#untilMs = NEVER
+    this.#dirty.clear()
+    if (this.#held !== null) this.#return(context, this.#held)
+    this.#held = null
+  }
+
+  #return({ mirror, out }: MirrorContext, { round, server }: { round: number; server: string | null }): void {
+    if (server !== null)
+      out.send(server, { type: 'returned', call: round, chain: this.layout.chain, key: mirror.handle.prefix })
+  }
+
+  /** Ends the requests. The head may have answered one of them with a delegation, or may be about to. */
+  end(context: MirrorContext): void {
+    const next = this.#next
+    this.giveBack(context)
+    if (next !== null && next.round !== 0)
+      this.#return(context, { round: next.round, server: next.request.server })
+    cancelOwnRead(context, next?.request ?? null)
+    cancelOwnRead(context, this.#catchUp)
+  }
+}
+
+function applyChange({ mirror, out }: MirrorContext, key: Key, item: MirrorItem | null): void {
+  if (mirror.items.set(key, item)) out.onMirrorChange?.(mirror.handle, key, item)
+}
+
+const itemOf = ({ key, value, seq, expiresAtWallMs }: ChangeRecord): MirrorItem | null =>
+  value === null ? null : newMirrorItem(key, { value, version: seq, expiresAtWallMs })

@@ -1,0 +1,105 @@
+import { StoreError } from '../../../protocol/errors.ts'
+import { asMillis } from '../../../protocol/ids.ts'
+import type { PendingRequest } from '../state.ts'
+import type { ChainCopy } from './chain-copy.ts'
+import { beginOwnRead, cancelOwnRead, isLastingError, type MirrorContext } from './own-reads.ts'
+
+/** What one chain's copy must reach before a listing may show it. */
+interface Goal {
+  step: 'commit-point' | 'expired-keys' | 'done'
+  /** The unanswered reads of this step. The versions in their answers raise `version`. */
+  reads: PendingRequest[]
+  version: number
+}
+
+const KEYS_PER_READ = 256
+
+/**
+ * A strong read of all keys of a mirror. A copy that has a delegation and only clean keys can be shown at once.
+ * Otherwise the listing asks the chain for its commit point, and waits until the copy has reached it. So it
+ * never waits for a write that another mirror holds up. The keys that are past their time are then read at
+ * the chain, which makes the head delete them.
+ */
+export class MirrorListing {
+  readonly request: PendingRequest
+  readonly #goals = new Map<ChainCopy, Goal>()
+
+  constructor(request: PendingRequest) {
+    this.request = request
+  }
+
+  /** Whether each copy shows a state that its chain has had since the listing began. */
+  isReady(context: MirrorContext, copies: readonly ChainCopy[]): boolean {
+    return copies.map((copy) => this.#hasReached(context, copy)).every(Boolean)
+  }
+
+  #hasReached(context: MirrorContext, copy: ChainCopy): boolean {
+    const { mirror, state } = context
+    if (copy.version === null) return false
+    const goal = this.#goals.get(copy) ?? this.#newGoal(copy)
+    // Mutant: listing-skips-commit-point
+    if (copy.mayShowAll(mirror.items, state.nowMs)) {
+      goal.step = 'done'
+      return true
+    }
+    // A read that has failed, for example while slots move, is repeated at the next tick.
+    if (goal.reads.some(({ outcome }) => outcome instanceof StoreError)) return this.#startOver(context, copy)
+    if (goal.step === 'commit-point' && goal.reads.length === 0) goal.reads = [askCommitPoint(context, copy)]
+    for (const { outcome } of goal.reads) {
+      if (outcome === null || outcome instanceof StoreError) return false
+      const version =
+        outcome.type === 'changes' ? outcome.next.seq : outcome.type === 'values' ? outcome.at : 0
+      goal.version = Math.max(goal.version, version)
+    }
+    copy.wanted = Math.max(copy.wanted, goal.version)
+    if (copy.version < goal.version) return false
+    goal.reads = goal.step === 'commit-point' ? readExpiredKeys(context, copy) : []
+    goal.step = goal.reads.length > 0 ? 'expired-keys' : 'done'
+    return goal.step === 'done'
+  }
+
+  #newGoal(copy: ChainCopy): Goal {
+    const goal: Goal = { step: 'commit-point', reads: [], version: 0 }
+    this.#goals.set(copy, goal)
+    return goal
+  }
+
+  #startOver(context: MirrorContext, copy: ChainCopy): false {
+    for (const read of this.#goals.get(copy)?.reads ?? []) {
+      if (isLastingError(read.outcome) && read.outcome.code !== 'TOO_LARGE')
+        context.mirror.error ??= read.outcome
+      cancelOwnRead(context, read)
+    }
+    this.#goals.delete(copy)
+    return false
+  }
+
+  end(context: MirrorContext): void {
+    for (const { reads } of this.#goals.values()) for (const read of reads) cancelOwnRead(context, read)
+  }
+}
+
+function askCommitPoint(context: MirrorContext, { layout: { chain, lastMove } }: ChainCopy): PendingRequest {
+  const { prefix } = context.mirror.handle
+  return beginOwnRead(context, chain, {
+    type: 'changes',
+    prefix,
+    after: null,
+    limit: 1,
+    waitMs: asMillis(0),
+    lastMove,
+  })
+}
+
+function readExpiredKeys(context: MirrorContext, copy: ChainCopy): PendingRequest[] {
+  const { mirror, state } = context
+  const keys = [...mirror.items.special].flatMap((item) =>
+    copy.isPastItsTime(item, state.nowMs) && copy.owns(item.key) ? item.key : [],
+  )
+  return Array.from({ length: Math.ceil(keys.length / KEYS_PER_READ) }, (_, i) =>
+    beginOwnRead(context, copy.layout.chain, {
+      type: 'get',
+      keys: keys.slice(i * KEYS_PER_READ, (i + 1) * KEYS_PER_READ),
+    }),
+  )
+}

@@ -1,0 +1,54 @@
+/** The reads that a mirror makes for itself. The state machine routes and repeats them like any other. */
+import { type ChangefeedCommand, type ReadCommand, STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
+import { ERRORS, StoreError } from '../../../protocol/errors.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import { dispatchRequest, failRequest, NOBODY } from '../attempts.ts'
+import type { ClientOutbox, ReadOperation } from '../events.ts'
+import { type ClientMirror, type ClientState, createPendingRequest, type PendingRequest } from '../state.ts'
+
+/** What the parts of a mirror need to handle one event. */
+export interface MirrorContext {
+  readonly state: ClientState
+  readonly out: ClientOutbox
+  readonly mirror: ClientMirror
+}
+
+const TIMEOUT_MS = 10_000
+
+/**
+ * Begins a read. Its request gets an `outcome` when it ends. The limit on outstanding requests does not apply,
+ * because the writes of other clients may wait for this one.
+ */
+export function beginOwnRead(
+  { state, out, mirror }: MirrorContext,
+  chain: ChainId,
+  command: ReadCommand | ChangefeedCommand,
+): PendingRequest {
+  const operation: ReadOperation = {
+    type: 'read',
+    id: NOBODY,
+    destination: { type: 'chain', chain },
+    command,
+    consistency: STRONG_READ_OPTIONS.consistency,
+    policy: 'spread',
+    timeoutMs: TIMEOUT_MS,
+    bytes: 0,
+    mirror: mirror.handle,
+  }
+  const request = createPendingRequest(state, operation, null)
+  state.outstandingCount++
+  dispatchRequest(state, request, out)
+  return request
+}
+
+export const isUnfinished = ({ calls, waiting }: ClientState, request: PendingRequest): boolean =>
+  waiting.has(request) || calls.get(request.call) === request
+
+export function cancelOwnRead({ state, out }: MirrorContext, request: PendingRequest | null): void {
+  if (request !== null && isUnfinished(state, request))
+    failRequest(state, request, { code: 'ABORTED', message: 'it is no longer needed' }, out)
+}
+
+/** Whether an outcome is an error that no later attempt will avoid, such as a revoked grant. */
+export const isLastingError = (outcome: PendingRequest['outcome']): outcome is StoreError =>
+  outcome instanceof StoreError && ERRORS[outcome.code].retry === 'never' && outcome.code !== 'POSITION_LOST'

@@ -1,0 +1,327 @@
+/**
+ * Short runs of a head and the core of a client with a mirror. stories.test.ts runs them, and the mutants of
+ * sim/broken/mirror-rules.ts must fail them.
+ */
+import assert from 'node:assert/strict'
+import type { ChainLimits } from '../../chain/limits.ts'
+import type { ClientMirror } from '../../client/core/state.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
+import { type ReadCommand, STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
+import { asChainId, asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
+import { Driver } from '../client/core/driver.ts'
+import { fakeChain, fakeMap } from '../support/fake-server.ts'
+import { LoneHead } from '../support/lone-head.ts'
+
+const PREFIX = asKey('f:')
+const MOVE = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, 99]] } as const
+
+/** A client that mirrors `f:`. Its messages and the head's answers move only when the story says so. */
+class Mirroring {
+  readonly head: LoneHead
+  readonly client = Driver.knowing(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
+  readonly mirror: ClientMirror
+  readonly answers: ServerToClientMessage[] = []
+  #reads = 0
+
+  constructor(head: LoneHead) {
+    this.head = head
+    // The requests of `LoneHead` itself have the ids 1 and 2.
+    head.onReply = (request, result) => {
+      const call = request - 100
+      if (call < 0) return
+      if (result.type === 'failure') this.answers.push({ type: 'failed', call, failure: result, map: null })
+      else if (result.type === 'changes') this.answers.push({ type: 'changes-reply', call, result })
+      else if (result.type === 'page' || result.type === 'values')
+        this.answers.push({ type: 'read-reply', call, result })
+    }
+    const handle = { prefix: PREFIX, bytesMax: Infinity }
+    this.client.step({ type: 'mirror', mirror: handle, isOpen: true })
+    this.mirror = this.client.state.mirrors.get(handle) as ClientMirror
+  }
+
+  /** Starts with the key `f:k`, whose value is 1, and a mirror that answers from memory. */
+  static start(options: { limits?: Partial<ChainLimits>; expiresAt?: number } = {}): Mirroring {
+    const head = new LoneHead({ limits: options.limits ?? {} })
+    put(head, 'f:k', 1, options.expiresAt)
+    head.commit()
+    const run = new Mirroring(head)
+    run.exchange()
+    assert.equal(run.local('k'), 1)
+    return run
+  }
+
+  /** Passes the client's messages to the head. Those that fail the test stay on their way. */
+  send(test: (message: ClientToServerMessage) => boolean = () => true): void {
+    const all = this.client.take()
+    this.client.sent = all.filter(({ message }) => !test(message))
+    for (const { message } of all.filter(({ message }) => test(message))) {
+      const request = asRequestId(100 + message.call)
+      const sender = { client: 'app', mayDelegate: true }
+      if (message.type === 'changes')
+        this.head.run({ type: 'changes', request, command: message.command, sender })
+      if (message.type === 'read')
+        this.head.run({ type: 'read', request, command: message.command, options: message.options })
+      if (message.type === 'returned')
+        this.head.run({ type: 'returned', key: message.key, holder: { client: 'app', call: message.call } })
+    }
+  }
+
+  receive(): void {
+    for (const answer of this.answers.splice(0)) this.client.reply('n1', answer)
+  }
+
+  exchange(): void {
+    for (let round = 0; round < 8; round++) {
+      this.receive()
+      this.send()
+    }
+  }
+
+  /** Lets time pass at both. The client handles nothing, as if it were frozen. */
+  pass(ms: number): void {
+    this.client.nowMs += ms
+    this.head.setClock(this.head.replica.nowMs + ms)
+    this.head.run({ type: 'tick' })
+  }
+
+  /** Returns what the mirror answers by itself: the first byte, null if absent, or `asks`. */
+  local(name: string): number | null | 'asks' {
+    const item = this.mirror.find(name, this.client.nowMs)
+    return item === undefined ? 'asks' : (item?.value[0] ?? null)
+  }
+
+  /** Begins a read through the mirror. @returns a function that gives its values, or null while it waits. */
+  read(command: ReadCommand): () => (number | undefined)[] | null {
+    const id = asRequestId(++this.#reads)
+    const how = {
+      consistency: STRONG_READ_OPTIONS.consistency,
+      policy: 'spread',
+      timeoutMs: 5000,
+      bytes: 1,
+    } as const
+    const destination = { type: 'slot', slot: 0 } as const
+    this.client.step({
+      type: 'submit',
+      operation: { type: 'read', id, destination, command, mirror: this.mirror.handle, ...how },
+    })
+    return () => {
+      const result = this.client.results.get(id)
+      const found =
+        result?.type === 'mirrored' ? result.items : result?.type === 'values' ? result.values : null
+      return found?.map((item) => item?.value[0]) ?? null
+    }
+  }
+
+  list() {
+    return this.read({ type: 'scan', prefix: PREFIX, after: null, limit: Infinity })
+  }
+}
+
+function put(head: LoneHead, key: string, value: number, expiresAt = 0): void {
+  const expiry = { type: 'set', atWallMs: asMillis(expiresAt) } as const
+  head.write({ type: 'put', key: asKey(key), value: Uint8Array.of(value), expiry, condition: null })
+}
+
+const committed = ({ store }: LoneHead, key: string) => store.get(asKey(key))?.value[0] ?? null
+const isSideRequest = (message: ClientToServerMessage) =>
+  message.type !== 'changes' || !message.command.mirror?.round
+
+export const MIRROR_STORIES = {
+  async 'a mirrored key is dirty from its notice to its commit, and all others stay local'() {
+    const run = Mirroring.start()
+    const { head } = run
+    put(head, 'f:k', 2)
+    assert.equal(head.entries.length, 1, 'the write is not held')
+    run.exchange()
+    assert.equal(head.entries.length, 2)
+    assert.deepEqual([run.local('k'), run.local('absent')], ['asks', null])
+    assert.equal(run.mirror.items.byName.get('k')?.value[0], 1, 'the mirror has an uncommitted value')
+    const read = run.read({ type: 'get', keys: [asKey('f:k')] })
+    run.client.take() // the chain's answer does not come
+    head.commit()
+    assert.equal(run.local('k'), 'asks')
+    run.receive()
+    assert.deepEqual([run.local('k'), read()], [2, [2]])
+  },
+
+  async 'a page for a mirror has no uncommitted change'() {
+    const run = Mirroring.start()
+    put(run.head, 'f:k', 2)
+    run.exchange()
+    run.pass(300)
+    run.head.run({ type: 'flush' })
+    put(run.head, 'f:other', 1)
+    run.exchange()
+    assert.equal(run.mirror.items.byName.get('k')?.value[0], 1)
+  },
+
+  async 'a frozen mirror delays only the writes of its prefix, once, and catches up by itself'() {
+    const run = Mirroring.start()
+    const { head } = run
+    put(head, 'f:k', 2)
+    put(head, 'other', 1)
+    head.commit()
+    assert.deepEqual([committed(head, 'f:k'), committed(head, 'other')], [1, 1])
+    run.pass(1000)
+    put(head, 'f:new', 3)
+    head.commit()
+    assert.deepEqual([committed(head, 'f:k'), committed(head, 'f:new')], [2, 3])
+    run.receive() // this delegation has waited in the socket
+    assert.deepEqual([run.local('k'), run.local('new')], ['asks', 'asks'])
+    run.exchange()
+    assert.deepEqual([run.local('k'), run.local('new')], [2, 3])
+  },
+
+  async 'a new mirror is told of the writes that are under way'() {
+    const head = new LoneHead()
+    put(head, 'f:k', 1)
+    const run = new Mirroring(head)
+    run.exchange()
+    head.commit()
+    assert.equal(run.local('k'), 'asks')
+  },
+
+  async 'a mirror that is behind gets no delegation'() {
+    const run = Mirroring.start({ limits: { changesPageBytes: 1 } })
+    run.pass(1000)
+    run.receive()
+    run.pass(1000)
+    for (const key of ['f:other', 'f:k']) put(run.head, key, 2)
+    run.head.commit()
+    run.client.take()
+    run.client.after(1000) // the lost request is repeated
+    run.client.after(1000)
+    for (let round = 0; round < 8; round++) {
+      run.send()
+      const [answer] = run.answers
+      const page = answer?.type === 'changes-reply' ? answer.result : null
+      assert.ok(page?.mirror?.delegation === undefined || page.next.seq === run.head.replica.log.commit.seq)
+      run.receive()
+    }
+    assert.equal(run.local('k'), 2)
+  },
+
+  async 'a mirror stops answering before the lease of its head ends'() {
+    const head = new LoneHead()
+    head.run({ type: 'lease', untilMs: asMillis(head.replica.nowMs + 300) })
+    const run = new Mirroring(head)
+    run.exchange()
+    assert.equal(run.local('k'), null)
+    run.client.nowMs += 300
+    assert.equal(run.local('k'), 'asks')
+  },
+
+  async 'a mirror does not answer after its machine was suspended'() {
+    const run = Mirroring.start()
+    run.client.step({ type: 'slept' })
+    assert.equal(run.local('k'), 'asks')
+  },
+
+  async 'the deletion of an expired key does not wait for a dead mirror, which no longer shows it'() {
+    const run = Mirroring.start({ expiresAt: 1500 })
+    run.pass(400)
+    assert.equal(run.local('k'), 1)
+    run.pass(100)
+    run.head.tick()
+    assert.deepEqual([committed(run.head, 'f:k'), run.local('k')], [null, 'asks'])
+  },
+
+  async 'after a jump of the wall clock, that deletion commits only when the mirror has heard of it'() {
+    const run = Mirroring.start({ expiresAt: 60_000 })
+    const { head } = run
+    head.run({ type: 'clock', nowMs: head.replica.nowMs, wallMs: asMillis(70_000) })
+    head.tick()
+    assert.deepEqual([head.entries.length, committed(head, 'f:k'), run.local('k')], [2, 1, 1])
+    run.exchange()
+    assert.deepEqual([committed(head, 'f:k'), run.local('k')], [null, null])
+  },
+
+  async 'a listing waits for the commit point, and not for a write that is held'() {
+    const run = Mirroring.start()
+    const { head } = run
+    put(head, 'f:k', 2)
+    run.exchange()
+    head.commit()
+    run.answers.length = 0 // the page with the change is lost
+    const holder = { client: 'dead', call: 1 }
+    const command = { type: 'get', keys: [asKey('f:held')] } as const
+    head.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS, holder })
+    put(head, 'f:held', 3)
+    const listed = run.list()
+    assert.equal(listed(), null)
+    run.exchange()
+    assert.deepEqual(listed(), [2])
+  },
+
+  async 'a key that a listing has brought up to date is not local under an older delegation'() {
+    const run = Mirroring.start({ expiresAt: 1100 })
+    const { head } = run
+    run.pass(100) // the deletion enters the log, and the mirror misses its notice
+    const deletion = head.replica.log.lastPosition
+    put(head, 'f:k', 2)
+    head.run({ type: 'durable', position: deletion, rewrites: 0 })
+    run.answers.length = 0
+    const listed = run.list()
+    for (let round = 0; round < 4; round++) {
+      run.send(isSideRequest)
+      run.receive()
+    }
+    assert.deepEqual(listed(), [])
+    head.commit()
+    assert.deepEqual([committed(head, 'f:k'), run.local('k')], [2, 'asks'])
+  },
+
+  async 'a mirror returns its delegation before slots are handed over, and gets none for its old slots'() {
+    const run = Mirroring.start()
+    run.head.configure({ moving: { ...MOVE, handover: true } })
+    run.pass(300)
+    run.exchange()
+    assert.deepEqual([run.local('k'), run.head.replica.delegations.count], ['asks', 0])
+    run.head.configure({ slots: [[100, 16_383]], moved: { number: 1, with: MOVE.to } })
+    run.pass(100)
+    run.exchange()
+    assert.equal(run.local('k'), 'asks')
+  },
+
+  async 'a closed mirror keeps no write waiting'() {
+    const run = Mirroring.start()
+    run.client.step({ type: 'mirror', mirror: run.mirror.handle, isOpen: false })
+    run.send()
+    run.pass(300)
+    put(run.head, 'f:k', 2)
+    assert.equal(run.head.entries.length, 2)
+  },
+
+  async 'a script that writes another mirrored key in each run is not starved'() {
+    let runs = 0
+    const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+    const head = new LoneHead({
+      programRunner: () => ({
+        writes: [{ type: 'put', key: asKey(`f:${runs++}`), value: Uint8Array.of(1), expiry }],
+        reply: new Uint8Array(0),
+      }),
+    })
+    const run = new Mirroring(head)
+    run.exchange()
+    head.write({ type: 'call', keys: [asKey('declared')], payload: new Uint8Array(0) })
+    run.exchange()
+    head.commit()
+    run.pass(100)
+    run.exchange()
+    assert.deepEqual([head.entries.length, run.local(`${runs - 1}`)], [1, 1])
+  },
+
+  async 'a mirror whose position is lost reads its keys again'() {
+    const run = Mirroring.start({ limits: { retainedBytesMax: 300 } })
+    run.pass(300)
+    run.pass(1000)
+    run.head.write({ type: 'delete', key: asKey('f:k'), condition: null })
+    for (let value = 1; value <= 50; value++) put(run.head, 'f:new', value)
+    run.head.commit()
+    for (let round = 0; round < 3; round++) {
+      run.exchange()
+      run.client.after(20)
+    }
+    assert.deepEqual([run.local('k'), run.local('new')], [null, 50])
+  },
+}
