@@ -53,6 +53,8 @@ interface Changefeed {
    * How many log entries all changefeed requests together have scanned in the current event loop iteration.
    */
   lookedAt: number
+  /** When the timeouts of the requests were last checked. */
+  reviewedAtMs: number
 }
 
 declare module '../state.ts' {
@@ -65,6 +67,7 @@ export const newChangefeedState = (): Changefeed => ({
   waiting: new WaitingChangefeedRequests(),
   shownUpTo: NO_SEQ,
   lookedAt: 0,
+  reviewedAtMs: -Infinity,
 })
 
 /**
@@ -89,6 +92,8 @@ const LOOKED_AT_ON_ARRIVAL = 64
 const WRITES_PER_ENTRY = 8
 /** A request is answered after this time if its client's position has reached the older half of the log. */
 const AGING_WAIT_MS = 2_000
+/** The timeouts of thousands of requests are not checked at each tick. A client allows a second for the reply. */
+const REVIEW = { requestsPerMs: 5, pauseMsMax: 500 } as const
 const NEVER = asMillis(0)
 const ALL_KEYS = asKey('')
 
@@ -294,7 +299,11 @@ export function wakeRequestsForCommit({ changefeed: { waiting }, log }: Replica,
 
 /** Wakes the idle requests of mirrors whose delegations must be granted, replaced or ended. */
 export function wakeMirrorsWithNews(replica: Replica, prefix?: Key): void {
-  replica.changefeed.waiting.wakeIf((one) => hasNewsForMirror(replica, one), replica.log.commit, prefix)
+  replica.changefeed.waiting.wakeMirrorsIf(
+    (one) => hasNewsForMirror(replica, one),
+    replica.log.commit,
+    prefix,
+  )
 }
 
 /**
@@ -345,7 +354,12 @@ const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =
  */
 export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
   const { nowMs, limits, log, changefeed } = replica
-  if (changefeed.waiting.count === 0) return
+  const { count } = changefeed.waiting
+  if (count === 0) return
+  wakeMirrorsWithNews(replica)
+  if (nowMs - changefeed.reviewedAtMs < Math.min(Math.floor(count / REVIEW.requestsPerMs), REVIEW.pauseMsMax))
+    return
+  changefeed.reviewedAtMs = nowMs
   // A client that waits for long could not resume at another replica once its position is trimmed.
   const agingSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
   const isLate = (waiting: WaitingChangefeedRequest) => {
@@ -359,7 +373,6 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
     isLate(waiting) || out.isWanted?.(waiting.request) === false
   for (const waiting of changefeed.waiting.take(isOver, log.commit))
     if (isLate(waiting) && out.isWanted?.(waiting.request) !== false) endWait(replica, waiting, out)
-  wakeMirrorsWithNews(replica)
 }
 
 /**

@@ -17,6 +17,8 @@ export interface WaitingChangefeedRequest {
   sender: MirrorSender | undefined
 }
 
+type RequestTest = (waiting: WaitingChangefeedRequest) => boolean
+
 /**
  * The changefeed requests that wait. A request is *idle* when it has seen everything up to the commit point.
  * Idle requests are indexed by their prefixes, so a commit costs nothing for those that it does not concern.
@@ -27,6 +29,7 @@ export class WaitingChangefeedRequests {
   /** Whether `active` must be looked at, even if nothing has committed since the last time. */
   isDue = false
   readonly #idle = new PrefixIndex<Set<WaitingChangefeedRequest>>()
+  readonly #idleOfMirrors = new Set<WaitingChangefeedRequest>()
   #idleCount = 0
 
   get count(): number {
@@ -41,6 +44,7 @@ export class WaitingChangefeedRequests {
     const { prefix } = waiting.command
     const same = this.#idle.get(prefix) ?? this.#idle.add(prefix, new Set())
     same.add(waiting)
+    if (waiting.command.mirror !== undefined) this.#idleOfMirrors.add(waiting)
     this.#idleCount++
   }
 
@@ -54,10 +58,16 @@ export class WaitingChangefeedRequests {
     for (const same of this.#idle.matching(key)) for (const waiting of same) this.#wake(waiting, at)
   }
 
-  /** Wakes the idle requests that pass a test. With a prefix, it tests only those of exactly that prefix. */
-  wakeIf(test: (waiting: WaitingChangefeedRequest) => boolean, at: LogPosition, prefix?: Key): void {
-    for (const same of prefix === undefined ? this.#idle.values() : [this.#idle.get(prefix) ?? []])
+  /** Wakes the idle requests that pass a test. */
+  wakeIf(test: RequestTest, at: LogPosition): void {
+    for (const same of this.#idle.values())
       for (const waiting of same) if (test(waiting)) this.#wake(waiting, at)
+  }
+
+  /** Wakes the idle requests of mirrors that pass a test: of exactly one prefix, or of all. */
+  wakeMirrorsIf(test: RequestTest, at: LogPosition, prefix?: Key): void {
+    for (const waiting of prefix === undefined ? this.#idleOfMirrors : (this.#idle.get(prefix) ?? []))
+      if (waiting.command.mirror !== undefined && test(waiting)) this.#wake(waiting, at)
   }
 
   #wake(waiting: WaitingChangefeedRequest, at: LogPosition): void {
@@ -65,6 +75,7 @@ export class WaitingChangefeedRequests {
     const same = this.#idle.get(prefix)
     same?.delete(waiting)
     if (same?.size === 0) this.#idle.delete(prefix)
+    this.#idleOfMirrors.delete(waiting)
     this.#idleCount--
     waiting.after = at
     this.active.push(waiting)
@@ -72,10 +83,7 @@ export class WaitingChangefeedRequests {
   }
 
   /** Removes and returns the requests that pass a test. The test may not depend on an idle one's position. */
-  take(
-    test: (waiting: WaitingChangefeedRequest) => boolean,
-    commit: LogPosition,
-  ): WaitingChangefeedRequest[] {
+  take(test: RequestTest, commit: LogPosition): WaitingChangefeedRequest[] {
     this.wakeIf(test, commit)
     const taken = this.active.filter(test)
     if (taken.length > 0) this.active = this.active.filter((waiting) => !test(waiting))
