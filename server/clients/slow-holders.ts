@@ -116,6 +116,8 @@ export class SlowHolders {
     if (overdueMs <= 0) return
     const [{ user, beganAtMs }, nowMs] = [connection, this.#nowMs()]
     connection.overdue.add(overdueMs, nowMs)
+    // A client may pretend to be far away. So counting shorter waits would only punish a large fleet's pauses.
+    if (isAnswered && waitedMs <= 2 * ROUND_TRIP_MS_MAX + MARGIN_MS) return
     const isOld = nowMs - waitedMs - beganAtMs >= OLD.afterMs && nowMs >= user.pausedUntilMs + OLD.forgivenMs
     user.overdue.add(overdueMs, nowMs, isOld ? OLD.weight : 1)
     if (user.overdue.at(nowMs) <= USER.delegations * this.#delegationMs) return

@@ -132,6 +132,18 @@ test('many clients that die at once, or one after the other in a deployment, cos
   expect(warnings).toEqual([])
 })
 
+test('short pauses in a large fleet do not add up against its user', async () => {
+  const { pass, recall, warnings } = await startServer()
+  for (let n = 0; n < 50; n++) {
+    const client = `instance ${n}`
+    for (let prompt = 0; prompt < 10; prompt++) recall(client)?.()
+    const giveBack = recall(client)
+    pass(500)
+    giveBack?.()
+  }
+  expect(warnings).toEqual([])
+})
+
 test('a user who holds up writes with ever new connections is stopped, and that is told', async () => {
   const { gets, holdUp, server, warnings } = await startServer()
   gets('ann', 'honest')
