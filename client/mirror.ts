@@ -179,7 +179,9 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   async #list(options: CallOptions): Promise<readonly MirrorItem[]> {
     this.#throwIfEnded()
     const scan = { type: 'scan', prefix: this.#state.handle.prefix, after: null, limit: Infinity } as const
-    const result = await this.#ports.calls.askMirror(this.#state.handle, scan, options)
+    const result = await this.#ports.calls.askMirror(this.#state.handle, scan, options).catch((error) => {
+      throw this.#state.error ?? error
+    })
     return result.type === 'mirrored' ? result.items : []
   }
 

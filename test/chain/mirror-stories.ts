@@ -283,6 +283,21 @@ export const MIRROR_STORIES = {
     assert.equal(run.local('k'), 'asks')
   },
 
+  async 'during an import, a mirror reads at the chain and delays no write'() {
+    const run = Mirroring.start()
+    const expiry = { type: 'keep' } as const
+    const writes = Array.from(
+      { length: 5000 },
+      (_, n) => ({ type: 'put', key: asKey(`f:${n}`), value: Uint8Array.of(2), expiry }) as const,
+    )
+    run.head.write({ type: 'transaction', compares: [], reads: [], writes })
+    run.exchange()
+    assert.deepEqual([run.head.replica.delegations.count, run.local('k')], [0, 'asks'])
+    run.head.commit()
+    run.exchange()
+    assert.equal(run.local('4999'), 2)
+  },
+
   async 'a closed mirror keeps no write waiting'() {
     const run = Mirroring.start()
     run.client.step({ type: 'mirror', mirror: run.mirror.handle, isOpen: false })

@@ -1,10 +1,11 @@
 /** Runs real nodes of 0.3.0 together with those of this build. */
+
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import type { Client, connect } from '../../client/index.ts'
+import type { Client, connect, Mirror } from '../../client/index.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { parseChainConfigJson } from '../../protocol/chain-config.ts'
 import { buildOfCommit } from '../support/build-of-commit.ts'
@@ -83,6 +84,8 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
   const { earlier, runs, start, roll, oldClient, newClient } = await startEarlierCluster()
   const health = async () => (await command('health', NAMES)).output
   const finish = () => command('upgrade finish', NAMES)
+  const grantCaching = () => command('user grant app read+cache:', NAMES)
+  let mirror: Mirror<unknown> | undefined
   let isWriting = true
   let count = 0
   const writing = Promise.all(
@@ -110,6 +113,8 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
       expect(await command(words, NAMES), words).toMatchObject({ status: 0 })
     expect(await new Run(['backup', 'verify', backup], ':', earlier).status).toBe(0)
     expect(await versionOfChain()).toBeUndefined()
+    expect(await grantCaching()).toMatchObject({ status: 1, output: expect.stringContaining(REMINDER) })
+    await expect(newClient.view('count').mirror()).rejects.toThrow(REMINDER)
 
     await roll(NAMES, earlier)
     await expect.poll(health).toContain('all is well')
@@ -122,6 +127,16 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('is finished') })
     await expect.poll(() => NAMES.flatMap(formatsOf)).toEqual(Array(9).fill(7))
     await expect.poll(versionOfChain).toBe(10)
+    expect(await grantCaching()).toMatchObject({ status: 0 })
+    // From here on, the writes of both clients wait for a mirror, through a rolling restart.
+    await expect
+      .poll(() =>
+        newClient
+          .view('count')
+          .mirror()
+          .then((opened) => (mirror = opened)),
+      )
+      .toBeTruthy()
     expect(await health()).not.toContain(REMINDER)
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('nothing to finish') })
 
@@ -136,6 +151,7 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
   }
   expect(count).toBeGreaterThan(100)
   expect((await newClient.get('count'))?.text()).toBe(`${count}`)
+  expect(await mirror?.get('')).toBe(count)
 })
 
 test('a chain of 0.3.0 and this build works in every order of its members', async () => {

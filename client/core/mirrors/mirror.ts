@@ -118,7 +118,7 @@ export class MirrorState implements ClientMirror {
   #checkSize(): void {
     const snapshotBytes = this.#copies.reduce((sum, copy) => sum + copy.snapshotBytes, 0)
     if (Math.max(this.items.bytes, snapshotBytes) <= this.handle.bytesMax) return
-    const message = `the mirrored keys need more than ${this.handle.bytesMax} bytes; raise bytesMax, or mirror a longer prefix`
+    const message = `mirror ${JSON.stringify(this.handle.prefix)}: its keys need more than ${this.handle.bytesMax} bytes; raise bytesMax, or mirror a longer prefix`
     this.error ??= new StoreError('TOO_LARGE', message)
   }
 
