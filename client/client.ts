@@ -135,7 +135,8 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   /**
-   * Tells how many strong reads the option `cache` has answered, and why it caches nothing new, if that is so.
+   * Tells how many strong reads the option `cache` has answered, and why it caches nothing new, if that is
+   * so.
    *
    * @example
    * const { hits, misses, refusal } = client.cacheStats

@@ -80,10 +80,10 @@ export interface ConnectOptions {
    */
   readonly exactlyOnce?: boolean
   /**
-   * Caches the results of strong reads by `get`, `getMany` and `hash`, so that further reads are answered from
-   * memory in microseconds. Reads stay linearizable: this client drops a cached key before any write of that
-   * key is acknowledged. The user needs the grant `read+cache`, or the right to write. `client.cacheStats`
-   * tells whether it works.
+   * Caches the results of strong reads by `get`, `getMany` and `hash`, so that further reads are answered
+   * from memory in microseconds. Reads stay linearizable: this client drops a cached key before any write of
+   * that key is acknowledged. The user needs the grant `read+cache`, or the right to write.
+   * `client.cacheStats` tells whether it works.
    *
    * Caching slows writers down. A write of a cached key waits until every client that caches it has answered,
    * usually for one round trip. If such a client has died or is partitioned, that write waits for up to a

@@ -232,8 +232,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
   }
 
   /**
-   * Answers a strong read of one key from the client's cache. Returns undefined on a miss; the caller must then
-   * submit the read.
+   * Answers a strong read of one key from the client's cache. Returns undefined on a miss; the caller must
+   * then submit the read.
    */
   cached(key: Key): VersionedValue | null | undefined {
     return this.#state.cache === null ? undefined : lookUpCachedValue(this.#state, key, this.nowMs(), this)

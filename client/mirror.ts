@@ -46,7 +46,9 @@ export interface MirrorEvents<Value> {
    * after a slot move or a long outage, it tells only the differences.
    */
   change: [change: MirrorChange<Value>]
-  /** The mirror has ended, and all its methods throw this error from now on. After `close`, that is `CLOSED`. */
+  /**
+   * The mirror has ended, and all its methods throw this error from now on. After `close`, that is `CLOSED`.
+   */
   close: [error: StoreError]
 }
 
@@ -63,8 +65,8 @@ const NO_OPTIONS = {}
 const ASCII = /^[\0-\x7f]+$/
 
 /**
- * All keys of a view in this process's memory. Reads are linearizable, like those of the client: a mirror never
- * shows a value that a write has replaced before the read began. `view.mirror` tells what that costs.
+ * All keys of a view in this process's memory. Reads are linearizable, like those of the client: a mirror
+ * never shows a value that a write has replaced before the read began. `view.mirror` tells what that costs.
  *
  * Values are decoded once and frozen, so all callers share them. Typed arrays, `Map`s, `Set`s and `Date`s
  * cannot be frozen; do not modify them.
@@ -186,8 +188,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   }
 
   /**
-   * Returns the last known value at once, or null. It also answers during an outage, so it **may be stale**. A
-   * key whose expiry time has passed by this machine's clock counts as absent.
+   * Returns the last known value at once, or null. It also answers during an outage, so it **may be stale**.
+   * A key whose expiry time has passed by this machine's clock counts as absent.
    *
    * @throws {StoreError} `UNDECODABLE`, `WRONG_TYPE`, or the error with which the mirror has ended.
    *

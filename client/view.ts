@@ -229,12 +229,12 @@ export class View<Value> {
 
   /**
    * Copies all keys of this view into memory, and keeps the copy current. Its reads are linearizable, and
-   * nearly all are answered without a message. It resolves when the copy is complete. An open mirror keeps the
-   * process alive.
+   * nearly all are answered without a message. It resolves when the copy is complete. An open mirror keeps
+   * the process alive.
    *
-   * The writers pay for it. A write of the prefix waits for the farthest mirror, for one or two round trips. If
-   * a mirror has died or is frozen, such writes wait once, for up to a second. A failover of the head takes up
-   * to a second longer. So the user needs the grant `read+cache`, or the right to write.
+   * The writers pay for it. A write of the prefix waits for the farthest mirror, for one or two round trips.
+   * If a mirror has died or is frozen, such writes wait once, for up to a second. A failover of the head
+   * takes up to a second longer. So the user needs the grant `read+cache`, or the right to write.
    *
    * @throws {StoreError} `TOO_LARGE`: the keys do not fit into `bytesMax`. `FORBIDDEN`: the user lacks the
    * grant. `TIMEOUT`: the copy was not complete in time. `BAD_ARGUMENT`: the cluster's replication protocol

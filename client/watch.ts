@@ -18,9 +18,9 @@ import {
 } from './value-formats.ts'
 
 /**
- * Returns how long a replica may hold a watch's request while its chain has no changes (long polling). If there
- * is still no reply one second later, the replica counts as dead. A client with hundreds of watches waits
- * longer, because each request costs the replica about as much as a write.
+ * Returns how long a replica may hold a watch's request while its chain has no changes (long polling). If
+ * there is still no reply one second later, the replica counts as dead. A client with hundreds of watches
+ * waits longer, because each request costs the replica about as much as a write.
  * @internal
  */
 export const watchWaitMs = (watchCount: number): Millis =>
@@ -191,8 +191,8 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
 
   /**
    * Resolves once the loop over this watch has handled the snapshot, and every write that was acknowledged
-   * before this call. That loop must be running meanwhile. A copy that it feeds is then complete, but is stale
-   * again with the next write; `view.mirror` never is.
+   * before this call. That loop must be running meanwhile. A copy that it feeds is then complete, but is
+   * stale again with the next write; `view.mirror` never is.
    *
    * @throws {StoreError} the error that ends the watch, or `CLOSED`.
    *

@@ -92,7 +92,9 @@ const LOOKED_AT_ON_ARRIVAL = 64
 const WRITES_PER_ENTRY = 8
 /** A request is answered after this time if its client's position has reached the older half of the log. */
 const AGING_WAIT_MS = 2_000
-/** The timeouts of thousands of requests are not checked at each tick. A client allows a second for the reply. */
+/**
+ * The timeouts of thousands of requests are not checked at each tick. A client allows a second for the reply.
+ */
 const REVIEW = { requestsPerMs: 5, pauseMsMax: 500 } as const
 const NEVER = asMillis(0)
 const ALL_KEYS = asKey('')

@@ -15,8 +15,8 @@ const SKIPPED_MAX = 8192
 export const watchedKeyOf = (key: Key): Key => decodeCollectionPartKey(key)?.key ?? key
 
 /**
- * Reports each key that a watch may get from these entries, in no particular order. The key is null for a slot
- * move, which concerns all watches.
+ * Reports each key that a watch may get from these entries, in no particular order. The key is null for a
+ * slot move, which concerns all watches.
  */
 export function visitWatchedKeys(entries: EntryBatch, visit: (key: Key | null, seq: Seq) => void): void {
   entries.visit({ onWrite: ({ key }, _version, seq) => visit(key, seq) })
@@ -30,8 +30,8 @@ export function visitWatchedKeys(entries: EntryBatch, visit: (key: Key | null, s
 
 /**
  * Moves the requests that are near the first one past the entries that do not concern them, in one pass over
- * the log. If thousands of idle watches each made their own pass, they would fall behind faster than they catch
- * up.
+ * the log. If thousands of idle watches each made their own pass, they would fall behind faster than they
+ * catch up.
  *
  * @param requests - their positions must be committed entries of this log.
  */

@@ -40,8 +40,8 @@ interface Client {
 }
 
 /**
- * The delegations (rights of clients to cache a key) that one replica has granted. Those of whole prefixes are
- * in `mirrors`, and count here too. An expired delegation stays in the table until `expire` is called.
+ * The delegations (rights of clients to cache a key) that one replica has granted. Those of whole prefixes
+ * are in `mirrors`, and count here too. An expired delegation stays in the table until `expire` is called.
  */
 export class CacheDelegationTable {
   readonly recalls = new RecallLog()

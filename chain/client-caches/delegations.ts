@@ -42,8 +42,9 @@ const SHORTEST_MS = 50
 const WALL_CLOCK_STEP_MS = 1
 
 /**
- * Returns how long a new delegation lasts, or 0 if this replica may grant none now. A delegation never outlasts
- * the replica's lease. So when the manager removes a failed replica, its delegations have expired too.
+ * Returns how long a new delegation lasts, or 0 if this replica may grant none now. A delegation never
+ * outlasts the replica's lease. So when the manager removes a failed replica, its delegations have expired
+ * too.
  */
 export function delegationLengthMs(replica: Replica): number {
   const { delegations, limits, nowMs, leaseUntil } = replica
@@ -80,8 +81,8 @@ export function withCacheDelegation(
   const move = moveBeforeHandover(replica)
   if ((move !== null && isInSlots(move.slots)(key)) || usesHandedOverSlots(replica, command)) return answer
   const found = command.type === 'get' ? (answer.values[0] ?? null) : replica.store.get(key)
-  // Each change of a hash writes its root, so that stands for all fields. The head's background work may write
-  // the root of another collection, and cannot wait for a client.
+  // Each change of a hash writes its root, so that stands for all fields. The head's background work may
+  // write the root of another collection, and cannot wait for a client.
   const type = found === null ? undefined : decodeCollectionRoot(found.value)?.type
   if (type !== undefined && (type !== 'hash' || command.type === 'get')) return answer
   const expires = found !== null && found.expiresAtWallMs !== 0

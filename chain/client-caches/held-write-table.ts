@@ -69,7 +69,9 @@ export class HeldWriteTable {
     return this.has(key)
   }
 
-  /** Whether a script that writes other keys in each run has met this prefix, so that mirrors could starve it. */
+  /**
+   * Whether a script that writes other keys in each run has met this prefix, so that mirrors could starve it.
+   */
   blocksPrefix(prefix: Key): boolean {
     for (const { keys } of this.#unpredictable)
       for (const key of keys) if (key.startsWith(prefix)) return true

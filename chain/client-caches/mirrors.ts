@@ -58,8 +58,8 @@ export function onMirrorRequest(replica: Replica, asked: Asked, out: ReplicaOutb
 }
 
 /**
- * Handles a `returned` message, which names a cached key or a mirror's prefix. A mirror's request of that round
- * that still waits gets no delegation any more.
+ * Handles a `returned` message, which names a cached key or a mirror's prefix. A mirror's request of that
+ * round that still waits gets no delegation any more.
  */
 export function onDelegationReturned(
   replica: Replica,
@@ -80,7 +80,9 @@ function onConfirmed(replica: Replica, keys: readonly Key[], out: ReplicaOutbox)
   for (const key of keys) releaseWritesOfKey(replica, key, out)
 }
 
-/** Ends the notices of writes that have committed or were dropped. It is called at the end of an iteration. */
+/**
+ * Ends the notices of writes that have committed or were dropped. It is called at the end of an iteration.
+ */
 export function endFinishedNotices({ delegations, heldWrites, log }: Replica): void {
   if (delegations.mirrors.count === 0) return
   // Mutant: notice-ends-early

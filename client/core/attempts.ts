@@ -171,8 +171,8 @@ export const asksForPrefixDelegation = (operation: SubmittedOperation): boolean 
   (operation.command.mirror?.round ?? 0) > 0
 
 /**
- * Returns the head if a mirror asks for a delegation. Writes wait for that request, so it goes there even if the
- * head is slow. While the head is down, another replica keeps the mirror up to date.
+ * Returns the head if a mirror asks for a delegation. Writes wait for that request, so it goes there even if
+ * the head is slow. While the head is down, another replica keeps the mirror up to date.
  */
 function headForMirror(
   { health }: ClientState,
@@ -528,8 +528,8 @@ export function completeRequest(
 }
 
 /**
- * Fails a request. The error's `outcome` is `definite` (it did not happen) unless it is a write, and one of its
- * attempts may have been applied.
+ * Fails a request. The error's `outcome` is `definite` (it did not happen) unless it is a write, and one of
+ * its attempts may have been applied.
  */
 export function failRequest(
   state: ClientState,

@@ -113,7 +113,9 @@ export interface ClientMirror {
   find(name: string, nowMs: number): MirrorItem | null | undefined
   /** Takes a strong `get` of one key of the prefix, or a `scan`, which stands for all keys at once. */
   onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void
-  /** Does all that has become possible: after an answer to one of the mirror's own reads, and at each tick. */
+  /**
+   * Does all that has become possible: after an answer to one of the mirror's own reads, and at each tick.
+   */
   advance(state: ClientState, out: ClientOutbox): void
   /** Returns the delegation of one chain, or of all. The mirror goes on, and asks for new ones. */
   giveBack(state: ClientState, out: ClientOutbox, chain?: ChainId | null): void

@@ -111,7 +111,9 @@ export function step(state: ClientState, event: ClientStateMachineEvent, out: Cl
   dispatchUnblockedWrites(state, out)
 }
 
-/** Lets each mirror go on that has news. What that causes at once, such as a refusal, waits for the next tick. */
+/**
+ * Lets each mirror go on that has news. What that causes at once, such as a refusal, waits for the next tick.
+ */
 function advanceMirrors(state: ClientState, out: ClientOutbox): void {
   for (const handle of [...state.dueMirrors]) state.mirrors.get(handle)?.advance(state, out)
   state.dueMirrors.clear()

@@ -1,6 +1,7 @@
 /**
- * Keeps clients from delaying the writes of others again and again. A write waits until the delegations of its
- * keys have been returned. The time beyond a client's usual round trip is *overdue*, and is counted twice:
+ * Keeps clients from delaying the writes of others again and again. A write waits until the delegations of
+ * its keys have been returned. The time beyond a client's usual round trip is *overdue*, and is counted
+ * twice:
  * - A connection with too much of it gets no delegations for a while. That costs no other client anything.
  * - A user could avoid that with ever new connections. So a user whose connections are overdue for much of
  *   the time gets no delegations on new connections. Deaths of processes do not come near that limit.
@@ -20,8 +21,8 @@ const ROUND_TRIP_MS_MAX = 300
 const CONNECTION = { share: 0.1, delegations: 1 } as const
 const USER = { share: 0.2, delegations: 5, pauseMs: 60_000 } as const
 /**
- * A connection that has cached for `afterMs` counts less against its user, because it has probably just died in
- * a deployment. A user who was paused gets that allowance back after `forgivenMs`.
+ * A connection that has cached for `afterMs` counts less against its user, because it has probably just died
+ * in a deployment. A user who was paused gets that allowance back after `forgivenMs`.
  */
 const OLD = { afterMs: 5_000, weight: 0.25, forgivenMs: 600_000 } as const
 /** A connection is forgotten after this time without a request for a delegation. */
@@ -116,7 +117,8 @@ export class SlowHolders {
     if (overdueMs <= 0) return
     const [{ user, beganAtMs }, nowMs] = [connection, this.#nowMs()]
     connection.overdue.add(overdueMs, nowMs)
-    // A client may pretend to be far away. So counting shorter waits would only punish a large fleet's pauses.
+    // A client may pretend to be far away. So counting shorter waits would only punish a large fleet's
+    // pauses.
     if (isAnswered && waitedMs <= 2 * ROUND_TRIP_MS_MAX + MARGIN_MS) return
     const isOld = nowMs - waitedMs - beganAtMs >= OLD.afterMs && nowMs >= user.pausedUntilMs + OLD.forgivenMs
     user.overdue.add(overdueMs, nowMs, isOld ? OLD.weight : 1)

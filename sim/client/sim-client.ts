@@ -65,7 +65,9 @@ interface SimClientOptions extends Pick<EarlyAnswerOptions, 'listens'> {
    * stop caching a key.
    */
   readonly lostRecalls: number
-  /** A prefix that the client mirrors. Its strong `get`s of such keys go through the mirror. Default: none. */
+  /**
+   * A prefix that the client mirrors. Its strong `get`s of such keys go through the mirror. Default: none.
+   */
   readonly mirrors?: Key | undefined
   /** Whether a plain strong read takes the fast path if it can. Default: false. */
   readonly hasFastPath?: boolean

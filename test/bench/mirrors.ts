@@ -1,7 +1,7 @@
 /**
  * Measures mirrors and idle watches on three local servers: a read, the share of reads from memory, and what
- * they cost a write. A second process holds the mirrors and the watches. If `redis-server` is on the PATH, a read
- * is also compared with pipelined `GET`s.
+ * they cost a write. A second process holds the mirrors and the watches. If `redis-server` is on the PATH, a
+ * read is also compared with pipelined `GET`s.
  *
  *     npm run bench mirrors -- [rounds]
  */

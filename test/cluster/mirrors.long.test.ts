@@ -62,8 +62,9 @@ test('no check is stale or fails, while instances and the head are killed', PATI
   await Promise.all(acknowledged.map((_, user) => roles.put(`${user}`, { may: [], change: 0 })))
   const instances = await Promise.all(Array.from({ length: 10 }, startInstance))
 
-  // One more instance checks each user at the moment when a change of it is acknowledged. That read is the most
-  // likely to be stale. It often finds its key still dirty, so it does not count for the share from memory.
+  // One more instance checks each user at the moment when a change of it is acknowledged. That read is the
+  // most likely to be stale. It often finds its key still dirty, so it does not count for the share from
+  // memory.
   const racer = await startInstance()
 
   const wrong: string[] = []

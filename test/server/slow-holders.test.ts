@@ -1,6 +1,6 @@
 /**
- * A client that does not return its delegations (rights to cache a key) must not hold up writes again and again.
- * But it may not cost other clients their caches.
+ * A client that does not return its delegations (rights to cache a key) must not hold up writes again and
+ * again. But it may not cost other clients their caches.
  */
 
 import { expect, onTestFinished, test } from 'vitest'
@@ -74,7 +74,9 @@ async function startServer() {
     return (instead: object = {}, name = 'ann') =>
       say(name, client, { type: 'returned', call, chain, key, ...instead })
   }
-  /** Runs for so many seconds, with a recall in each that is not answered. @returns how many were possible. */
+  /**
+   * Runs for so many seconds, with a recall in each that is not answered. @returns how many were possible.
+   */
   const holdUp = (seconds: number, clientOf: (second: number) => string) =>
     Array.from({ length: seconds }, (_, second) => {
       const isHeld = recall(clientOf(second)) !== null

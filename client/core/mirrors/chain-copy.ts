@@ -2,8 +2,8 @@
  * The part of a mirror that one chain supplies. It reads a snapshot, and then follows the head's changefeed,
  * whose pages carry the delegations (`chain/client-caches/mirrors.ts` has the protocol).
  *
- * A copy is tied to the slots that its chain had when it began. The chain refuses it once slots have moved, and
- * the mirror then replaces it.
+ * A copy is tied to the slots that its chain had when it began. The chain refuses it once slots have moved,
+ * and the mirror then replaces it.
  */
 import type {
   ChangefeedCommand,
@@ -224,7 +224,9 @@ export class ChainCopy {
     for (const key of delegation.dirty) this.#dirty.add(mirror.items.nameOf(key))
   }
 
-  /** Makes the mirror's keys of this copy's slots equal to the snapshot. Only the differences are reported. */
+  /**
+   * Makes the mirror's keys of this copy's slots equal to the snapshot. Only the differences are reported.
+   */
   #install(context: MirrorContext, { items }: Snapshot): void {
     const { byName } = context.mirror.items
     for (const [name, { key }] of byName)

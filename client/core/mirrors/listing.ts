@@ -15,10 +15,10 @@ interface Goal {
 const KEYS_PER_READ = 256
 
 /**
- * A strong read of all keys of a mirror. A copy that has a delegation and only clean keys can be shown at once.
- * Otherwise the listing asks the chain for its commit point, and waits until the copy has reached it. So it
- * never waits for a write that another mirror holds up. The keys that are past their time are then read at
- * the chain, which makes the head delete them.
+ * A strong read of all keys of a mirror. A copy that has a delegation and only clean keys can be shown at
+ * once. Otherwise the listing asks the chain for its commit point, and waits until the copy has reached it.
+ * So it never waits for a write that another mirror holds up. The keys that are past their time are then read
+ * at the chain, which makes the head delete them.
  */
 export class MirrorListing {
   readonly request: PendingRequest

@@ -16,8 +16,8 @@ export interface MirrorContext {
 const TIMEOUT_MS = 10_000
 
 /**
- * Begins a read. Its request gets an `outcome` when it ends. The limit on outstanding requests does not apply,
- * because the writes of other clients may wait for this one.
+ * Begins a read. Its request gets an `outcome` when it ends. The limit on outstanding requests does not
+ * apply, because the writes of other clients may wait for this one.
  */
 export function beginOwnRead(
   { state, out, mirror }: MirrorContext,
