@@ -3,7 +3,7 @@ import type { SimProcess } from './process.ts'
 /** How long a disk takes, in microseconds. */
 export interface DiskLatencyModel {
   readonly fsyncUs: readonly [number, number]
-  /** This share of syncs takes up to fifty times as long. */
+  /** This share of syncs takes up to `SLOW_SYNC_FACTOR_MAX` times as long. */
   readonly slowShare: number
 }
 
@@ -18,6 +18,7 @@ const SYNC_US_MAX = 20_000_000
 const RESERVE_BYTES = 64 * 1024
 const EMPTY_BYTES = 2 ** 40
 
+export const SLOW_SYNC_FACTOR_MAX = 50
 export const SSD_LATENCY_MODEL: DiskLatencyModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
 
 /**
@@ -58,7 +59,8 @@ export class SimDisk {
     const { rng } = this.process
     const [from, to] = this.model.fsyncUs
     const us = from + rng.fraction() * (to - from)
-    const slowness = this.slowness * (rng.chance(this.model.slowShare) ? 1 + 49 * rng.fraction() : 1)
+    const slowness =
+      this.slowness * (rng.chance(this.model.slowShare) ? 1 + (SLOW_SYNC_FACTOR_MAX - 1) * rng.fraction() : 1)
     return Math.min(us * slowness + this.extraUs, SYNC_US_MAX)
   }
 

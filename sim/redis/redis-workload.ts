@@ -3,10 +3,12 @@
 import { DEFAULT_PLANNER_LIMITS } from '../../coordinator/manager/limits.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
+import { HEALTH_SENSOR_PARAMETERS } from '../../server/health/limits.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { SimProcessAndNetwork } from '../control/session-platform.ts'
 import type { FaultPlan } from '../faults/plan.ts'
 import { advanceTimeUntilOrFail } from '../finish.ts'
+import { SLOW_SYNC_FACTOR_MAX } from '../kernel/disk.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RedisWorkloadResult } from '../result.ts'
 import { describeChainConfig } from '../rules/configurations.ts'
@@ -37,6 +39,10 @@ const CLOCK_STEP_US = 2_000
  */
 const hasSlowLinks = ({ slowMessageShare, latencyUs }: FaultPlan['environment']): boolean =>
   slowMessageShare >= 0.1 && (10 * latencyUs[1]) / 1000 >= DEFAULT_PLANNER_LIMITS.dragMs
+
+/** Whether a sync can take so long, without any fault, that its disk counts as hung. */
+const hasHangingDisks = ({ slowSyncShare, fsyncUs }: FaultPlan['environment']): boolean =>
+  slowSyncShare > 0 && (SLOW_SYNC_FACTOR_MAX * fsyncUs[1]) / 1000 >= HEALTH_SENSOR_PARAMETERS.hungMs
 
 /** Draws which servers are proxies: all, none or some of them. */
 export function drawProxyModePredicate(rng: Rng): (server: string) => boolean {
@@ -98,7 +104,7 @@ export class RedisWorkload {
     this.#context.phase = 'healed'
     // A chain across sites changes by itself, to put them in order.
     const isCalm = actions.length === 0 && cluster.shape.sites === undefined && !hasSlowLinks(environment)
-    if (isCalm && this.#configs !== this.#firstConfigs)
+    if (isCalm && !hasHangingDisks(environment) && this.#configs !== this.#firstConfigs)
       this.#context.fail(
         'ledger-1',
         'no request gets a member dropped or demoted',
