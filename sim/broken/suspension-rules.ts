@@ -12,6 +12,6 @@ export const BREAKABLE_MACHINE_SUSPEND_RULES = {
   },
   'cache-survives-suspension': {
     rule: 'a client empties its cache when its machine was suspended',
-    mutant: { change: 'remove', noticed: { seed: 100, faults: 'client-suspend' } },
+    mutant: { change: 'remove', noticed: { seed: 118, faults: 'client-suspend' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -63,7 +63,11 @@ async function withSites(
         const isThere = async () => (await membersOf(cluster)).map(sites.siteOf).join('') === order
         await until(`the chain is ${order}`, async () => (await isThere()) && cluster.isWhole(order.length))
         const key = `${written.length}: ${order}`
-        await client.put(key, key)
+        // A recovery of the coordinators ends all sessions, so a write that met the lost head stays in doubt.
+        await client.put(key, key).catch((error) => {
+          expect(error).toMatchObject({ code: 'SESSION_EXPIRED', outcome: 'indefinite' })
+          return client.put(key, key)
+        })
         written.push(key)
         for (const one of written) expect((await client.get(one))?.text()).toBe(one)
       },
@@ -109,7 +113,8 @@ async function measure({ clientIn }: Story): Promise<void> {
   const texts = Object.entries(costs).map(([what, { median }]) => `${what} ${median.toFixed(2)}`)
   console.log(`median round trips of ${ROUND_TRIP_MS} ms: ${texts.join(', ')}`)
   // A busy machine makes every call slower. So check only that the quickest one saves a whole round trip.
-  expect(costs.write.least).toBeGreaterThan(0.9)
+  // A write must reach site b. The tail's answer then takes no time, because only servers' links are delayed.
+  expect(costs.write.least).toBeGreaterThan(0.45)
   expect(costs.write.least).toBeLessThan(2)
   expect(costs['dirty read in a'].least).toBeLessThan(1.5)
   expect(Math.max(costs['clean read in a'].least, costs['clean read in b'].least)).toBeLessThan(0.5)
