@@ -1,5 +1,5 @@
 /** Derives the state of the chains from what the data servers report. A silent server's status is null. */
-import { chainIdsForCount } from '../coordinator/manager/placement.ts'
+import { chainIdsForCount } from '../coordinator/manager/choose/placement.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 

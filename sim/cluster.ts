@@ -1,7 +1,7 @@
 import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { Replica } from '../chain/state.ts'
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
-import { chainIdsForCount } from '../coordinator/manager/placement.ts'
+import { chainIdsForCount } from '../coordinator/manager/choose/placement.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type ClusterOptions, isChainMeantToExist } from '../protocol/cluster.ts'

@@ -3,7 +3,7 @@
  * so. Each chain that *can* go on must then acknowledge a write (docs/SIMULATOR.md, Progress).
  */
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
-import { SLOT_MOVE_BACKOFF_DOUBLINGS_MAX } from '../coordinator/manager/move-progress.ts'
+import { SLOT_MOVE_BACKOFF_DOUBLINGS_MAX } from '../coordinator/manager/slots/move-progress.ts'
 import type { ChainConfig, Member } from '../protocol/chain-config.ts'
 import { asKey, asMillis, type ChainId, type Key } from '../protocol/ids.ts'
 import {

@@ -1,5 +1,5 @@
-import { chainIdsForCount } from '../../coordinator/manager/placement.ts'
-import { recoverChainConfigs } from '../../coordinator/manager/recovery.ts'
+import { chainIdsForCount } from '../../coordinator/manager/choose/placement.ts'
+import { recoverChainConfigs } from '../../coordinator/manager/restore/recovery.ts'
 import { newestClusterOptions } from '../../protocol/cluster.ts'
 import { toCoordinatorRecoveryReport } from '../../server/status/report.ts'
 import { surveyServerStatuses } from '../recover/from-servers.ts'

@@ -1,7 +1,7 @@
 /** `catenary rebalance --by`: moves slots until the chains have about equally many bytes, or requests. */
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
-import { planLoadBalancingSlotMoves } from '../../coordinator/manager/weigh-slots.ts'
+import { planLoadBalancingSlotMoves } from '../../coordinator/manager/slots/weigh-slots.ts'
 import { slotMoveOrderCreateOp } from '../../coordinator/manager-process/chain-orders.ts'
 import { isChainMeantToExist } from '../../protocol/cluster.ts'
 import { formatSlotRanges, type SlotRange, subtractRanges, sumOverSlots } from '../../protocol/slots.ts'

@@ -5,7 +5,7 @@
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { whySlotsCannotMove } from '../../coordinator/manager/slot-moves.ts'
+import { whySlotsCannotMove } from '../../coordinator/manager/slots/slot-moves.ts'
 import { submitChainCountOrder } from '../../coordinator/manager-process/chain-orders.ts'
 import { OPEN_ACL } from '../../coordinator/znodes/acl.ts'
 import { isChainMeantToExist } from '../../protocol/cluster.ts'

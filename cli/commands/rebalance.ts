@@ -1,4 +1,4 @@
-import { predictBalancingMoves } from '../../coordinator/manager/balance.ts'
+import { predictBalancingMoves } from '../../coordinator/manager/choose/balance.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { BALANCE_ORDER_PATH, CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../cluster/cluster-tree.ts'

@@ -1,4 +1,4 @@
-import { underfilledSites } from '../../coordinator/manager/sites.ts'
+import { underfilledSites } from '../../coordinator/manager/choose/sites.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { toServerIds } from '../../protocol/chain-config.ts'
 import {

@@ -1,7 +1,10 @@
 /** Collects what the data servers know: the cluster's options, and the newest configuration of each chain. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { chainIdsForCount } from '../../coordinator/manager/placement.ts'
-import { recoverChainConfigs, withChainCountCoveringKnownChains } from '../../coordinator/manager/recovery.ts'
+import { chainIdsForCount } from '../../coordinator/manager/choose/placement.ts'
+import {
+  recoverChainConfigs,
+  withChainCountCoveringKnownChains,
+} from '../../coordinator/manager/restore/recovery.ts'
 import type { RecoveredClusterState } from '../../coordinator/manager-process/write-tree.ts'
 import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'

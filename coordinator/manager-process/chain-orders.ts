@@ -10,8 +10,8 @@ import {
   slotMoveOrderPath,
   slotMoveOrderToJson,
 } from '../../runtime/cluster-znodes.ts'
-import { planEvenSlotMoves } from '../manager/even-slots.ts'
-import { chainIdsForCount } from '../manager/placement.ts'
+import { chainIdsForCount } from '../manager/choose/placement.ts'
+import { planEvenSlotMoves } from '../manager/slots/even-slots.ts'
 import { type ChainZnode, readChainZnode } from './chain-znode.ts'
 import { changeClusterOptions } from './cluster-znode.ts'
 

@@ -9,7 +9,7 @@ import {
 } from '../../protocol/chain-config.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { countSlots, mergeRanges } from '../../protocol/slots.ts'
-import { isOutOfService } from './health-reports.ts'
+import { isOutOfService } from './assess/reports.ts'
 import {
   type ChainConfigProposal,
   currentReplicaReport,

@@ -2,8 +2,8 @@
 import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength, type ReplicaReport } from '../../protocol/cluster.ts'
 import type { LogPosition, ServerId } from '../../protocol/ids.ts'
-import { hasHungDisk } from './health-reports.ts'
-import type { ServerRoleCounts, SpareServerCriteria } from './placement.ts'
+import { hasHungDisk } from './assess/reports.ts'
+import type { ServerRoleCounts, SpareServerCriteria } from './choose/placement.ts'
 import {
   type ChainConfigChangeKind,
   currentReplicaReport,

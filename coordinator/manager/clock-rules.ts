@@ -3,7 +3,7 @@
  * asked to yield, and the chain rotates on. Nothing moves a head back because a clock was set.
  */
 import type { ChainConfig, ServerIncarnation } from '../../protocol/chain-config.ts'
-import { reportedHealth } from './health-reports.ts'
+import { reportedHealth } from './assess/reports.ts'
 import { isMemberAlive, type ManagerClusterView, type PlannerState } from './view.ts'
 
 export const hasWrongClock = (

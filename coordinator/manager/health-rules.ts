@@ -6,6 +6,17 @@ import {
   type ServerIncarnation,
 } from '../../protocol/chain-config.ts'
 import {
+  type FaultEvidence,
+  findFaultPreventingTakeover,
+  findJoiningServerFault,
+  findReplaceableHungMember,
+  findWorstMemberFault,
+} from './assess/blame.ts'
+import { describeSlowServer } from './assess/delays.ts'
+import { beginRejoinProbation, SERVING_MEMBERS_MIN } from './assess/probation.ts'
+import { hasHungDisk, isChainStalled, registeredMembersNotLeaving } from './assess/reports.ts'
+import { findMemberLowOnSpace } from './assess/room.ts'
+import {
   type ChainConfigChange,
   type ChainPlanningContext,
   hasLasted,
@@ -19,18 +30,7 @@ import {
   stayingMembers,
   targetMemberCount,
 } from './chain-context.ts'
-import {
-  type FaultEvidence,
-  findFaultPreventingTakeover,
-  findJoiningServerFault,
-  findReplaceableHungMember,
-  findWorstMemberFault,
-} from './fault-evidence.ts'
-import { hasHungDisk, isChainStalled, registeredMembersNotLeaving } from './health-reports.ts'
-import { chooseRestorerForHungMembers, restoreChainFromMember } from './last-member.ts'
-import { beginRejoinProbation, SERVING_MEMBERS_MIN } from './probation.ts'
-import { describeSlowServer } from './slow-members.ts'
-import { findMemberLowOnSpace } from './space-rules.ts'
+import { chooseRestorerForHungMembers, restoreChainFromMember } from './restore/last-member.ts'
 
 /**
  * Asks the member to leave that keeps the chain from committing. This rule does not wait for another member

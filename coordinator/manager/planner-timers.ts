@@ -1,7 +1,7 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
-import { updateRejoinProbations } from './probation.ts'
-import { trackSlowMembers } from './slow-members.ts'
+import { trackSlowMembers } from './assess/delays.ts'
+import { updateRejoinProbations } from './assess/probation.ts'
 import { type ChainView, currentReplicaReport, type ManagerClusterView, type PlannerState } from './view.ts'
 
 /**

@@ -10,28 +10,19 @@ import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { checkConfigProposalSafety } from './assertions.ts'
-import {
-  describeHeadChangeBackoff,
-  isChainSteady,
-  isLoadBalancingEnabled,
-  nextBalancingMove,
-} from './balance.ts'
+import { describeRejoinProbations, liftedProbations } from './assess/probation.ts'
 import {
   areAllServingDisksHung,
   type ChainConfigChange,
   type ChainPlanningContext,
   proposeServerJoin,
 } from './chain-context.ts'
-import { nextChainConfigChange } from './chain-rules.ts'
-import { mustYieldForClock } from './clock-rules.ts'
-import { deferDropsUntilLeasesExpire, recordLeaseFenceTimes } from './fences.ts'
-import { isChainDown } from './last-member.ts'
 import {
-  currentSlotMoveStatus,
-  isSlotMoveOverdue,
-  trackSlotMoveProgress,
-  whySlotMoveMustWait,
-} from './move-progress.ts'
+  describeHeadChangeBackoff,
+  isChainSteady,
+  isLoadBalancingEnabled,
+  nextBalancingMove,
+} from './choose/balance.ts'
 import {
   buildInitialChainConfig,
   chainIdsForCount,
@@ -39,15 +30,24 @@ import {
   serversEligibleForNewChain,
   wouldMoreServersHelpPlacement,
   zoneSpreadWarning,
-} from './placement.ts'
+} from './choose/placement.ts'
+import { underfilledSites } from './choose/sites.ts'
+import { mustYieldForClock } from './clock-rules.ts'
+import { deferDropsUntilLeasesExpire, recordLeaseFenceTimes } from './fences.ts'
 import { updatePlannerTimers } from './planner-timers.ts'
-import { describeRejoinProbations, liftedProbations } from './probation.ts'
-import { FORCED_RECOVERY_EPOCH_JUMP } from './recovery.ts'
-import { planChainRemoval } from './removal.ts'
-import { planForcedChainReset } from './reset.ts'
+import { isChainDown } from './restore/last-member.ts'
+import { FORCED_RECOVERY_EPOCH_JUMP } from './restore/recovery.ts'
+import { planForcedChainReset } from './restore/reset.ts'
 import { sitePlacementWarning } from './site-rules.ts'
-import { underfilledSites } from './sites.ts'
-import { planSlotMoves } from './slot-moves.ts'
+import {
+  currentSlotMoveStatus,
+  isSlotMoveOverdue,
+  trackSlotMoveProgress,
+  whySlotMoveMustWait,
+} from './slots/move-progress.ts'
+import { planChainRemoval } from './slots/removal.ts'
+import { planSlotMoves } from './slots/slot-moves.ts'
+import { nextChainConfigChange } from './step/steps.ts'
 import {
   type ChainConfigProposal,
   type ChainView,

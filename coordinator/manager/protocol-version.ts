@@ -4,8 +4,8 @@
  */
 
 import { protocolVersionOf } from '../../protocol/chain-config.ts'
-import { isChainSteady } from './balance.ts'
 import type { ChainConfigChange, ChainPlanningContext } from './chain-context.ts'
+import { isChainSteady } from './choose/balance.ts'
 
 /**
  * Gives a chain the cluster's protocol version, after an operator has finished an upgrade. From then on,

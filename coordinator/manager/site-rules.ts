@@ -9,7 +9,6 @@
 
 import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { describeHeadChangeBackoff, isChainSteady } from './balance.ts'
 import {
   type ChainConfigChange,
   type ChainPlanningContext,
@@ -19,8 +18,8 @@ import {
   targetMemberCount,
   toSpareServerCriteria,
 } from './chain-context.ts'
-import { hasMemberWithWrongClock } from './clock-rules.ts'
-import { chooseSpareServer, serversEligibleForNewChain } from './placement.ts'
+import { describeHeadChangeBackoff, isChainSteady } from './choose/balance.ts'
+import { chooseSpareServer, serversEligibleForNewChain } from './choose/placement.ts'
 import {
   countMembersMissingInSites,
   countMembersOutOfSiteOrder,
@@ -28,7 +27,8 @@ import {
   isInSiteOrder,
   siteOfServer,
   underfilledSites,
-} from './sites.ts'
+} from './choose/sites.ts'
+import { hasMemberWithWrongClock } from './clock-rules.ts'
 import { isMemberAlive, isServerDraining, type ManagerClusterView } from './view.ts'
 
 /** Whether the chain is healthy, no change is in progress, and no operator is moving its head. */

@@ -1,4 +1,4 @@
-import type { ServerChainsReport } from '../../coordinator/manager/recovery.ts'
+import type { ServerChainsReport } from '../../coordinator/manager/restore/recovery.ts'
 import { asChainId, asServerId } from '../../protocol/ids.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 

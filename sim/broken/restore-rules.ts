@@ -1,7 +1,7 @@
 /** The rules that restore a chain that was down (docs/architecture/failover.md), and how to disable each. */
 import type { Replica } from '../../chain/state.ts'
 import type { ChainPlanningContext } from '../../coordinator/manager/chain-context.ts'
-import type { Restorer } from '../../coordinator/manager/last-member.ts'
+import type { Restorer } from '../../coordinator/manager/restore/last-member.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { BreakableRule } from './rule.ts'
 

@@ -1,6 +1,9 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { chainIdsForCount } from '../../coordinator/manager/placement.ts'
-import { recoverChainConfigs, withChainCountCoveringKnownChains } from '../../coordinator/manager/recovery.ts'
+import { chainIdsForCount } from '../../coordinator/manager/choose/placement.ts'
+import {
+  recoverChainConfigs,
+  withChainCountCoveringKnownChains,
+} from '../../coordinator/manager/restore/recovery.ts'
 import {
   readZnodesBeforeRecovery,
   writeRecoveredClusterState,

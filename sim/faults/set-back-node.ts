@@ -1,6 +1,6 @@
 /**
  * Sets back a whole node, which is a data server and a coordinator, beside a node that was absent
- * (coordinator/manager/set-back.ts).
+ * (coordinator/manager/restore/set-back.ts).
  * 1. The disks of one node are copied, and a second node stores a later commit.
  * 2. The second node dies. The chains drop it, and go on.
  * 3. All processes die. The two nodes return first, one with its old disks.

@@ -1,4 +1,4 @@
-import { FORCED_RECOVERY_EPOCH_JUMP } from '../../coordinator/manager/recovery.ts'
+import { FORCED_RECOVERY_EPOCH_JUMP } from '../../coordinator/manager/restore/recovery.ts'
 import {
   awaitsSecondMember,
   type ChainConfig,

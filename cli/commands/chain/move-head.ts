@@ -1,4 +1,4 @@
-import { whyCannotBeHead } from '../../../coordinator/manager/shape-rules.ts'
+import { whyCannotBeHead } from '../../../coordinator/manager/step/reordering.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import { hasFixedMembers } from '../../../protocol/replication.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { predictBalancingMoves } from '../../../coordinator/manager/balance.ts'
+import { predictBalancingMoves } from '../../../coordinator/manager/choose/balance.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { C0, config, first, four, health, next, report, three, view } from './sketch.ts'

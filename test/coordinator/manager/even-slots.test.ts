@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { planEvenSlotMoves } from '../../../coordinator/manager/even-slots.ts'
+import { planEvenSlotMoves } from '../../../coordinator/manager/slots/even-slots.ts'
 import { asChainId, type ChainId } from '../../../protocol/ids.ts'
 import {
   countSlots,

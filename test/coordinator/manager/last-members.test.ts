@@ -1,7 +1,7 @@
 /** Who may restore a chain that was down. test/sim/failures/restore-stories.ts has the same rules with replicas. */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { recoverChainConfigs } from '../../../coordinator/manager/recovery.ts'
+import { recoverChainConfigs } from '../../../coordinator/manager/restore/recovery.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { chainConfigToJson, parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import { asIncarnation, asServerId } from '../../../protocol/ids.ts'

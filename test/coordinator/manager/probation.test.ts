@@ -1,6 +1,9 @@
 import { describe, expect, test } from 'vitest'
+import {
+  beginRejoinProbation,
+  updateRejoinProbations,
+} from '../../../coordinator/manager/assess/probation.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { beginRejoinProbation, updateRejoinProbations } from '../../../coordinator/manager/probation.ts'
 import { newPlannerState, type PlannerState } from '../../../coordinator/manager/view.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import type { DemotionCause } from '../../../protocol/probation.ts'

@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { recoverChainConfigs } from '../../../coordinator/manager/recovery.ts'
+import { recoverChainConfigs } from '../../../coordinator/manager/restore/recovery.ts'
 import type { ChainConfigProposal } from '../../../coordinator/manager/view.ts'
 import { hasNeverOwnedSlots, lastMembersOf, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { chainIdsForCount } from '../../../coordinator/manager/placement.ts'
-import { planLoadBalancingSlotMoves } from '../../../coordinator/manager/weigh-slots.ts'
+import { chainIdsForCount } from '../../../coordinator/manager/choose/placement.ts'
+import { planLoadBalancingSlotMoves } from '../../../coordinator/manager/slots/weigh-slots.ts'
 import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
 
 const moves = (weights: number[], ...owned: SlotRange[][]) =>

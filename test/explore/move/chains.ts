@@ -1,7 +1,7 @@
 /** Two chains of real replicas, their links and their manager, and all that can happen to them. */
 import type { ReplicaEvent } from '../../../chain/events.ts'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
-import { planSlotMoves } from '../../../coordinator/manager/slot-moves.ts'
+import { planSlotMoves } from '../../../coordinator/manager/slots/slot-moves.ts'
 import type { ChainConfigProposal } from '../../../coordinator/manager/view.ts'
 import {
   type ChainConfig,

@@ -3,15 +3,15 @@ import {
   lastMembersOf,
   protocolVersionOf,
   toServerIds,
-} from '../../protocol/chain-config.ts'
-import { asEpoch, type ChainId } from '../../protocol/ids.ts'
-import { hasFixedMembers, isLeaderless, rebuildsDamagedMembers } from '../../protocol/replication.ts'
-import { isOutOfService } from './health-reports.ts'
+} from '../../../protocol/chain-config.ts'
+import { asEpoch, type ChainId } from '../../../protocol/ids.ts'
+import { hasFixedMembers, isLeaderless, rebuildsDamagedMembers } from '../../../protocol/replication.ts'
+import { isOutOfService } from '../assess/reports.ts'
+import { initialHashSlots } from '../choose/placement.ts'
+import { type ChainView, isMemberAlive, type ManagerClusterView, newestEpochSeen } from '../view.ts'
 import { lastEntryOf } from './last-member.ts'
-import { initialHashSlots } from './placement.ts'
 import { FORCED_RECOVERY_EPOCH_JUMP } from './recovery.ts'
 import { whyLastMembersMayBeOld } from './set-back.ts'
-import { type ChainView, isMemberAlive, type ManagerClusterView, newestEpochSeen } from './view.ts'
 
 type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | { readonly refused: string }
 

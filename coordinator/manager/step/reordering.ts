@@ -8,9 +8,8 @@ import {
   rotateHeadToTail,
   type ServerIncarnation,
   toServerIds,
-} from '../../protocol/chain-config.ts'
-import type { ServerId } from '../../protocol/ids.ts'
-import { isLoadBalancingEnabled } from './balance.ts'
+} from '../../../protocol/chain-config.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
 import {
   type ChainConfigChange,
   type ChainPlanningContext,
@@ -19,17 +18,18 @@ import {
   reportedReplicaState,
   stayingMembers,
   targetMemberCount,
-} from './chain-context.ts'
-import { hasMemberWithWrongClock, hasWrongClock } from './clock-rules.ts'
-import { leastNeededMember } from './placement.ts'
+} from '../chain-context.ts'
+import { isLoadBalancingEnabled } from '../choose/balance.ts'
+import { leastNeededMember } from '../choose/placement.ts'
+import { countMembersOutOfSiteOrder, preferredHeadSite, siteOfServer } from '../choose/sites.ts'
+import { hasMemberWithWrongClock, hasWrongClock } from '../clock-rules.ts'
 import {
   beginHeadToTailRotation,
   isChainSteadyAndFull,
   joinImprovesSitePlacement,
   rejoinMemberOutOfSiteOrder,
-} from './site-rules.ts'
-import { countMembersOutOfSiteOrder, preferredHeadSite, siteOfServer } from './sites.ts'
-import type { ManagerClusterView } from './view.ts'
+} from '../site-rules.ts'
+import type { ManagerClusterView } from '../view.ts'
 
 /** Whether all members are serving, and no server is joining or leaving. */
 const isCalm = (chain: ChainPlanningContext): boolean =>

@@ -1,13 +1,13 @@
 /** Removes chains that an operator no longer wants, once they have no slots (docs/architecture/shards.md). */
-import { isChainMeantToExist } from '../../protocol/cluster.ts'
-import { asEpoch, type ChainId } from '../../protocol/ids.ts'
+import { isChainMeantToExist } from '../../../protocol/cluster.ts'
+import { asEpoch, type ChainId } from '../../../protocol/ids.ts'
 import {
   type ChainConfigProposal,
   type ChainView,
   currentReplicaReport,
   type ManagerClusterView,
   type PlannerState,
-} from './view.ts'
+} from '../view.ts'
 
 /**
  * Returns the proposal that removes a chain, or a message that says what the removal waits for. Returns null

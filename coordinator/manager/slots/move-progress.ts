@@ -5,15 +5,15 @@
  * The deadline and the pause double with each attempt. So a move that is only slow ends at last, and a move
  * that cannot end disturbs its chains less and less often.
  */
-import { headOf, type SlotMove } from '../../protocol/chain-config.ts'
-import { formatSlotRanges, rangesContainRanges } from '../../protocol/slots.ts'
+import { headOf, type SlotMove } from '../../../protocol/chain-config.ts'
+import { formatSlotRanges, rangesContainRanges } from '../../../protocol/slots.ts'
 import {
   currentReplicaReport,
   type ManagerClusterView,
   type PlannerState,
   type SlotMoveProgress,
   type SlotMoveStatusNote,
-} from './view.ts'
+} from '../view.ts'
 
 /** The deadline and the pause stop doubling after this many attempts. */
 export const SLOT_MOVE_BACKOFF_DOUBLINGS_MAX = 4

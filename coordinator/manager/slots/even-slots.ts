@@ -1,12 +1,12 @@
-import type { ChainId } from '../../protocol/ids.ts'
-import type { SlotMoveOrder } from '../../protocol/orders.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import type { SlotMoveOrder } from '../../../protocol/orders.ts'
 import {
   countSlots,
   mergeRanges,
   type SlotRange,
   splitSlotsEvenly,
   subtractRanges,
-} from '../../protocol/slots.ts'
+} from '../../../protocol/slots.ts'
 
 /**
  * Returns the moves of hash slots after which all chains own equally many. As few slots move as possible.

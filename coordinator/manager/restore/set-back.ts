@@ -13,11 +13,11 @@ import {
   findMember,
   hasNeverOwnedSlots,
   lastMembersOf,
-} from '../../protocol/chain-config.ts'
-import type { ServerRegistration, StoredChainData } from '../../protocol/cluster.ts'
-import { asChainId } from '../../protocol/ids.ts'
-import { rebuildsDamagedMembers } from '../../protocol/replication.ts'
-import { isMemberAlive, type ManagerClusterView, reportedDamage } from './view.ts'
+} from '../../../protocol/chain-config.ts'
+import type { ServerRegistration, StoredChainData } from '../../../protocol/cluster.ts'
+import { asChainId } from '../../../protocol/ids.ts'
+import { rebuildsDamagedMembers } from '../../../protocol/replication.ts'
+import { isMemberAlive, type ManagerClusterView, reportedDamage } from '../view.ts'
 
 /** Returns the last members that are registered, in the order of the chain. No other server counts. */
 export const lastMembersBack = (view: ManagerClusterView, config: ChainConfig): ServerRegistration[] =>

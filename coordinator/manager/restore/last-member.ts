@@ -17,10 +17,11 @@ import {
   protocolVersionOf,
   type ServerIncarnation,
   toServerIds,
-} from '../../protocol/chain-config.ts'
-import { goOnAloneAfterMs, type ServerRegistration, type StoredChainData } from '../../protocol/cluster.ts'
-import { asSeq, type LogPosition, NO_EPOCH, type ServerId } from '../../protocol/ids.ts'
-import { rebuildsDamagedMembers } from '../../protocol/replication.ts'
+} from '../../../protocol/chain-config.ts'
+import { goOnAloneAfterMs, type ServerRegistration, type StoredChainData } from '../../../protocol/cluster.ts'
+import { asSeq, type LogPosition, NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
+import { rebuildsDamagedMembers } from '../../../protocol/replication.ts'
+import { hasHungDisk } from '../assess/reports.ts'
 import {
   type ChainConfigChange,
   type ChainPlanningContext,
@@ -28,10 +29,9 @@ import {
   isDamaged,
   reportedReplicaState,
   targetMemberCount,
-} from './chain-context.ts'
-import { hasHungDisk } from './health-reports.ts'
+} from '../chain-context.ts'
+import { compareTuples, isMemberAlive } from '../view.ts'
 import { lastMembersBack, whyLastMembersMayBeOld } from './set-back.ts'
-import { compareTuples, isMemberAlive } from './view.ts'
 
 /** The last member that is to restore a chain. */
 export interface Restorer {

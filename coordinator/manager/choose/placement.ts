@@ -6,23 +6,23 @@ import {
   type Member,
   protocolVersionOf,
   toServerIds,
-} from '../../protocol/chain-config.ts'
-import { desiredChainLength, type ServerRegistration } from '../../protocol/cluster.ts'
-import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { type SlotRange, splitSlotsEvenly, subtractRanges } from '../../protocol/slots.ts'
-import { hasWrongClock } from './clock-rules.ts'
-import { registeredMembersNotLeaving } from './health-reports.ts'
-import { whyUnfitToJoin } from './probation.ts'
-import { countMembersMissingInSites, failureDomain, groupAdjacentBy, rankSiteForTail } from './sites.ts'
-import { wouldJoinerSlowChain, wouldSpareReplaceSlowMember } from './slow-members.ts'
-import { hasSpaceToJoin } from './space-rules.ts'
+} from '../../../protocol/chain-config.ts'
+import { desiredChainLength, type ServerRegistration } from '../../../protocol/cluster.ts'
+import { asChainId, asEpoch, type ChainId, type ServerId } from '../../../protocol/ids.ts'
+import { type SlotRange, splitSlotsEvenly, subtractRanges } from '../../../protocol/slots.ts'
+import { wouldJoinerSlowChain, wouldSpareReplaceSlowMember } from '../assess/delays.ts'
+import { whyUnfitToJoin } from '../assess/probation.ts'
+import { registeredMembersNotLeaving } from '../assess/reports.ts'
+import { hasSpaceToJoin } from '../assess/room.ts'
+import { hasWrongClock } from '../clock-rules.ts'
 import {
   compareTuples,
   formatServerIds,
   isServerDraining,
   type ManagerClusterView,
   type PlannerState,
-} from './view.ts'
+} from '../view.ts'
+import { countMembersMissingInSites, failureDomain, groupAdjacentBy, rankSiteForTail } from './sites.ts'
 
 /**
  * Counts the load of each server. Heads handle writes, tails handle version queries, and all members handle

@@ -5,26 +5,31 @@
  * to exactly one chain.
  */
 
-import { type ChainConfig, headOf, lastSlotMoveNumber, type SlotMove } from '../../protocol/chain-config.ts'
-import { isChainMeantToExist } from '../../protocol/cluster.ts'
-import { asEpoch, type ChainId } from '../../protocol/ids.ts'
-import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
-import { REPLICATION_PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
+import {
+  type ChainConfig,
+  headOf,
+  lastSlotMoveNumber,
+  type SlotMove,
+} from '../../../protocol/chain-config.ts'
+import { isChainMeantToExist } from '../../../protocol/cluster.ts'
+import { asEpoch, type ChainId } from '../../../protocol/ids.ts'
+import type { ChainStatusNote, SlotMoveOrder } from '../../../protocol/orders.ts'
+import { REPLICATION_PROTOCOLS, supportsFeature } from '../../../protocol/replication.ts'
 import {
   countSlots,
   intersectRanges,
   mergeRanges,
   rangesContainRanges,
   subtractRanges,
-} from '../../protocol/slots.ts'
-import { describeSlotMove } from './move-progress.ts'
+} from '../../../protocol/slots.ts'
 import {
   type ChainConfigChangeKind,
   type ChainConfigProposal,
   currentReplicaReport,
   isMemberAlive,
   type ManagerClusterView,
-} from './view.ts'
+} from '../view.ts'
+import { describeSlotMove } from './move-progress.ts'
 
 interface SlotPlan {
   readonly proposal: ChainConfigProposal | null

@@ -4,17 +4,17 @@
  * and the wait for clients' caches.
  */
 
-import type { ChainConfig, ServerIncarnation } from '../../protocol/chain-config.ts'
-import type { ServerId } from '../../protocol/ids.ts'
-import { registeredMembersNotLeaving, reportedHealth, reportedLinkHealth } from './health-reports.ts'
-import type { PlannerLimits } from './limits.ts'
+import type { ChainConfig, ServerIncarnation } from '../../../protocol/chain-config.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import type { PlannerLimits } from '../limits.ts'
 import type {
   ManagerClusterView,
   PlannerState,
   ServerSlownessRecord,
   WriteDelayWithAndWithoutServer,
-} from './view.ts'
-import { isServerDraining } from './view.ts'
+} from '../view.ts'
+import { isServerDraining } from '../view.ts'
+import { registeredMembersNotLeaving, reportedHealth, reportedLinkHealth } from './reports.ts'
 
 /** A round trip may be this many times the normal one before the rest counts as a delay. */
 const DISTANCE_TOLERANCE = 1.7

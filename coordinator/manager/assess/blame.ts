@@ -8,19 +8,11 @@
  * Therefore the manager acts at once only if no further report could change the result. Otherwise it first
  * gives the others a hearing: some time in which their reports can arrive.
  */
-import type { Member, ServerIncarnation } from '../../protocol/chain-config.ts'
-import { serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
-import type { ServerId } from '../../protocol/ids.ts'
-import type { DemotionCause } from '../../protocol/probation.ts'
-import { type ChainPlanningContext, reportedReplicaState } from './chain-context.ts'
-import {
-  hasHungDisk,
-  isLinkCut,
-  registeredMembersNotLeaving,
-  reportedHealth,
-  reportedLinkHealth,
-  reportsUnreachable,
-} from './health-reports.ts'
+import type { Member, ServerIncarnation } from '../../../protocol/chain-config.ts'
+import { serverSilenceTimeoutMs } from '../../../protocol/cluster.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import type { DemotionCause } from '../../../protocol/probation.ts'
+import { type ChainPlanningContext, reportedReplicaState } from '../chain-context.ts'
 import {
   compareTuples,
   currentReplicaReport,
@@ -28,7 +20,15 @@ import {
   isMemberAlive,
   longestSessionTimeoutMs,
   type ManagerClusterView,
-} from './view.ts'
+} from '../view.ts'
+import {
+  hasHungDisk,
+  isLinkCut,
+  registeredMembersNotLeaving,
+  reportedHealth,
+  reportedLinkHealth,
+  reportsUnreachable,
+} from './reports.ts'
 
 /** The evidence against one server. */
 export interface FaultEvidence<Who extends ServerIncarnation = Member> {

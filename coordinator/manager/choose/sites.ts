@@ -6,9 +6,9 @@
  * in which the head follows the tail. So rotations alone can mend a chain if each site is one piece of the
  * ring.
  */
-import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { ServerId } from '../../protocol/ids.ts'
-import type { ManagerClusterView } from './view.ts'
+import type { ServerRegistration } from '../../../protocol/cluster.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import type { ManagerClusterView } from '../view.ts'
 
 export const siteOfServer = (view: ManagerClusterView, server: ServerId): string | undefined =>
   view.servers.get(server)?.site

@@ -4,10 +4,10 @@ import {
   type ChainConfig,
   type Member,
   type ServerIncarnation,
-} from '../../protocol/chain-config.ts'
-import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
-import type { ServerId } from '../../protocol/ids.ts'
-import { isMemberAlive, type ManagerClusterView, reportedDamage } from './view.ts'
+} from '../../../protocol/chain-config.ts'
+import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import { isMemberAlive, type ManagerClusterView, reportedDamage } from '../view.ts'
 
 export const reportedHealth = (view: ManagerClusterView, server: ServerId): HealthReport | undefined =>
   view.health?.get(server)

@@ -2,12 +2,12 @@
  * Decides which servers have room for a chain (docs/architecture/space.md). A server that states nothing about
  * its disk counts as having ample room.
  */
-import { awaitsSecondMember, type ChainConfig, type Member } from '../../protocol/chain-config.ts'
-import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { ServerId } from '../../protocol/ids.ts'
-import { AMPLE_MEMBERS_TO_LEAVE, isSpaceAtOrBelow, type SpaceLevel } from '../../protocol/space.ts'
-import { registeredMembersNotLeaving } from './health-reports.ts'
-import type { ManagerClusterView } from './view.ts'
+import { awaitsSecondMember, type ChainConfig, type Member } from '../../../protocol/chain-config.ts'
+import type { ServerRegistration } from '../../../protocol/cluster.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import { AMPLE_MEMBERS_TO_LEAVE, isSpaceAtOrBelow, type SpaceLevel } from '../../../protocol/space.ts'
+import type { ManagerClusterView } from '../view.ts'
+import { registeredMembersNotLeaving } from './reports.ts'
 
 const levelOfServer = (view: ManagerClusterView, { chain }: ChainConfig, server: ServerId): SpaceLevel =>
   view.servers.get(server)?.space?.chains[chain]?.level ?? 'ample'

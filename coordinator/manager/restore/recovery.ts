@@ -16,9 +16,9 @@
  * An operator's reset is the only exception to (2): it makes a server the seed without a handoff. It is
  * refused while a member is alive.
  */
-import { type ChainConfig, lastMembersOf, toServerIds } from '../../protocol/chain-config.ts'
-import type { ClusterOptions } from '../../protocol/cluster.ts'
-import { asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import { type ChainConfig, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
+import type { ClusterOptions } from '../../../protocol/cluster.ts'
+import { asEpoch, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 
 /** What one data server reports about its chains. */
 export interface ServerChainsReport {

@@ -8,13 +8,11 @@
  * the best move again, which gains at least as much as the remaining rotations would.
  */
 
-import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain-config.ts'
-import { desiredChainLength, isChainMeantToExist } from '../../protocol/cluster.ts'
-import { asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { hasWrongClock } from './clock-rules.ts'
-import { eligibleSpareServers, placementCost, ServerRoleCounts } from './placement.ts'
-import { updateRejoinProbations } from './probation.ts'
-import { failureDomain, isInSiteOrder } from './sites.ts'
+import { type ChainConfig, type Member, toServerIds } from '../../../protocol/chain-config.ts'
+import { desiredChainLength, isChainMeantToExist } from '../../../protocol/cluster.ts'
+import { asIncarnation, type ChainId, type ServerId } from '../../../protocol/ids.ts'
+import { updateRejoinProbations } from '../assess/probation.ts'
+import { hasWrongClock } from '../clock-rules.ts'
 import {
   type ChainView,
   compareTuples,
@@ -23,7 +21,9 @@ import {
   type ManagerClusterView,
   newPlannerState,
   type PlannerState,
-} from './view.ts'
+} from '../view.ts'
+import { eligibleSpareServers, placementCost, ServerRoleCounts } from './placement.ts'
+import { failureDomain, isInSiteOrder } from './sites.ts'
 
 /**
  * One balancing step for a chain: either a server joins and another one then leaves, or a member becomes the

@@ -3,21 +3,25 @@
  * records are stored at the coordinators. The clocks are not: a new manager starts them again, so a change of
  * the manager can only make a probation longer.
  */
-import { awaitsSecondMember, type ChainConfig, type ServerIncarnation } from '../../protocol/chain-config.ts'
-import { desiredChainLength } from '../../protocol/cluster.ts'
-import type { ChainId, ServerId } from '../../protocol/ids.ts'
-import type { ChainStatusNote } from '../../protocol/orders.ts'
-import type { DemotionCause, ServerDemotionRecord } from '../../protocol/probation.ts'
-import { hasHungDisk, isChainStalled, isLinkCut, registeredMembersNotLeaving } from './health-reports.ts'
-import type { PlannerLimits } from './limits.ts'
-import { isSlowMemberEvictionEnabled, wouldJoinerSlowChain } from './slow-members.ts'
-import { hasEnoughAmpleMembers } from './space-rules.ts'
+import {
+  awaitsSecondMember,
+  type ChainConfig,
+  type ServerIncarnation,
+} from '../../../protocol/chain-config.ts'
+import { desiredChainLength } from '../../../protocol/cluster.ts'
+import type { ChainId, ServerId } from '../../../protocol/ids.ts'
+import type { ChainStatusNote } from '../../../protocol/orders.ts'
+import type { DemotionCause, ServerDemotionRecord } from '../../../protocol/probation.ts'
+import type { PlannerLimits } from '../limits.ts'
 import {
   isServerDraining,
   type ManagerClusterView,
   type PlannerState,
   type RejoinProbationTimers,
-} from './view.ts'
+} from '../view.ts'
+import { isSlowMemberEvictionEnabled, wouldJoinerSlowChain } from './delays.ts'
+import { hasHungDisk, isChainStalled, isLinkCut, registeredMembersNotLeaving } from './reports.ts'
+import { hasEnoughAmpleMembers } from './room.ts'
 
 /** Slowness never leaves a chain with fewer serving members than this. */
 export const SERVING_MEMBERS_MIN = 2

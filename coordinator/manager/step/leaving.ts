@@ -3,8 +3,9 @@
  * the member as leaving. The mark makes the manager raise the fence of the member's server (see fences.ts),
  * and it asks the other members for a sign of life. A later configuration drops the member.
  */
-import type { Member } from '../../protocol/chain-config.ts'
-import { BASE_LEASE_MS } from '../../protocol/leases.ts'
+import type { Member } from '../../../protocol/chain-config.ts'
+import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
+import { hasHungDisk, registeredMembersNotLeaving, reportsUnreachable } from '../assess/reports.ts'
 import {
   areAllServingDisksHung,
   type ChainConfigChange,
@@ -12,10 +13,9 @@ import {
   membersWithout,
   proposeGracefulLeave,
   reportedReplicaState,
-} from './chain-context.ts'
-import { hasFencedLeaseExpired } from './fences.ts'
-import { hasHungDisk, registeredMembersNotLeaving, reportsUnreachable } from './health-reports.ts'
-import { formatServerIds, isMemberAlive, isServerDraining, longestSessionTimeoutMs } from './view.ts'
+} from '../chain-context.ts'
+import { hasFencedLeaseExpired } from '../fences.ts'
+import { formatServerIds, isMemberAlive, isServerDraining, longestSessionTimeoutMs } from '../view.ts'
 
 /**
  * If all live serving members have been asked to leave, withdraws the request, so that the chain keeps

@@ -1,4 +1,4 @@
-import { headOf, type Member } from '../../protocol/chain-config.ts'
+import { headOf, type Member } from '../../../protocol/chain-config.ts'
 import {
   type ChainConfigChange,
   type ChainPlanningContext,
@@ -13,15 +13,10 @@ import {
   targetMemberCount,
   toSpareServerCriteria,
   withMemberChanged,
-} from './chain-context.ts'
-import { mustYieldForClock } from './clock-rules.ts'
-import { evictDamagedMember } from './damage-rules.ts'
-import {
-  cancelLeavesIfAllMembersLeave,
-  dropLeavingMembers,
-  evictFailedNewMember,
-  markDeadMembersAsLeaving,
-} from './drop-rules.ts'
+} from '../chain-context.ts'
+import { chooseSpareServer, whyNoSpareServer } from '../choose/placement.ts'
+import { mustYieldForClock } from '../clock-rules.ts'
+import { evictDamagedMember } from '../damage-rules.ts'
 import {
   cancelFaultyJoin,
   cancelLeaveOfLastHealthyMember,
@@ -29,18 +24,23 @@ import {
   evictMemberLowOnSpace,
   evictSlowMember,
   replaceHungMembers,
-} from './health-rules.ts'
-import { goOnAloneIfDue, isChainDown, restoreDeadChain } from './last-member.ts'
-import { chooseSpareServer, whyNoSpareServer } from './placement.ts'
-import { proposeProtocolVersionUpgrade } from './protocol-version.ts'
+} from '../health-rules.ts'
+import { proposeProtocolVersionUpgrade } from '../protocol-version.ts'
+import { goOnAloneIfDue, isChainDown, restoreDeadChain } from '../restore/last-member.ts'
+import { joinFromUnderfilledSite, regroupMembersBySite } from '../site-rules.ts'
+import { isMemberAlive, isServerDraining } from '../view.ts'
+import {
+  cancelLeavesIfAllMembersLeave,
+  dropLeavingMembers,
+  evictFailedNewMember,
+  markDeadMembersAsLeaving,
+} from './leaving.ts'
 import {
   finishHeadToTailRotation,
   isReplacementJoin,
   planRequestedHeadChange,
   removeSurplusMember,
-} from './shape-rules.ts'
-import { joinFromUnderfilledSite, regroupMembersBySite } from './site-rules.ts'
-import { isMemberAlive, isServerDraining } from './view.ts'
+} from './reordering.ts'
 
 type Rule = (chain: ChainPlanningContext) => ChainConfigChange | null
 

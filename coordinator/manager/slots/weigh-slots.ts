@@ -2,8 +2,8 @@
  * Balances chains by moving hash slots between them. Each slot has a weight: its bytes, or its number of
  * requests.
  */
-import type { ChainId } from '../../protocol/ids.ts'
-import { mergeRanges, type SlotRange, sumOverSlots } from '../../protocol/slots.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import { mergeRanges, type SlotRange, sumOverSlots } from '../../../protocol/slots.ts'
 
 interface WeighedMove {
   readonly from: ChainId
