@@ -1,7 +1,7 @@
 /**
  * The points at which the core calls its extensions. The core alone is CRAQ. When you read it, assume the
  * hooks of `plain-hooks.ts`: every `admit` hook accepts the request, and the others add nothing.
- * `extensions.ts` has the hooks that servers use.
+ * `extensions/create-replica.ts` has the hooks that servers use.
  */
 
 import type { ChainConfig } from '../protocol/chain-config.ts'

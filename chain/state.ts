@@ -283,7 +283,7 @@ export interface ReplicaCoreOptions {
   readonly hasPrimary?: boolean
 }
 
-/** Creates the initial state of a replica. `createReplica` in `extensions.ts` calls it. */
+/** Creates the initial state of a replica. `createReplica` calls it. */
 export function newReplicaState(options: ReplicaCoreOptions, extensions: ReplicaExtensionState): Replica {
   return {
     chain: options.chain,

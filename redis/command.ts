@@ -66,7 +66,7 @@ export interface RedisCommand {
    * Executes the command on a snapshot, possibly more than once. Absent for commands that do not access keys.
    */
   readonly run?: KeyspaceCommandHandler
-  /** Does the same as `run`, but can pause and resume later (`chain/programs/long-reads.ts`). */
+  /** Does the same as `run`, but can pause and resume later (`chain/extensions/programs/long-reads.ts`). */
   readonly steps?: PausableCommandHandler
   /**
    * Caches the request's script at the server that the client is connected to, even if another server runs

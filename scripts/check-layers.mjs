@@ -45,13 +45,8 @@ const WHY = {
   'coordinator chain': 'the two planes meet only in the server',
 }
 
-/**
- * The subfolders of `chain/` that belong to its core, together with its top-level files. Every other
- * subfolder is an extension, which the core may call only through hooks. The file `CHAIN_COMPOSITION`
- * connects the extensions to the core.
- */
-const CHAIN_CORE_FOLDERS = ['commands', 'recovery', 'store']
-const CHAIN_COMPOSITION = 'chain/extensions.ts'
+/** The rest of `chain/` is its core, which may call the extensions only through hooks. */
+const CHAIN_EXTENSIONS = 'chain/extensions/'
 
 /**
  * Folders of pure code: state machines without a clock, random numbers or I/O. Whatever they import at run
@@ -229,9 +224,7 @@ function checkEdge({ path, folder }, { specifier, target, line }) {
 }
 
 function isChainCore(path) {
-  const [layer, folder, ...below] = path.split('/')
-  if (layer !== 'chain' || path === CHAIN_COMPOSITION) return false
-  return below.length === 0 || CHAIN_CORE_FOLDERS.includes(folder)
+  return layerOf(path) === 'chain' && !path.startsWith(CHAIN_EXTENSIONS)
 }
 
 function layerOf(path) {

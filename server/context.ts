@@ -1,5 +1,5 @@
+import type { ProgramRunner } from '../chain/extensions/programs/programs.ts'
 import type { ChainLimits } from '../chain/limits.ts'
-import type { ProgramRunner } from '../chain/programs/programs.ts'
 import type { Principal } from '../protocol/access.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { HealthReport } from '../protocol/health.ts'

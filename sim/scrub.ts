@@ -1,5 +1,5 @@
 /** Orders scrubs in the simulator, and injects a fault that only a scrub can find. */
-import { slotOfStoredKey } from '../chain/slots/slot-records.ts'
+import { slotOfStoredKey } from '../chain/extensions/slots/slot-records.ts'
 import { asKey, type ChainId } from '../protocol/ids.ts'
 import { rebuildsDamagedMembers } from '../protocol/replication.ts'
 import type { SimCluster } from './cluster.ts'

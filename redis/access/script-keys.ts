@@ -5,7 +5,7 @@
  */
 
 import { validateKey } from '../../chain/commands/validation.ts'
-import type { UndeclaredKeyAccess } from '../../chain/programs/programs.ts'
+import type { UndeclaredKeyAccess } from '../../chain/extensions/programs/programs.ts'
 import { hasRoleOnPrefix, type Principal } from '../../protocol/access.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'

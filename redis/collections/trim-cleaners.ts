@@ -1,5 +1,5 @@
-import type { BackgroundStepBudget } from '../../chain/background/budget.ts'
-import type { ProgramStoreView } from '../../chain/programs/programs.ts'
+import type { BackgroundStepBudget } from '../../chain/extensions/background/budget.ts'
+import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import { type CollectionType, decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Mutation } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'

@@ -1,11 +1,11 @@
 /**
- * Records the work that a large trim leaves for the background (`chain/collections/trims.ts`).
+ * Records the work that a large trim leaves for the background (`chain/extensions/collections/trims.ts`).
  *
  * The work consists of *jobs*, whose bytes only the collection's type understands. Each job is a part of the
  * collection, so it is deleted with the collection. The jobs are numbered from 0, and the collection's trim
  * record holds their count.
  */
-import type { BackgroundStepBudget } from '../../chain/background/budget.ts'
+import type { BackgroundStepBudget } from '../../chain/extensions/background/budget.ts'
 import {
   type CollectionRoot,
   collectionPartKeyPrefix,

@@ -4,7 +4,7 @@
  * which runs the command again.
  */
 
-import type { ProgramStoreView } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import { hasRoleOnPrefix } from '../../protocol/access.ts'
 import { isCollectionRoot } from '../../protocol/collections.ts'
 import { asKey, type ChainId, type Key } from '../../protocol/ids.ts'

@@ -1,4 +1,8 @@
-import type { AbsentKeyHistory, ProgramPageOptions, ProgramStoreView } from '../../chain/programs/programs.ts'
+import type {
+  AbsentKeyHistory,
+  ProgramPageOptions,
+  ProgramStoreView,
+} from '../../chain/extensions/programs/programs.ts'
 import type { Principal } from '../../protocol/access.ts'
 import {
   type CollectionRoot,

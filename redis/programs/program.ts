@@ -9,7 +9,7 @@ import type {
   ProgramOutcome,
   ProgramRunner,
   ProgramStoreView,
-} from '../../chain/programs/programs.ts'
+} from '../../chain/extensions/programs/programs.ts'
 import { type AccessGrant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { CodecError, FieldReader } from '../../protocol/codec/fields.ts'
 import { collectionPartKeyPrefix, decodeCollectionRoot } from '../../protocol/collections.ts'
@@ -332,7 +332,7 @@ function outcomeOf(space: ProgramKeyspace, answer: Uint8Array): ProgramOutcome {
   }
 }
 
-/** A read of one large collection between two of its pieces (`chain/programs/long-reads.ts`). */
+/** A read of one large collection between two of its pieces (`chain/extensions/programs/long-reads.ts`). */
 class PausedRead implements PausedProgram {
   readonly prefix: Key
   bytes = 0

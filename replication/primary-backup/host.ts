@@ -1,6 +1,6 @@
 import type { ReplicaEvent } from '../../chain/events.ts'
+import { replicaStatus } from '../../chain/extensions/status/replica-status.ts'
 import type { Replica } from '../../chain/state.ts'
-import { replicaStatus } from '../../chain/status/replica-status.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { ReplicaHostOptions } from '../../server/hosting/replica-host.ts'

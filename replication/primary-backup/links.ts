@@ -4,11 +4,11 @@
  */
 import { advanceCommitPoint } from '../../chain/commit.ts'
 import type { ReplicaOutbox } from '../../chain/events.ts'
+import { setOtherSpaceLimits } from '../../chain/extensions/space/space-limits.ts'
 import { onLinkRequest, sendEntriesDownstream, updateLinkFromAck } from '../../chain/link-downstream.ts'
 import { isStoreDistrusted } from '../../chain/recovery/damage.ts'
 import { onSnapshotAck, sendSnapshotPages } from '../../chain/recovery/snapshot-outgoing.ts'
 import { neighbourSilenceMs } from '../../chain/round-trip.ts'
-import { setOtherSpaceLimits } from '../../chain/space/space-limits.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'

@@ -6,6 +6,7 @@
 
 import { newFailure } from '../../chain/commands/validation.ts'
 import type { ReadClearedToAnswerEvent, ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
+import { onWeakRead } from '../../chain/extensions/weak-reads/weak-reads.ts'
 import {
   answerFromCleanStore,
   answerReadLocally,
@@ -17,7 +18,6 @@ import {
   toWaitingRead,
   validateRead,
 } from '../../chain/read-path.ts'
-import { onWeakRead } from '../../chain/weak-reads/weak-reads.ts'
 import type { Seq, ServerId } from '../../protocol/ids.ts'
 import { isPrimary, type PrimaryBackupState, type PrimaryConfirmationRound } from './state.ts'
 

@@ -8,8 +8,8 @@
  */
 
 import type { WaitingRead } from '../../chain/events.ts'
-import type { ReplicaOptions } from '../../chain/extensions.ts'
-import { createReplica } from '../../chain/extensions.ts'
+import type { ReplicaOptions } from '../../chain/extensions/create-replica.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
 import type { Replica } from '../../chain/state.ts'
 import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import { type Millis, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'

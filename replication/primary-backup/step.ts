@@ -1,5 +1,5 @@
 /** The core of primary/backup: events in, effects out, like the chain's. */
-import { resetBackgroundStepLimits, runBackgroundWork } from '../../chain/background/background.ts'
+
 import { recordDurablePosition } from '../../chain/commit.ts'
 import {
   beginOwnIncarnation,
@@ -8,12 +8,24 @@ import {
   onStorageFailed,
 } from '../../chain/configuration.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
+import { resetBackgroundStepLimits, runBackgroundWork } from '../../chain/extensions/background/background.ts'
 import {
   advanceReadsOfExpiredKeys,
   dropReadsOfDisconnectedClients,
   onExpiryQuery,
-} from '../../chain/expiry/expiry-reads.ts'
-import { retryOrTimeOutParkedRequests } from '../../chain/leaving/leaving.ts'
+} from '../../chain/extensions/expiry/expiry-reads.ts'
+import { retryOrTimeOutParkedRequests } from '../../chain/extensions/leaving/leaving.ts'
+import { onScrubMessage, onScrubTick, runScrub } from '../../chain/extensions/scrub/scrub.ts'
+import {
+  abandonJoinWithoutSpace,
+  releaseHeldWrites,
+  setOwnSpaceLimit,
+  withSpaceLimits,
+} from '../../chain/extensions/space/space-limits.ts'
+import {
+  answerWeakReadsAfterCatchUp,
+  timeOutWeakReads,
+} from '../../chain/extensions/weak-reads/weak-reads.ts'
 import {
   advanceCommitAndRecovery,
   onAppend,
@@ -29,16 +41,8 @@ import { continueRecounts } from '../../chain/recovery/recount.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { sendReplicaReportIfChanged } from '../../chain/report.ts'
 import { neighbourSilenceMs } from '../../chain/round-trip.ts'
-import { onScrubMessage, onScrubTick, runScrub } from '../../chain/scrub/scrub.ts'
-import {
-  abandonJoinWithoutSpace,
-  releaseHeldWrites,
-  setOwnSpaceLimit,
-  withSpaceLimits,
-} from '../../chain/space/space-limits.ts'
 import { isJoiner, localDurableSeq, ownMemberRecord } from '../../chain/state.ts'
 import { passesEpochFence, resendAfterEpochMismatch } from '../../chain/step.ts'
-import { answerWeakReadsAfterCatchUp, timeOutWeakReads } from '../../chain/weak-reads/weak-reads.ts'
 import { onWrite } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'

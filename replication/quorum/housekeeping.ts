@@ -2,9 +2,12 @@
  * The leader's background work, as at a chain's head. It proposes commands that delete expired keys, delete
  * the parts of deleted or trimmed collections, and expire idle client sessions.
  */
-import { BackgroundStepBudget } from '../../chain/background/budget.ts'
+import { BackgroundStepBudget } from '../../chain/extensions/background/budget.ts'
+import {
+  scanForIdleSessionsStep,
+  sessionSearchIntervalMs,
+} from '../../chain/extensions/sessions/idle-sessions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { scanForIdleSessionsStep, sessionSearchIntervalMs } from '../../chain/sessions/idle-sessions.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { TOMBSTONE_KEY_PREFIX, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
 import type { Key, Millis, SessionId } from '../../protocol/ids.ts'

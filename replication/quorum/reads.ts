@@ -7,15 +7,18 @@
 
 import { newFailure, validateReadFields } from '../../chain/commands/validation.ts'
 import type { ReplicaEvent } from '../../chain/events.ts'
-import type { ChainLimits } from '../../chain/limits.ts'
 import {
   type ProgramRunner,
   readOnlyProgramAnswer,
   runReadOnlyProgram,
-} from '../../chain/programs/programs.ts'
-import { UndeclaredKeyCollector, validateKeysUsedByProgram } from '../../chain/programs/undeclared-keys.ts'
+} from '../../chain/extensions/programs/programs.ts'
+import {
+  UndeclaredKeyCollector,
+  validateKeysUsedByProgram,
+} from '../../chain/extensions/programs/undeclared-keys.ts'
+import { scanPageOfClientVisibleKeys } from '../../chain/extensions/scans/visible-keys.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
 import { orIfDamaged } from '../../chain/recovery/damage.ts'
-import { scanPageOfClientVisibleKeys } from '../../chain/scans/visible-keys.ts'
 import type { ReadIndexRequestId } from '../../coordinator/raft/ids.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'

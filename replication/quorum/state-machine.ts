@@ -3,19 +3,24 @@
  * command and on earlier ones. The rules are those of a chain's head (docs/architecture/chain.md), applied to
  * the committed state.
  */
-import { BackgroundStepBudget } from '../../chain/background/budget.ts'
+
+import { type EvaluationContext, evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
+import { newFailure } from '../../chain/commands/validation.ts'
+import { BackgroundStepBudget } from '../../chain/extensions/background/budget.ts'
 import {
   findPurgeablePartsAndTombstones,
   tombstonesForDeletedCollections,
-} from '../../chain/collections/tombstones.ts'
-import { nextTrimCleanupWrites, type TrimCleanupStoreView } from '../../chain/collections/trims.ts'
-import { type EvaluationContext, evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
-import { newFailure } from '../../chain/commands/validation.ts'
+} from '../../chain/extensions/collections/tombstones.ts'
+import { nextTrimCleanupWrites, type TrimCleanupStoreView } from '../../chain/extensions/collections/trims.ts'
+import type {
+  ProgramOutcome,
+  ProgramRunner,
+  ProgramStoreView,
+} from '../../chain/extensions/programs/programs.ts'
+import { newEntryOrigin, newSessionOpeningChange } from '../../chain/extensions/sessions/exactly-once.ts'
+import { sessionOwnerQuota } from '../../chain/extensions/sessions/quotas.ts'
+import { validateEarlierWritesExecuted } from '../../chain/extensions/sessions/write-order.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { ProgramOutcome, ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
-import { newEntryOrigin, newSessionOpeningChange } from '../../chain/sessions/exactly-once.ts'
-import { sessionOwnerQuota } from '../../chain/sessions/quotas.ts'
-import { validateEarlierWritesExecuted } from '../../chain/sessions/write-order.ts'
 import type { CleanStore, StoredItem } from '../../chain/store/clean-store.ts'
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import { isReservedKey, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'

@@ -3,7 +3,7 @@
  * native clients, but are answered by a callback.
  */
 
-import type { ProgramStoreView } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import {
   type ChangefeedCommand,

@@ -1,6 +1,6 @@
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import { noOpProgramRunner } from '../../chain/extensions/programs/programs.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { noOpProgramRunner } from '../../chain/programs/programs.ts'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'

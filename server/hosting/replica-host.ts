@@ -11,8 +11,8 @@ import type {
   MirrorSender,
   WriteAheadLogRecord,
 } from '../../chain/events.ts'
+import type { ProgramRunner, ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
@@ -168,7 +168,7 @@ export interface ReplicaHost {
   readonly fastPath?: FastReadPath | undefined
 }
 
-/** The fast path of a replica. `chain/fast-path/clean-reads.ts` describes these calls. */
+/** The fast path of a replica. `chain/extensions/fast-path/clean-reads.ts` describes these calls. */
 export interface FastReadPath {
   /** The commit point, as the version that clients see. It is valid after a read that has succeeded. */
   readonly version: Seq

@@ -3,9 +3,9 @@
  * and it scrubs those whose protocol cannot compare its members.
  */
 import type { ScrubConditions } from '../../chain/events.ts'
+import { newScrubState, type ScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
+import { scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
-import { newScrubState, type ScrubState } from '../../chain/scrub/scrub-state.ts'
-import { scrubOwnRows } from '../../chain/scrub/steps.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import type { ScrubStatus } from '../../protocol/status.ts'
 import type { DataServerComponents } from '../context.ts'

@@ -3,7 +3,7 @@
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { slotOfStoredKey } from '../../chain/slots/slot-records.ts'
+import { slotOfStoredKey } from '../../chain/extensions/slots/slot-records.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
 import { asChainId, type Key } from '../../protocol/ids.ts'
 import { countSchema } from '../../protocol/json.ts'

@@ -3,8 +3,8 @@
  * events or its state.
  */
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import { answerFromCleanStore, validateRead } from '../../chain/read-path.ts'
-import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { isLeaseValid, ownMemberRecord, type Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'

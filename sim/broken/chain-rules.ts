@@ -1,7 +1,7 @@
 /** The rules of a chain, its members and its manager, and how to disable each. */
 
 import type { ClientWrite, WaitingRead } from '../../chain/events.ts'
-import type { ProgramStoreView } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
 import type { ChainConfigChange, ChainPlanningContext } from '../../coordinator/manager/chain-context.ts'
 import type { planRequestedHeadChange } from '../../coordinator/manager/step/reordering.ts'

@@ -1,9 +1,9 @@
 /** The rules for moving slots between chains (docs/architecture/shards.md), and how to disable each. */
 
 import type { ClientRequest, ClientWrite, ReplicaOutbox } from '../../chain/events.ts'
-import { isAboutToOwnMovedKeys } from '../../chain/slots/slot-owner.ts'
-import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
-import { newestSeqToVersionOffset } from '../../chain/slots/version-clock.ts'
+import { isAboutToOwnMovedKeys } from '../../chain/extensions/slots/slot-owner.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
+import { newestSeqToVersionOffset } from '../../chain/extensions/slots/version-clock.ts'
 import type { Replica } from '../../chain/state.ts'
 import { appendAtHead } from '../../chain/write-path.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'

@@ -3,7 +3,7 @@ import {
   decodeStoredSlotMoveState,
   SLOT_HANDOVER_KEY,
   SLOT_MOVE_STATE_KEY,
-} from '../../chain/slots/slot-records.ts'
+} from '../../chain/extensions/slots/slot-records.ts'
 import {
   isHead,
   isTail,

@@ -1,4 +1,4 @@
-import { slotOfStoredKey } from '../../chain/slots/slot-records.ts'
+import { slotOfStoredKey } from '../../chain/extensions/slots/slot-records.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'

@@ -2,7 +2,7 @@
  * The sequential object that Redis histories are checked against: the real commands, run one after the other
  * on one copy of the keys. Other tests compare these commands with redis-server.
  */
-import type { ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
+import type { ProgramRunner, ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { Mutation } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'

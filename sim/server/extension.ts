@@ -1,4 +1,4 @@
-import type { ProgramRunner } from '../../chain/programs/programs.ts'
+import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { DataServer } from '../../server/data-server.ts'
 

@@ -5,7 +5,7 @@
  *     npm run bench script
  */
 
-import type { ProgramStoreView } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { RedisProgram } from '../../redis/programs/program.ts'

@@ -5,7 +5,7 @@
 
 import { describe, expect, test, vi } from 'vitest'
 import type { ReplicaOutbox } from '../../chain/events.ts'
-import { createReplica } from '../../chain/extensions.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'

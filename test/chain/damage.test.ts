@@ -1,6 +1,6 @@
 /** Tests what the scenarios do not show about damaged rows, such as the head's own work. */
 import { expect, test } from 'vitest'
-import { createReplica } from '../../chain/extensions.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { step } from '../../chain/step.ts'
 import { ScenarioWorld } from '../support/scenario-world.ts'
 import { DAMAGE_STORIES } from './damage-stories.ts'

@@ -3,8 +3,8 @@
  * cases.
  */
 import { describe, expect, test } from 'vitest'
-import type { ProgramRunner } from '../../chain/programs/programs.ts'
-import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import type { SlotMove } from '../../protocol/chain-config.ts'
 import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'

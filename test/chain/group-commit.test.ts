@@ -1,7 +1,7 @@
 /** When the head collects writes, and that the wait ends. */
 import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
-import { createReplica } from '../../chain/extensions.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'

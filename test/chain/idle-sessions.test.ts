@@ -1,6 +1,6 @@
 /** An idle client session expires after an hour, also if no head lasts that long. */
 import { expect, test } from 'vitest'
-import { readTimeMarks } from '../../chain/sessions/time-marks.ts'
+import { readTimeMarks } from '../../chain/extensions/sessions/time-marks.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import {
   asIncarnation,

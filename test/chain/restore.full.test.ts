@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
-import { createReplica } from '../../chain/extensions.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { describeDecodeFailure } from '../../chain/recovery/decode-failures.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
 import type { Replica } from '../../chain/state.ts'

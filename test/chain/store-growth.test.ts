@@ -1,6 +1,6 @@
 /** Which Redis commands a head takes while a disk is full. */
 import { expect, test } from 'vitest'
-import { setOwnSpaceLimit } from '../../chain/space/space-limits.ts'
+import { setOwnSpaceLimit } from '../../chain/extensions/space/space-limits.ts'
 import { asKey, asServerId } from '../../protocol/ids.ts'
 import { RedisHead } from '../support/redis-head.ts'
 

@@ -1,6 +1,6 @@
 /** The background steps that finish a large trim, and what can happen between them. */
 import { expect, test } from 'vitest'
-import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
+import { writesForChangefeed } from '../../chain/extensions/changefeed/visible-writes.ts'
 import { RESERVED_KEYS_START, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
 import { checkNoLeakedCollectionParts } from '../../sim/rules/collection-parts.ts'

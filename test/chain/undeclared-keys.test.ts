@@ -4,9 +4,9 @@
  */
 import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
-import { createReplica } from '../../chain/extensions.ts'
-import type { ProgramRunner } from '../../chain/programs/programs.ts'
-import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
+import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { appendAtHead } from '../../chain/write-path.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
-import { createReplica } from '../../chain/extensions.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { mergeSnapshotSession } from '../../chain/recovery/snapshot-outgoing.ts'
 import { step } from '../../chain/step.ts'

@@ -2,7 +2,7 @@
 
 import { connect as dial } from 'node:net'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import type { CacheDelegationTable } from '../../chain/client-caches/delegation-table.ts'
+import type { CacheDelegationTable } from '../../chain/extensions/client-caches/delegation-table.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'

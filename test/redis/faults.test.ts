@@ -3,7 +3,7 @@
  * come from the store.
  */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
-import type { ProgramStoreView } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
 import { decodeProgramAnswer } from '../../protocol/programs.ts'

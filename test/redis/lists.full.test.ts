@@ -3,7 +3,7 @@
  * The lengths of lists and items cross every threshold of the layout.
  */
 import { expect, test } from 'vitest'
-import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
+import { writesForChangefeed } from '../../chain/extensions/changefeed/visible-writes.ts'
 import {
   decodeCollectionPartKey,
   RESERVED_KEYS_START,

@@ -1,6 +1,6 @@
 /** Small hashes and sets are packed into their root. Clients and watchers cannot tell the two forms apart. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
+import { writesForChangefeed } from '../../chain/extensions/changefeed/visible-writes.ts'
 import {
   decodeCollectionPartKey,
   PACKED_COLLECTION_BYTES_MAX,

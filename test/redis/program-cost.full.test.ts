@@ -1,7 +1,7 @@
 /** Tests the limits on how much one request of any shape can delay other requests. */
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import type { ProgramStoreView } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import { encodeCollectionRoot } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'

@@ -1,6 +1,6 @@
 /** Sorted sets at a head: large trims and their background work, what watchers are shown, and the limits. */
 import { expect, test } from 'vitest'
-import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
+import { writesForChangefeed } from '../../chain/extensions/changefeed/visible-writes.ts'
 import {
   collectionPartKeyPrefix,
   decodeCollectionPartKey,

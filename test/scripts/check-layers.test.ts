@@ -45,17 +45,17 @@ describe('import edges', () => {
   test('the core of chain/ imports no extension, not even a type; one file composes them', async () => {
     const found = await offencesOf({
       'chain/step.ts':
-        "import './store/a.ts'\nimport type { A } from './slots/a.ts'\nimport './extensions.ts'",
-      'chain/store/a.ts': "import '../slots/a.ts'",
-      'chain/slots/a.ts': "import '../step.ts'\nimport '../expiry/a.ts'",
-      'chain/expiry/a.ts': '',
-      'chain/extensions.ts': "import './step.ts'\nimport './slots/a.ts'",
+        "import './store/a.ts'\nimport type { A } from './extensions/slots/a.ts'\nimport './extensions/b.ts'",
+      'chain/store/a.ts': "import '../extensions/slots/a.ts'",
+      'chain/extensions/slots/a.ts': "import '../../step.ts'\nimport '../expiry/a.ts'",
+      'chain/extensions/expiry/a.ts': '',
+      'chain/extensions/b.ts': "import '../step.ts'\nimport './slots/a.ts'",
     })
     const why = 'but the core of chain/ reaches extensions only through hooks.ts'
     expect(found).toEqual([
-      `chain/step.ts:2: imports './slots/a.ts', ${why}`,
-      `chain/step.ts:3: imports './extensions.ts', ${why}`,
-      `chain/store/a.ts:1: imports '../slots/a.ts', ${why}`,
+      `chain/step.ts:2: imports './extensions/slots/a.ts', ${why}`,
+      `chain/step.ts:3: imports './extensions/b.ts', ${why}`,
+      `chain/store/a.ts:1: imports '../extensions/slots/a.ts', ${why}`,
     ])
   })
 

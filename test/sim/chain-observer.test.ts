@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { createReplica } from '../../chain/extensions.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
 import type { Replica } from '../../chain/state.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createReplica } from '../../chain/extensions.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'

@@ -1,6 +1,6 @@
 /** Slot moves from c0 to c1 in a simulated cluster, while the coordinators, a head or a link fail. */
 import { describe, expect, test } from 'vitest'
-import { newestSlotHandover } from '../../chain/slots/slot-owner.ts'
+import { newestSlotHandover } from '../../chain/extensions/slots/slot-owner.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'

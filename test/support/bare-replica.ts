@@ -4,8 +4,8 @@
  * subclass that routes the messages and replies.
  */
 import type { ReplicaEvent, ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
-import type { ReplicaOptions } from '../../chain/extensions.ts'
-import { createReplica } from '../../chain/extensions.ts'
+import type { ReplicaOptions } from '../../chain/extensions/create-replica.ts'
+import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
 import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'

@@ -1,5 +1,5 @@
 import type { CacheDelegationHolder, ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
-import type { ReplicaOptions } from '../../chain/extensions.ts'
+import type { ReplicaOptions } from '../../chain/extensions/create-replica.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'

@@ -1,4 +1,4 @@
-import { validateEarlierWritesExecuted } from '../../chain/sessions/write-order.ts'
+import { validateEarlierWritesExecuted } from '../../chain/extensions/sessions/write-order.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'

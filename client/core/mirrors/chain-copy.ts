@@ -1,6 +1,6 @@
 /**
  * The part of a mirror that one chain supplies. It reads a snapshot, and then follows the head's changefeed,
- * whose pages carry the delegations (`chain/client-caches/mirrors.ts` has the protocol).
+ * whose pages carry the delegations (`chain/extensions/client-caches/mirrors.ts` has the protocol).
  *
  * A copy is tied to the slots that its chain had when it began. The chain refuses it once slots have moved,
  * and the mirror then replaces it.

@@ -1,6 +1,6 @@
 /** Builds the view of the data servers. */
 
-import { newestSlotHandover } from '../../../chain/slots/slot-owner.ts'
+import { newestSlotHandover } from '../../../chain/extensions/slots/slot-owner.ts'
 import { isJoiner, localDurableSeq, ownMemberRecord, type Replica } from '../../../chain/state.ts'
 import { memberIndex } from '../../../protocol/chain-config.ts'
 import { isReservedKey } from '../../../protocol/collections.ts'

@@ -1,5 +1,5 @@
 /** Writes values of messages, entries and znodes as short texts. */
-import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/slots/slot-records.ts'
+import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/extensions/slots/slot-records.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 
 const LENGTH_MAX = 60

@@ -7,7 +7,7 @@
  * parts of their members to be deleted in the background. Until then these parts are *stale*, so each score
  * part that is read has to be checked against the tree.
  */
-import type { BackgroundStepBudget } from '../../../chain/background/budget.ts'
+import type { BackgroundStepBudget } from '../../../chain/extensions/background/budget.ts'
 import {
   type CollectionRoot,
   MEMBER_KEY_TYPE_TAGS,

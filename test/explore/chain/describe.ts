@@ -1,5 +1,5 @@
 /** Describes the steps of a server in words. */
-import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/slots/slot-records.ts'
+import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/extensions/slots/slot-records.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import type { ServerId } from '../../../protocol/ids.ts'

@@ -1,8 +1,8 @@
 /** One data server in the exhaustive search: a real replica and its disk, and how both react to an event. */
 
-import { CacheDelegationTable } from '../../../chain/client-caches/delegation-table.ts'
 import type { ReplicaEvent, WriteAheadLogRecord } from '../../../chain/events.ts'
-import { createReplica } from '../../../chain/extensions.ts'
+import { CacheDelegationTable } from '../../../chain/extensions/client-caches/delegation-table.ts'
+import { createReplica } from '../../../chain/extensions/create-replica.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../../chain/limits.ts'
 import { InMemoryChainLog } from '../../../chain/log.ts'
 import { isHead, isLeaseValid, isTail, ownMemberRecord, type Replica } from '../../../chain/state.ts'

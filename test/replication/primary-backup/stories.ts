@@ -1,6 +1,6 @@
 /** The cores of primary/backup for tests, and its scenarios as stories that the mutants must fail. */
 import assert from 'node:assert/strict'
-import type { ReplicaOptions } from '../../../chain/extensions.ts'
+import type { ReplicaOptions } from '../../../chain/extensions/create-replica.ts'
 import { createPrimaryBackupState } from '../../../replication/primary-backup/state.ts'
 import { step } from '../../../replication/primary-backup/step.ts'
 import type { ProtocolCore } from '../../support/bare-replica.ts'

@@ -1,0 +1,31 @@
+import type { Seq } from '../../../protocol/ids.ts'
+
+/** Limits how fast the head runs one kind of background work, such as the deletion of expired keys. */
+export interface BackgroundWorkThrottle {
+  /** How many more steps this kind of background work may run before the next timer tick. */
+  stepsLeft: number
+  /** Whether the last step of this kind of background work stopped before all work was done. */
+  isBehind: boolean
+  /** The seqs of this work's entries that have not committed yet, oldest first. */
+  readonly uncommitted: Seq[]
+}
+
+/** The throttles of a head's background work in one epoch (see `background.ts`). */
+export type BackgroundThrottles = Readonly<
+  Record<'expiry' | 'parts' | 'trims' | 'sessions', BackgroundWorkThrottle>
+>
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    background: BackgroundThrottles
+  }
+}
+
+const newPace = (): BackgroundWorkThrottle => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
+
+export const newBackgroundThrottles = (): BackgroundThrottles => ({
+  expiry: newPace(),
+  parts: newPace(),
+  trims: newPace(),
+  sessions: newPace(),
+})

@@ -1,0 +1,399 @@
+/**
+ * The changefeed returns the changes that have committed after a position of the log. Any serving replica
+ * answers from its own log. Only the start of a watch is a strong read. The rest needs no lease, because
+ * committed entries never change, and a replica that is behind only delivers them late. The client keeps its
+ * own position. So a replica stores only the waiting request, and a slow client costs it nothing.
+ * A mirror's requests also carry its delegations (`client-caches/mirrors.ts`).
+ */
+
+import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
+import {
+  type ChangefeedCommand,
+  type ChangefeedPage,
+  type ChangefeedSlotMove,
+  type ChangeRecord,
+  type Failure,
+  STRONG_READ_OPTIONS,
+} from '../../../protocol/commands.ts'
+import { entryVersion } from '../../../protocol/entry.ts'
+import {
+  asKey,
+  asMillis,
+  asSeq,
+  type Key,
+  type LogPosition,
+  NO_EPOCH,
+  NO_SEQ,
+  type RequestId,
+  type Seq,
+} from '../../../protocol/ids.ts'
+import { KEY_EVENTS_CHANGE_KEY } from '../../../protocol/key-events.ts'
+import { newFailure } from '../../commands/validation.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
+import { serveStrongRead, validateRead } from '../../read-path.ts'
+import { isLeaseValid, ownMemberRecord, type Replica } from '../../state.ts'
+import {
+  hasNewsForMirror,
+  isMirrorOfOtherSlots,
+  onMirrorRequest,
+  pageForMirror,
+} from '../client-caches/mirrors.ts'
+import { wrongChainFailure } from '../slots/slot-owner.ts'
+import { slotMoveInEntry } from '../slots/slot-records.ts'
+import { clientPositionToLogPosition, logPositionToClientPosition } from '../slots/version-clock.ts'
+import { isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'
+import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
+import { skipUnwatchedEntries, visitWatchedKeys, watchedKeyOf } from './watched-keys.ts'
+
+interface Changefeed {
+  readonly waiting: WaitingChangefeedRequests
+  /** The commit point at which the requests that are not idle were last looked at. */
+  shownUpTo: Seq
+  /**
+   * How many log entries all changefeed requests together have scanned in the current event loop iteration.
+   */
+  lookedAt: number
+  /** When the timeouts of the requests were last checked. */
+  reviewedAtMs: number
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly changefeed: Changefeed
+  }
+}
+
+export const newChangefeedState = (): Changefeed => ({
+  waiting: new WaitingChangefeedRequests(),
+  shownUpTo: NO_SEQ,
+  lookedAt: 0,
+  reviewedAtMs: -Infinity,
+})
+
+/**
+ * Most log entries that one changefeed request scans for one reply. If several requests wait, they share this
+ * number. The limit on the reply's size is not enough, because most entries may be for keys that the client
+ * does not watch.
+ */
+const LOOKED_AT_MAX = 8192
+/** One request may scan this many entries, however many other requests wait. */
+const LOOKED_AT_MIN = 1024
+/**
+ * After this many scanned entries, the remaining requests wait for a later iteration. Otherwise a client that
+ * sends a thousand requests at once would block the server.
+ */
+const LOOKED_AT_IN_ITERATION = 2048
+/** A request that is further behind waits for the end of the iteration, to share its search with others. */
+const LOOKED_AT_ON_ARRIVAL = 64
+/**
+ * Large entries count more against the changefeed's limits on scanned entries: an entry counts as one, plus
+ * one for every 8 writes in it.
+ */
+const WRITES_PER_ENTRY = 8
+/** A request is answered after this time if its client's position has reached the older half of the log. */
+const AGING_WAIT_MS = 2_000
+/**
+ * The timeouts of thousands of requests are not checked at each tick. A client allows a second for the reply.
+ */
+const REVIEW = { requestsPerMs: 5, pauseMsMax: 500 } as const
+const NEVER = asMillis(0)
+const ALL_KEYS = asKey('')
+
+export function onChangefeedRequest(
+  replica: Replica,
+  { request, command, sender }: Extract<ReplicaEvent, { type: 'changes' }>,
+  out: ReplicaOutbox,
+): void {
+  const { changefeed, log, nowMs } = replica
+  onMirrorRequest(replica, { command, sender }, out)
+  const refusal = refuse(replica, command)
+  if (refusal !== null) return out.reply(request, refusal)
+  if (command.after === null) return begin(replica, request, command, out)
+  const after = clientPositionToLogPosition(replica, command.after)
+  const isBeyondLog = after.seq > log.last
+  const waiting = { request, command, after, knownSeq: after.seq, since: nowMs, isBeyondLog, sender }
+  const isNear = log.commit.seq - after.seq <= LOOKED_AT_ON_ARRIVAL
+  if (isNear && changefeed.lookedAt < LOOKED_AT_IN_ITERATION) return answerOrKeep(replica, waiting, out)
+  changefeed.waiting.active.push(waiting)
+  changefeed.waiting.isDue = true
+}
+
+function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
+  if (answer(replica, waiting, out)) return
+  const isIdle = !waiting.isBeyondLog && waiting.after.seq === replica.log.commit.seq
+  if (isIdle) replica.changefeed.waiting.addIdle(waiting)
+  else replica.changefeed.waiting.active.push(waiting)
+}
+
+/**
+ * Finds the position at which a new watch begins, with a strong scan of its prefix. This replica's commit
+ * point would not do. A client may have its answer from the tail while the ack is on its way here, and the
+ * watch would then deliver that earlier write.
+ *
+ * The scan also checks that the client knows this chain's latest slot move. A client with an outdated map may
+ * not watch all chains that own keys, and would miss changes.
+ */
+function begin(
+  replica: Replica,
+  request: RequestId,
+  { prefix, lastMove }: ChangefeedCommand,
+  out: ReplicaOutbox,
+): void {
+  const start = { type: 'scan', prefix, after: null, limit: 1, beginsWatch: true } as const
+  const command = lastMove === undefined ? start : { ...start, lastMove }
+  const refusal = validateRead(replica, command)
+  if (refusal !== null) return out.reply(request, refusal)
+  serveStrongRead(replica, { request, command, options: STRONG_READ_OPTIONS }, out)
+}
+
+/** Answers the scan with which a watch begins. The client gets the commit point, and no keys. */
+export const answerStartOfWatch = (replica: Replica, request: RequestId, out: ReplicaOutbox): void =>
+  reply(replica, request, { type: 'changes', changes: [], next: replica.log.commit }, out)
+
+/**
+ * Sends a page of changes to the client. The page includes the position from which the client continues. That
+ * position is converted from a seq to a version, because clients see only versions. Seqs and versions can
+ * differ after keys have moved here from another chain.
+ */
+const reply = (replica: Replica, request: RequestId, result: ChangefeedPage, out: ReplicaOutbox): void =>
+  out.reply(request, { ...result, next: logPositionToClientPosition(replica, result.next) })
+
+function replyWithPage(
+  replica: Replica,
+  waiting: WaitingChangefeedRequest,
+  page: ChangefeedPage,
+  out: ReplicaOutbox,
+): void {
+  const isPlain = waiting.command.mirror === undefined
+  reply(
+    replica,
+    waiting.request,
+    isPlain ? page : { mirror: pageForMirror(replica, waiting, page), ...page },
+    out,
+  )
+}
+
+function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
+  const { limits, self, chain } = replica
+  const { count } = replica.changefeed.waiting
+  const member = ownMemberRecord(replica)
+  if (!replica.serving || member === null || member.leaving)
+    return newFailure('NOT_SERVING', `${self} does not serve reads of ${chain}; ask another replica`)
+  if (count >= limits.waitingReadsMax)
+    return newFailure('OVERLOADED', `${self}: ${count} watches of ${chain} wait; try again later`)
+  if (command.limit < 1 || command.limit > limits.scanLimitMax)
+    return newFailure(
+      'BAD_ARGUMENT',
+      `watch: limit ${command.limit} is not between 1 and ${limits.scanLimitMax}`,
+    )
+  return null
+}
+
+/** Answers a request if possible. @returns false if there are no changes for it yet. */
+function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): boolean {
+  const { log } = replica
+  if (isMirrorOfOtherSlots(replica, waiting.command)) {
+    out.reply(waiting.request, wrongChainFailure(replica))
+    return true
+  }
+  if (waiting.after.seq < log.base.seq || isOfOtherLog(replica, waiting)) {
+    out.reply(waiting.request, lost(replica, waiting.after))
+    return true
+  }
+  if (waiting.isBeyondLog) return false
+  const page = pageAfter(replica, waiting)
+  if (page.changes.length === 0 && page.next.seq >= log.commit.seq && page.move === undefined) {
+    waiting.after = page.next
+    const isInStep = page.next.seq === log.commit.seq
+    const isDue = waiting.command.waitMs === 0 || hasNewsForMirror(replica, waiting)
+    if (!isInStep || !isDue) return false
+  }
+  replyWithPage(replica, waiting, page, out)
+  return true
+}
+
+/**
+ * Whether the client's position belongs to another log, because the chain was restored or reset since. A
+ * client sees only committed entries, and every serving member has all of those. So there are two signs of
+ * another log:
+ * - The position lay beyond this replica's last entry. This counts only with a lease, because a replica
+ *   without one may have been removed from the chain and may just be behind. An idle server has none, so the
+ *   request waits for it. The log may grow past the position meanwhile, which must not hide the sign.
+ * - The committed entry at that seq has another epoch.
+ */
+const isOfOtherLog = (replica: Replica, { after, isBeyondLog }: WaitingChangefeedRequest): boolean => {
+  const { log } = replica
+  if (isBeyondLog) return isLeaseValid(replica)
+  return after.epoch !== NO_EPOCH && after.seq <= log.commit.seq && !log.has(after)
+}
+
+/**
+ * Whether the log has grown past a position that lay beyond it. If no lease comes in time, the watch must end
+ * all the same: a repeated request would find its position in the log, and silently skip changes. That is not
+ * so if the entry there has another epoch, as at a removed head that still takes writes.
+ */
+const isOvertakenByLog = ({ log }: Replica, { after, isBeyondLog }: WaitingChangefeedRequest): boolean =>
+  isBeyondLog && after.seq <= log.last && (after.epoch === NO_EPOCH || log.has(after))
+
+const lost = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
+  const isDiscarded = seq < log.base.seq
+  const why = isDiscarded
+    ? `${self} keeps the changes of ${chain} from seq ${log.base.seq + 1} on, and no longer from ${seq + 1} on`
+    : `the log of ${chain} was rolled back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
+  return newFailure(
+    isDiscarded ? 'POSITION_LOST' : 'LOG_SET_BACK',
+    `watch: ${why}; discard your copy, and watch again with snapshot: true`,
+  )
+}
+
+/**
+ * Builds the next page of changes for a watching client. A page holds whole entries, so a transaction is
+ * never split. It ends early at an entry that moves slots to or from another chain.
+ */
+function pageAfter(replica: Replica, { after, command }: WaitingChangefeedRequest): ChangefeedPage {
+  const { log, limits, changefeed } = replica
+  const changes: ChangeRecord[] = []
+  let bytes = 0
+  let next = after
+  let move: ChangefeedSlotMove | null = null
+  const share = Math.max(LOOKED_AT_MIN, Math.floor(LOOKED_AT_MAX / (changefeed.waiting.active.length + 1)))
+  const shownWrites = command.mirror === undefined ? writesForChangefeed : writesForMirror
+  let lookedAt = 0
+  // Mutant: changes-before-commit
+  const upTo = log.commit.seq
+  while (next.seq < upTo && lookedAt < share) {
+    if (changes.length >= command.limit || bytes >= limits.changesPageBytes) break
+    const entry = log.entryAt((next.seq + 1) as Seq)
+    if (entry === null) break
+    const { epoch } = entry
+    move = slotMoveInEntry(entry)
+    next = { epoch, seq: entry.seq }
+    lookedAt += 1 + Math.floor(entry.writes.length / WRITES_PER_ENTRY)
+    if (move !== null) break
+    if (entry.copied !== undefined) continue
+    const seq = entryVersion(entry)
+    if (command.withEvents && command.prefix === '') {
+      if (isTrimStep(entry.writes)) continue
+      const { events: value } = entry
+      if (value !== undefined)
+        changes.push({ key: KEY_EVENTS_CHANGE_KEY, seq, epoch, value, expiresAtWallMs: NEVER })
+      bytes += value?.length ?? 0
+    }
+    for (const { key, value, expiresAtWallMs } of shownWrites(entry.writes)) {
+      if (!watchedKeyOf(key).startsWith(command.prefix)) continue
+      changes.push({ key, seq, epoch, value, expiresAtWallMs })
+      bytes += key.length + (value?.length ?? 0)
+    }
+  }
+  replica.changefeed.lookedAt += lookedAt
+  return { type: 'changes', changes, next, ...(move !== null && { move }) }
+}
+
+/** Wakes the idle requests that may get something from entries that have just committed. */
+export function wakeRequestsForCommit({ changefeed: { waiting }, log }: Replica, entries: EntryBatch): void {
+  if (!waiting.hasIdle) return
+  const before = log.positionAt(asSeq(entries.firstSeq - 1)) ?? log.base
+  waiting.wakeWatchersOf(ALL_KEYS, before)
+  visitWatchedKeys(entries, (key) =>
+    key === null ? waiting.wakeIf(() => true, before) : waiting.wakeWatchersOf(key, before),
+  )
+}
+
+/** Wakes the idle requests of mirrors whose delegations must be granted, replaced or ended. */
+export function wakeMirrorsWithNews(replica: Replica, prefix?: Key): void {
+  replica.changefeed.waiting.wakeMirrorsIf(
+    (one) => hasNewsForMirror(replica, one),
+    replica.log.commit,
+    prefix,
+  )
+}
+
+/**
+ * Answers the waiting changefeed requests that now have something to receive. Called at the end of each event
+ * loop iteration. If the limit on scanned entries is reached, the next iteration starts with the remaining
+ * requests.
+ */
+export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
+  const { log, changefeed } = replica
+  const { waiting } = changefeed
+  const { changed } = replica.delegations.mirrors
+  if (changed.size > 0) {
+    for (const prefix of changed) wakeMirrorsWithNews(replica, prefix)
+    changed.clear()
+  }
+  if (waiting.isDue || log.commit.seq !== changefeed.shownUpTo) {
+    const count = waiting.active.length
+    const lag = log.commit.seq - (waiting.active[0]?.after.seq ?? 0)
+    if (count * lag > LOOKED_AT_IN_ITERATION)
+      skipUnwatchedEntries(
+        log,
+        waiting.active.filter((one) => maySkip(replica, one)),
+      )
+    let looked = 0
+    for (const one of waiting.active) {
+      if (looked === count || changefeed.lookedAt >= LOOKED_AT_IN_ITERATION) break
+      looked++
+      if (out.isWanted?.(one.request) !== false) answerOrKeep(replica, one, out)
+    }
+    if (looked > 0) waiting.active.splice(0, looked)
+    waiting.isDue = looked < count
+    changefeed.shownUpTo = log.commit.seq
+  }
+  changefeed.lookedAt = 0
+}
+
+/** Whether a request is behind in this log, and gets only writes. The empty prefix may get events, too. */
+const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =>
+  waiting.after.seq >= replica.log.base.seq &&
+  waiting.after.seq < replica.log.commit.seq &&
+  waiting.command.prefix !== ALL_KEYS &&
+  !waiting.isBeyondLog &&
+  !isOfOtherLog(replica, waiting)
+
+/**
+ * Ends the changefeed requests that have timed out: each gets an empty page and a newer position. Also drops
+ * the requests of disconnected clients.
+ */
+export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
+  const { nowMs, limits, log, changefeed } = replica
+  const { count } = changefeed.waiting
+  if (count === 0) return
+  wakeMirrorsWithNews(replica)
+  if (nowMs - changefeed.reviewedAtMs < Math.min(Math.floor(count / REVIEW.requestsPerMs), REVIEW.pauseMsMax))
+    return
+  changefeed.reviewedAtMs = nowMs
+  // A client that waits for long could not resume at another replica once its position is trimmed.
+  const agingSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
+  const isLate = (waiting: WaitingChangefeedRequest) => {
+    const { since, command, isBeyondLog, knownSeq } = waiting
+    if (knownSeq < agingSeq && !isBeyondLog && nowMs - since >= AGING_WAIT_MS) return true
+    if (isBeyondLog && isLeaseValid(replica)) return true
+    const waitMs = isBeyondLog && !isOvertakenByLog(replica, waiting) ? Infinity : command.waitMs
+    return nowMs - since >= Math.min(waitMs, limits.changesWaitMsMax)
+  }
+  const isOver = (waiting: WaitingChangefeedRequest) =>
+    isLate(waiting) || out.isWanted?.(waiting.request) === false
+  for (const waiting of changefeed.waiting.take(isOver, log.commit))
+    if (isLate(waiting) && out.isWanted?.(waiting.request) !== false) endWait(replica, waiting, out)
+}
+
+/**
+ * Tells a waiting changefeed client that its keys have not changed. A replica cannot be sure of that if it
+ * has no lease and has seen no new entry, because it may have been removed from the chain. In that case it
+ * sends the client to another replica, with a newer cluster map.
+ */
+function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
+  const { request, after, isBeyondLog } = waiting
+  if ((isBeyondLog && isLeaseValid(replica)) || isOvertakenByLog(replica, waiting))
+    return out.reply(request, lost(replica, after))
+  if (after.seq > waiting.knownSeq || isLeaseValid(replica))
+    return replyWithPage(replica, waiting, { type: 'changes', changes: [], next: after }, out)
+  const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`
+  out.reply(request, newFailure('NOT_SERVING', message))
+}
+
+export function failChangefeedRequests(replica: Replica, reason: string, out: ReplicaOutbox): void {
+  const all = replica.changefeed.waiting.take(() => true, replica.log.commit)
+  const message = `${replica.self} ${reason}; ask another replica`
+  for (const { request } of all) out.reply(request, newFailure('NOT_SERVING', message))
+}

@@ -1,0 +1,51 @@
+import type { Key } from '../../../protocol/ids.ts'
+
+const NONE: readonly never[] = []
+
+/**
+ * Maps prefixes to values, and finds those with which a key begins. That costs one lookup for each length
+ * that a prefix has, however many prefixes there are.
+ */
+export class PrefixIndex<Value> {
+  readonly #byPrefix = new Map<string, Value>()
+  /** The number of prefixes of each length. */
+  readonly #lengths = new Map<number, number>()
+
+  get size(): number {
+    return this.#byPrefix.size
+  }
+
+  get(prefix: Key): Value | undefined {
+    return this.#byPrefix.get(prefix)
+  }
+
+  values(): IterableIterator<Value> {
+    return this.#byPrefix.values()
+  }
+
+  /** Adds a prefix that the index does not have. */
+  add(prefix: Key, value: Value): Value {
+    this.#byPrefix.set(prefix, value)
+    this.#lengths.set(prefix.length, (this.#lengths.get(prefix.length) ?? 0) + 1)
+    return value
+  }
+
+  delete(prefix: Key): void {
+    if (!this.#byPrefix.delete(prefix)) return
+    const left = (this.#lengths.get(prefix.length) ?? 0) - 1
+    if (left > 0) this.#lengths.set(prefix.length, left)
+    else this.#lengths.delete(prefix.length)
+  }
+
+  /** Returns the values of all prefixes of a key. */
+  matching(key: Key): readonly Value[] {
+    let found: Value[] | null = null
+    for (const length of this.#lengths.keys()) {
+      const value = length > key.length ? undefined : this.#byPrefix.get(key.slice(0, length))
+      if (value === undefined) continue
+      found ??= []
+      found.push(value)
+    }
+    return found ?? NONE
+  }
+}

@@ -1,0 +1,84 @@
+import {
+  collectionPartKeyPrefix,
+  decodeCollectionPartKey,
+  decodeCollectionRoot,
+  isChangefeedHintKey,
+  isHideFromChangefeedHintKey,
+  isReservedKey,
+  partPrefixOfTombstoneOrTrim,
+  TOMBSTONE_KEY_PREFIX,
+  TRIM_RECORD_KEY_PREFIX,
+  targetKeyOfChangefeedHint,
+} from '../../../protocol/collections.ts'
+import type { KeyWrite } from '../../../protocol/entry.ts'
+import { asMillis, type Key } from '../../../protocol/ids.ts'
+
+/**
+ * Returns the writes of one entry as changefeed clients see them. A collection, such as a hash, is stored as
+ * a *root* under its own key and as separate *parts*, such as its fields.
+ *
+ * - A change of a collection appears as the changed parts, with the time to live of the collection's key. The
+ *   root appears only if no part has changed, for example with a new time to live.
+ * - A deleted or replaced collection appears as one delete of its key, or as the new value.
+ * - Parts that hold no member, such as the order of a sorted set, are omitted.
+ * - A note appears as the part that it is about, in place of any write of that part.
+ * - The members that a large trim has removed appear when the head deletes them.
+ * - Tombstones, and the later deletions of their parts, are omitted.
+ */
+export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWrite[] {
+  if (!writes.some(({ key }) => isReservedKey(key))) return writes
+  if (isTrimStep(writes))
+    return withNotesApplied(writes).filter(({ key }) => decodeCollectionPartKey(key)?.type != null)
+  /**
+   * The writes to parts of collections, such as fields of a hash. They are grouped by the key prefix that all
+   * parts of one collection share.
+   */
+  const parts = new Map<Key, KeyWrite[]>()
+  /**
+   * Maps the key of each deleted collection to the prefix under which its parts, such as hash fields, are
+   * stored.
+   */
+  const dead = new Map<Key, Key>()
+  for (const write of withNotesApplied(writes)) {
+    const isTombstone = write.key.startsWith(TOMBSTONE_KEY_PREFIX)
+    const part = decodeCollectionPartKey(isTombstone ? partPrefixOfTombstoneOrTrim(write.key) : write.key)
+    if (part === null || (part.type === null && !isTombstone)) continue
+    const siblings = parts.get(part.siblings)
+    if (isTombstone) dead.set(part.key, part.siblings)
+    else if (siblings === undefined) parts.set(part.siblings, [write])
+    else siblings.push(write)
+  }
+  const shown: KeyWrite[] = []
+  for (const write of writes) {
+    const { key, value, expiresAtWallMs } = write
+    if (isReservedKey(key)) continue
+    const old = dead.get(key)
+    if (old !== undefined) shown.push(...(parts.get(old) ?? []))
+    const root = value === null ? null : decodeCollectionRoot(value)
+    if (root !== null && old !== undefined) shown.push({ key, value: null, expiresAtWallMs: asMillis(0) })
+    const changed = root === null ? [] : (parts.get(collectionPartKeyPrefix(key, root.born)) ?? [])
+    if (changed.length === 0) shown.push(write)
+    for (const part of changed) shown.push({ ...part, expiresAtWallMs })
+  }
+  return shown
+}
+
+/** Returns the writes of one entry as a mirror sees them. It holds no members, so it gets only the roots. */
+export const writesForMirror = (writes: readonly KeyWrite[]): readonly KeyWrite[] =>
+  writes.filter(({ key }) => !isReservedKey(key))
+
+function withNotesApplied(writes: readonly KeyWrite[]): readonly KeyWrite[] {
+  const noted = new Set<Key>()
+  for (const { key } of writes) if (isChangefeedHintKey(key)) noted.add(targetKeyOfChangefeedHint(key))
+  if (noted.size === 0) return writes
+  return writes
+    .filter(({ key }) => !noted.has(key) && !isHideFromChangefeedHintKey(key))
+    .map((write) =>
+      isChangefeedHintKey(write.key) ? { ...write, key: targetKeyOfChangefeedHint(write.key) } : write,
+    )
+}
+
+/** Whether these are the writes of a background step after a trim: a trim record, and no root. */
+export const isTrimStep = (writes: readonly KeyWrite[]): boolean =>
+  writes.every(({ key }) => isReservedKey(key)) &&
+  writes.some(({ key }) => key.startsWith(TRIM_RECORD_KEY_PREFIX))

@@ -1,0 +1,92 @@
+import type { ChangefeedCommand } from '../../../protocol/commands.ts'
+import type { Key, LogPosition, Millis, RequestId, Seq } from '../../../protocol/ids.ts'
+import type { MirrorSender } from '../../events.ts'
+import { PrefixIndex } from './prefix-index.ts'
+
+/** A changefeed request that waits for changes after the position `after`. */
+export interface WaitingChangefeedRequest {
+  readonly request: RequestId
+  readonly command: ChangefeedCommand
+  /** It is not updated while the request is idle, because its position is then the commit point. */
+  after: LogPosition
+  /** The seq of the position that the client knows. */
+  readonly knownSeq: Seq
+  readonly since: Millis
+  /** Whether the position lay beyond the log when the request came. Such a request never gets changes. */
+  readonly isBeyondLog: boolean
+  sender: MirrorSender | undefined
+}
+
+type RequestTest = (waiting: WaitingChangefeedRequest) => boolean
+
+/**
+ * The changefeed requests that wait. A request is *idle* when it has seen everything up to the commit point.
+ * Idle requests are indexed by their prefixes, so a commit costs nothing for those that it does not concern.
+ */
+export class WaitingChangefeedRequests {
+  /** The requests that are not idle, in the order in which they are looked at. */
+  active: WaitingChangefeedRequest[] = []
+  /** Whether `active` must be looked at, even if nothing has committed since the last time. */
+  isDue = false
+  readonly #idle = new PrefixIndex<Set<WaitingChangefeedRequest>>()
+  readonly #idleOfMirrors = new Set<WaitingChangefeedRequest>()
+  #idleCount = 0
+
+  get count(): number {
+    return this.active.length + this.#idleCount
+  }
+
+  get hasIdle(): boolean {
+    return this.#idleCount > 0
+  }
+
+  addIdle(waiting: WaitingChangefeedRequest): void {
+    const { prefix } = waiting.command
+    const same = this.#idle.get(prefix) ?? this.#idle.add(prefix, new Set())
+    same.add(waiting)
+    if (waiting.command.mirror !== undefined) this.#idleOfMirrors.add(waiting)
+    this.#idleCount++
+  }
+
+  /** Returns the requests of exactly this prefix. */
+  of(prefix: Key): WaitingChangefeedRequest[] {
+    return [...(this.#idle.get(prefix) ?? []), ...this.active.filter((one) => one.command.prefix === prefix)]
+  }
+
+  /** Wakes the idle requests that watch `key`. They have seen everything up to `at`. */
+  wakeWatchersOf(key: Key, at: LogPosition): void {
+    for (const same of this.#idle.matching(key)) for (const waiting of same) this.#wake(waiting, at)
+  }
+
+  /** Wakes the idle requests that pass a test. */
+  wakeIf(test: RequestTest, at: LogPosition): void {
+    for (const same of this.#idle.values())
+      for (const waiting of same) if (test(waiting)) this.#wake(waiting, at)
+  }
+
+  /** Wakes the idle requests of mirrors that pass a test: of exactly one prefix, or of all. */
+  wakeMirrorsIf(test: RequestTest, at: LogPosition, prefix?: Key): void {
+    for (const waiting of prefix === undefined ? this.#idleOfMirrors : (this.#idle.get(prefix) ?? []))
+      if (waiting.command.mirror !== undefined && test(waiting)) this.#wake(waiting, at)
+  }
+
+  #wake(waiting: WaitingChangefeedRequest, at: LogPosition): void {
+    const { prefix } = waiting.command
+    const same = this.#idle.get(prefix)
+    same?.delete(waiting)
+    if (same?.size === 0) this.#idle.delete(prefix)
+    this.#idleOfMirrors.delete(waiting)
+    this.#idleCount--
+    waiting.after = at
+    this.active.push(waiting)
+    this.isDue = true
+  }
+
+  /** Removes and returns the requests that pass a test. The test may not depend on an idle one's position. */
+  take(test: RequestTest, commit: LogPosition): WaitingChangefeedRequest[] {
+    this.wakeIf(test, commit)
+    const taken = this.active.filter(test)
+    if (taken.length > 0) this.active = this.active.filter((waiting) => !test(waiting))
+    return taken
+  }
+}

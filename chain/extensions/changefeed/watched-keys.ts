@@ -1,0 +1,57 @@
+/** Finds the log entries that concern a prefix, without decoding the plain ones. */
+import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
+import { decodeCollectionPartKey } from '../../../protocol/collections.ts'
+import { asSeq, type Key, type Seq } from '../../../protocol/ids.ts'
+import type { InMemoryChainLog } from '../../log.ts'
+import { slotMoveInEntry } from '../slots/slot-records.ts'
+import { PrefixIndex } from './prefix-index.ts'
+import { isTrimStep, writesForChangefeed } from './visible-writes.ts'
+import type { WaitingChangefeedRequest } from './waiting-requests.ts'
+
+/** The most entries that `skipUnwatchedEntries` passes in one call. */
+const SKIPPED_MAX = 8192
+
+/** Returns the key whose watchers see a write: for a part of a collection, that of the collection. */
+export const watchedKeyOf = (key: Key): Key => decodeCollectionPartKey(key)?.key ?? key
+
+/**
+ * Reports each key that a watch may get from these entries, in no particular order. The key is null for a
+ * slot move, which concerns all watches.
+ */
+export function visitWatchedKeys(entries: EntryBatch, visit: (key: Key | null, seq: Seq) => void): void {
+  entries.visit({ onWrite: ({ key }, _version, seq) => visit(key, seq) })
+  for (const entry of entries.unlessPlain()) {
+    if (slotMoveInEntry(entry) !== null) visit(null, entry.seq)
+    // Any other change of a collection also writes its root.
+    if (isTrimStep(entry.writes))
+      for (const { key } of writesForChangefeed(entry.writes)) visit(watchedKeyOf(key), entry.seq)
+  }
+}
+
+/**
+ * Moves the requests that are near the first one past the entries that do not concern them, in one pass over
+ * the log. If thousands of idle watches each made their own pass, they would fall behind faster than they
+ * catch up.
+ *
+ * @param requests - their positions must be committed entries of this log.
+ */
+export function skipUnwatchedEntries(
+  log: InMemoryChainLog,
+  requests: readonly WaitingChangefeedRequest[],
+): void {
+  const middle = requests[0]?.after.seq ?? 0
+  const near = requests.filter(({ after }) => Math.abs(after.seq - middle) <= SKIPPED_MAX / 2)
+  const from = near.reduce((least, { after }) => Math.min(least, after.seq), Infinity)
+  const upTo = Math.min(from + SKIPPED_MAX, log.commit.seq)
+  const seqsByPrefix = new PrefixIndex<Seq[]>()
+  for (const { command } of near) if (!seqsByPrefix.get(command.prefix)) seqsByPrefix.add(command.prefix, [])
+  for (const entries of log.batchesAfter(from, upTo))
+    visitWatchedKeys(entries, (key, seq) => {
+      for (const seqs of key === null ? seqsByPrefix.values() : seqsByPrefix.matching(key)) seqs.push(seq)
+    })
+  for (const seqs of seqsByPrefix.values()) seqs.sort((a, b) => a - b)
+  for (const waiting of near) {
+    const next = seqsByPrefix.get(waiting.command.prefix)?.find((seq) => seq > waiting.after.seq) ?? upTo + 1
+    if (next - 1 > waiting.after.seq) waiting.after = log.positionAt(asSeq(next - 1)) ?? waiting.after
+  }
+}

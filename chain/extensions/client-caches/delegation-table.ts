@@ -1,0 +1,211 @@
+/**
+ * Tracks delegations. A delegation is a client's right to answer reads of one key from its cache. A write of
+ * the key must wait until the delegation has ended. `delegations.ts` has the protocol.
+ */
+import { asMillis, asSeq, type Key, type Millis, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import type { CacheDelegationHolder } from '../../events.ts'
+import { MirrorTable } from './mirror-table.ts'
+import { RecallLog } from './recall-log.ts'
+
+interface Held {
+  readonly key: Key
+  readonly client: string
+  readonly call: number
+  /**
+   * The seq of the first write that cannot commit until this delegation (a client's right to cache the key)
+   * has ended. `NO_SEQ` if no write waits.
+   */
+  awaitedBy: Seq
+  /**
+   * The time at which this delegation (a client's right to cache the key) expires once it has been recalled.
+   * Until then, this field is unused: the delegation can be renewed, and expires at the client's `untilMs`.
+   */
+  endsAt: Millis
+  /**
+   * When the key's time to live ends, on the replica's monotonic clock. The client may never cache the key
+   * beyond that time.
+   */
+  readonly keyEndsAt: Millis
+}
+
+interface Client {
+  /**
+   * When this client's right to cache keys expires. All its delegations share this time, so granting a new
+   * one also renews the others.
+   */
+  untilMs: Millis
+  /** How many recalls were sent to this client. A recall asks the client to stop caching a key. */
+  recalls: number
+  readonly keys: Set<Key>
+}
+
+/**
+ * The delegations (rights of clients to cache a key) that one replica has granted. Those of whole prefixes
+ * are in `mirrors`, and count here too. An expired delegation stays in the table until `expire` is called.
+ */
+export class CacheDelegationTable {
+  readonly recalls = new RecallLog()
+  readonly mirrors = new MirrorTable(this.recalls)
+  readonly #clients = new Map<string, Client>()
+  /** All delegations by key, and then by client. */
+  readonly #byKey = new Map<Key, Map<string, Held>>()
+  /** The delegations that their clients were asked to return, and when. */
+  readonly #recalled = new Map<Held, Millis>()
+  /** The delegations that keep a write from committing, ordered by the seq of that write. */
+  readonly #awaited = new Set<Held>()
+  /** The seq of the newest write that has had to wait until a client stopped caching its key. */
+  #newestWaiting = NO_SEQ
+  #count = 0
+
+  get count(): number {
+    return this.#count + this.mirrors.count
+  }
+
+  get keys(): readonly Key[] {
+    return [...this.#byKey.keys()]
+  }
+
+  /** Whether any client may still answer reads of this key by itself. */
+  has(key: Key): boolean {
+    return this.isCached(key) || this.mirrors.has(key)
+  }
+
+  /** Whether this very key is delegated. */
+  isCached(key: Key): boolean {
+    return this.#byKey.has(key)
+  }
+
+  /** Whether a recall of any key that passes `test` is unanswered. A mirror may have any key. */
+  hasRecalled(test: (key: Key) => boolean): boolean {
+    for (const { key } of this.#recalled.keys()) if (test(key)) return true
+    return this.mirrors.count > 0
+  }
+
+  /**
+   * The highest seq that may commit as far as client caches are concerned. It is just below the first entry
+   * that writes a key which a client still caches.
+   */
+  get freeUpTo(): Seq {
+    // Mutant: commit-passes-mirror
+    const forMirrors = this.mirrors.count === 0 ? FREE : Math.min(FREE, this.mirrors.firstWaiting - 1)
+    // Mutant: write-does-not-wait
+    if (this.#awaited.size > 0)
+      for (const { awaitedBy } of this.#awaited) return asSeq(Math.min(awaitedBy - 1, forMirrors))
+    return asSeq(forMirrors)
+  }
+
+  /**
+   * Adds a delegation (a client's right to cache a key), and replaces an older one of the same key and
+   * client. It also extends the client's other delegations until `untilMs`, unless they have been
+   * recalled.
+   *
+   * @param keyUntilMs - when the key expires. Default: never.
+   * @returns how many recalls this client has been sent.
+   */
+  add(
+    key: Key,
+    { client, call }: CacheDelegationHolder,
+    nowMs: Millis,
+    untilMs: Millis,
+    keyUntilMs = asMillis(Infinity),
+  ): number {
+    const old = this.#byKey.get(key)?.get(client)
+    if (old !== undefined) this.#remove(old, nowMs)
+    const owner = this.#clients.get(client) ?? { untilMs, recalls: 0, keys: new Set() }
+    if (untilMs > owner.untilMs) owner.untilMs = untilMs
+    this.#clients.set(client, owner)
+    owner.keys.add(key)
+    const holders = this.#byKey.get(key) ?? new Map<string, Held>()
+    // If the client may already cache this key, keep the later of the old and the new expiry time of the key.
+    // The new time is earlier if the wall clock has jumped forward meanwhile. But the client may still rely
+    // on the old time.
+    const keyEndsAt = asMillis(Math.max(keyUntilMs, old?.keyEndsAt ?? 0))
+    holders.set(client, { key, client, call, awaitedBy: NO_SEQ, endsAt: untilMs, keyEndsAt })
+    this.#byKey.set(key, holders)
+    this.#count++
+    return owner.recalls
+  }
+
+  /**
+   * Fixes the end of each delegation of `key`, so that nothing extends it any more. Those that the key's time
+   * to live has ended are removed.
+   *
+   * @returns the clients that must be asked to stop caching the key. Each is named only once.
+   */
+  recall(key: Key, nowMs: Millis): readonly CacheDelegationHolder[] {
+    const asked: Held[] = []
+    for (const delegation of this.#byKey.get(key)?.values() ?? []) {
+      const owner = this.#clients.get(delegation.client)
+      if (owner === undefined || delegation.keyEndsAt <= nowMs) this.#remove(delegation, nowMs)
+      else if (!this.#recalled.has(delegation)) {
+        this.recalls.begin(nowMs)
+        delegation.endsAt = asMillis(Math.min(owner.untilMs, delegation.keyEndsAt))
+        this.#recalled.set(delegation, nowMs)
+        owner.recalls++
+        asked.push(delegation)
+      }
+    }
+    return asked
+  }
+
+  /** Makes the new entry at `seq` wait until no client caches `key` any more. Call `recall` first. */
+  waitFor(key: Key, seq: Seq): void {
+    if (seq < this.#newestWaiting) this.#replaceFrom(seq)
+    for (const delegation of this.#byKey.get(key)?.values() ?? []) {
+      if (delegation.awaitedBy !== NO_SEQ) continue
+      delegation.awaitedBy = seq
+      this.#awaited.add(delegation)
+      this.#newestWaiting = seq
+    }
+  }
+
+  /**
+   * Called when the log was truncated, so that new entries replace the entries at `seq` and above. The new
+   * entries may write the same keys as the dropped ones. So if a dropped entry was waiting for a client to
+   * stop caching a key, the entry at `seq` now waits for that.
+   */
+  #replaceFrom(seq: Seq): void {
+    for (const delegation of this.#awaited) if (delegation.awaitedBy > seq) delegation.awaitedBy = seq
+    this.#newestWaiting = seq
+  }
+
+  /**
+   * Removes a delegation (the right to cache `key`) that a client has given back. Does nothing if the client
+   * has received a newer delegation of that key since.
+   */
+  giveBack(key: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): void {
+    const found = this.#byKey.get(key)?.get(client)
+    if (found?.call === call) this.#remove(found, nowMs, true)
+  }
+
+  /** Removes the delegations that have expired. */
+  expire(nowMs: Millis): void {
+    this.mirrors.expire(nowMs)
+    for (const delegation of this.#recalled.keys())
+      if (delegation.endsAt <= nowMs) this.#remove(delegation, nowMs)
+    for (const [name, { untilMs, keys }] of this.#clients) {
+      if (untilMs > nowMs) continue
+      for (const key of keys) {
+        const delegation = this.#byKey.get(key)?.get(name)
+        if (delegation !== undefined) this.#remove(delegation, nowMs)
+      }
+      this.#clients.delete(name)
+    }
+  }
+
+  #remove(delegation: Held, nowMs: Millis, isAnswered = false): void {
+    const { key, client } = delegation
+    this.#count--
+    this.#clients.get(client)?.keys.delete(key)
+    const holders = this.#byKey.get(key)
+    holders?.delete(client)
+    if (holders?.size === 0) this.#byKey.delete(key)
+    this.#awaited.delete(delegation)
+    const recalledAtMs = this.#recalled.get(delegation)
+    this.#recalled.delete(delegation)
+    if (recalledAtMs !== undefined)
+      this.recalls.end({ client, waitedMs: nowMs - recalledAtMs, isAnswered }, nowMs)
+  }
+}
+
+const FREE = asSeq(Number.MAX_SAFE_INTEGER)

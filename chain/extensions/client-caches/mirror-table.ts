@@ -1,0 +1,262 @@
+/**
+ * Tracks the delegations of mirrors, and the open notices of their prefixes. `mirrors.ts` has the protocol.
+ *
+ * One counter numbers both. A delegation lists all notices that were open when it was granted. So a notice
+ * must wait exactly for the delegations with a lower number.
+ */
+import type { MirrorRequest } from '../../../protocol/commands.ts'
+import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
+import type { CacheDelegationHolder } from '../../events.ts'
+import { PrefixIndex } from '../changefeed/prefix-index.ts'
+import type { RecallLog } from './recall-log.ts'
+
+/** Names one request of one mirror. */
+export interface MirrorRound extends MirrorRequest {
+  readonly client: string
+  readonly prefix: Key
+}
+
+interface Times {
+  readonly renewAtMs: number
+  readonly untilMs: number
+  /** The mirror shows no key whose expiry time is below this replica's monotonic time plus this lead. */
+  readonly wallLeadMs: number
+}
+
+interface Delegation extends Times {
+  readonly holder: MirrorRound
+  readonly number: number
+  /** When the first write began to wait for this delegation, or null if none has. */
+  recalledAtMs: Millis | null
+}
+
+/** A prefix of which at least one mirror has a delegation. */
+interface MirroredPrefix {
+  readonly prefix: Key
+  /** The delegations, oldest first. */
+  readonly delegations: Set<Delegation>
+  readonly byMirror: Map<string, Delegation[]>
+  /** The delegations for which no write waits yet. */
+  readonly unrecalled: Set<Delegation>
+  /** The number of each open notice, by its key. */
+  readonly notices: Map<Key, number>
+  /** The keys of the notices that some delegation does not list, oldest first. */
+  readonly unconfirmed: Set<Key>
+  /** The value of the counter when a notice last began or ended. */
+  changedAt: number
+}
+
+/** The number of a notice that waits for no delegation, because no mirror answers reads of its key. */
+const CONFIRMED = 0
+/** A mirror has two delegations at a time, and a few more if replies get lost. */
+const DELEGATIONS_OF_MIRROR_MAX = 8
+
+export class MirrorTable {
+  /** The number of delegations. */
+  count = 0
+  /** The prefixes whose mirrors may have to be told something. The caller empties the set. */
+  readonly changed = new Set<Key>()
+  readonly #prefixes = new PrefixIndex<MirroredPrefix>()
+  /** The prefixes that have open notices. */
+  readonly #noticed = new Set<MirroredPrefix>()
+  /** The entries that may not commit while their prefix has a delegation below `number`. */
+  #awaited: { readonly mirrored: MirroredPrefix; readonly number: number; readonly seq: Seq }[] = []
+  readonly #recalls: RecallLog
+  #counter = CONFIRMED
+
+  constructor(recalls: RecallLog) {
+    this.#recalls = recalls
+  }
+
+  /** Whether any mirror may still answer reads of this key. */
+  has(key: Key): boolean {
+    return this.count > 0 && this.#prefixes.matching(key).some((mirrored) => answersKey(mirrored, key))
+  }
+
+  /** The seq of the first entry that waits for a mirror, or infinity. */
+  get firstWaiting(): number {
+    let first = Infinity
+    for (const { seq } of this.#awaited) first = Math.min(first, seq)
+    return first
+  }
+
+  /** Returns the keys of the open notices of a prefix, or null if it has no delegation. */
+  noticesOf(prefix: Key): Iterable<Key> | null {
+    return this.#prefixes.get(prefix)?.notices.keys() ?? null
+  }
+
+  /** Tells whether the delegation that a mirror still uses needs no replacement yet. */
+  stateOf(holder: MirrorRound, nowMs: Millis): 'none' | 'current' | 'outdated' {
+    const mirrored = this.#prefixes.get(holder.prefix)
+    const own = holder.returnsBelow < holder.round ? mirrored?.byMirror.get(nameOf(holder)) : undefined
+    const used = own?.find((delegation) => delegation.holder.round === holder.returnsBelow)
+    if (mirrored === undefined || used === undefined) return 'none'
+    return used.number > mirrored.changedAt && nowMs < used.renewAtMs ? 'current' : 'outdated'
+  }
+
+  hasRoomFor(holder: MirrorRound): boolean {
+    const own = this.#prefixes.get(holder.prefix)?.byMirror.get(nameOf(holder))
+    return (own?.length ?? 0) < DELEGATIONS_OF_MIRROR_MAX
+  }
+
+  /** @param dirty - the keys that the delegation lists. The first one of a prefix opens their notices. */
+  add(holder: MirrorRound, times: Times, dirty: readonly Key[]): void {
+    const mirrored = this.#prefixes.get(holder.prefix) ?? this.#addPrefix(holder.prefix, dirty)
+    const delegation: Delegation = { holder, number: ++this.#counter, recalledAtMs: null, ...times }
+    mirrored.delegations.add(delegation)
+    mirrored.unrecalled.add(delegation)
+    mirrored.byMirror.set(nameOf(holder), [...(mirrored.byMirror.get(nameOf(holder)) ?? []), delegation])
+    this.count++
+  }
+
+  #addPrefix(prefix: Key, dirty: readonly Key[]): MirroredPrefix {
+    const mirrored = this.#prefixes.add(prefix, {
+      prefix,
+      delegations: new Set(),
+      byMirror: new Map(),
+      unrecalled: new Set(),
+      notices: new Map(dirty.map((key) => [key, CONFIRMED])),
+      unconfirmed: new Set(),
+      changedAt: CONFIRMED,
+    })
+    if (dirty.length > 0) this.#noticed.add(mirrored)
+    return mirrored
+  }
+
+  /**
+   * Opens a notice of a key for each prefix of it, unless one is open.
+   *
+   * @param write.expiredAtWallMs - if the write deletes an expired key, a time at which it had expired. Else
+   * 0.
+   * @param write.isCollection - whether the key's committed version is a collection.
+   * @param write.seq - the write's seq if it is in the log already. It then commits only after the wait.
+   * @returns whether the write must wait for a mirror.
+   */
+  announce(
+    key: Key,
+    write: { readonly expiredAtWallMs: number; readonly seq: Seq | null; isCollection(): boolean },
+    nowMs: Millis,
+  ): boolean {
+    let mustWait = false
+    for (const mirrored of this.#prefixes.matching(key)) {
+      const isPast =
+        write.expiredAtWallMs !== 0 && hasPassedAtAllMirrors(mirrored, write.expiredAtWallMs, nowMs)
+      if (!mirrored.notices.has(key)) this.#openNotice(mirrored, key, isPast || write.isCollection(), nowMs)
+      if (isPast || !answersKey(mirrored, key)) continue
+      mustWait = true
+      const number = mirrored.notices.get(key) ?? Infinity
+      if (write.seq !== null) this.#awaited.push({ mirrored, number, seq: write.seq })
+    }
+    return mustWait
+  }
+
+  #openNotice(mirrored: MirroredPrefix, key: Key, isConfirmed: boolean, nowMs: Millis): void {
+    this.#noteChange(mirrored)
+    this.#noticed.add(mirrored)
+    // Mutant: mirror-write-not-held
+    const number = isConfirmed ? CONFIRMED : mirrored.changedAt
+    mirrored.notices.set(key, number)
+    if (number === CONFIRMED) return
+    mirrored.unconfirmed.add(key)
+    for (const delegation of mirrored.unrecalled) {
+      delegation.recalledAtMs = nowMs
+      this.#recalls.begin(nowMs)
+    }
+    mirrored.unrecalled.clear()
+  }
+
+  #noteChange(mirrored: MirroredPrefix): void {
+    mirrored.changedAt = ++this.#counter
+    this.changed.add(mirrored.prefix)
+  }
+
+  /** Ends the notices of the keys that are no longer being written. */
+  endNotices(isBeingWritten: (key: Key) => boolean): void {
+    for (const mirrored of this.#noticed) {
+      for (const key of mirrored.notices.keys()) {
+        if (isBeingWritten(key)) continue
+        mirrored.notices.delete(key)
+        mirrored.unconfirmed.delete(key)
+        this.#noteChange(mirrored)
+      }
+      if (mirrored.notices.size === 0) this.#noticed.delete(mirrored)
+    }
+  }
+
+  /** Makes all delegations outdated. With a seq, that entry commits only after they have ended. */
+  recallAll(seq: Seq | null = null): void {
+    for (const mirrored of this.#prefixes.values()) {
+      this.#noteChange(mirrored)
+      if (seq !== null) this.#awaited.push({ mirrored, number: mirrored.changedAt, seq })
+    }
+  }
+
+  /** Removes the delegations that a request returns. @returns the keys whose notices are now confirmed. */
+  confirm(holder: MirrorRound, nowMs: Millis): Key[] {
+    const mirrored = this.#prefixes.get(holder.prefix)
+    const own = mirrored?.byMirror.get(nameOf(holder)) ?? []
+    const returned = own.filter((delegation) => delegation.holder.round < holder.returnsBelow)
+    return mirrored === undefined ? [] : this.#remove(mirrored, returned, nowMs, true)
+  }
+
+  /** Removes the delegations of one round, which `call` names. It returns what `confirm` does. */
+  giveBack(prefix: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): Key[] {
+    const mirrored = this.#prefixes.get(prefix)
+    if (mirrored === undefined) return []
+    const returned = [...mirrored.delegations].filter(
+      ({ holder }) => holder.round === call && holder.client === client,
+    )
+    return this.#remove(mirrored, returned, nowMs, true)
+  }
+
+  expire(nowMs: Millis): void {
+    for (const mirrored of this.#prefixes.values()) {
+      const expired = [...mirrored.delegations].filter(({ untilMs }) => untilMs <= nowMs)
+      this.#remove(mirrored, expired, nowMs, false)
+    }
+  }
+
+  #remove(mirrored: MirroredPrefix, ended: readonly Delegation[], nowMs: Millis, isAnswered: boolean): Key[] {
+    if (ended.length === 0) return []
+    for (const delegation of ended) {
+      const { holder, recalledAtMs } = delegation
+      const others = mirrored.byMirror.get(nameOf(holder))?.filter((other) => other !== delegation) ?? []
+      if (others.length > 0) mirrored.byMirror.set(nameOf(holder), others)
+      else mirrored.byMirror.delete(nameOf(holder))
+      mirrored.delegations.delete(delegation)
+      mirrored.unrecalled.delete(delegation)
+      this.count--
+      if (recalledAtMs !== null)
+        this.#recalls.end({ client: holder.client, waitedMs: nowMs - recalledAtMs, isAnswered }, nowMs)
+    }
+    if (mirrored.delegations.size === 0) {
+      this.#prefixes.delete(mirrored.prefix)
+      this.#noticed.delete(mirrored)
+    }
+    if (this.#awaited.length > 0)
+      this.#awaited = this.#awaited.filter((entry) => oldestNumber(entry.mirrored) < entry.number)
+    const confirmed: Key[] = []
+    for (const key of mirrored.unconfirmed) {
+      if (answersKey(mirrored, key)) break
+      mirrored.unconfirmed.delete(key)
+      confirmed.push(key)
+    }
+    return confirmed
+  }
+}
+
+const nameOf = ({ client, id }: MirrorRound): string => `${id} ${client}`
+
+const oldestNumber = ({ delegations }: MirroredPrefix): number =>
+  delegations.values().next().value?.number ?? Infinity
+
+/** Whether some delegation of this prefix does not list the key as dirty. */
+const answersKey = (mirrored: MirroredPrefix, key: Key): boolean =>
+  oldestNumber(mirrored) < (mirrored.notices.get(key) ?? Infinity)
+
+/** Whether all mirrors have stopped showing the keys that expire at this time. A clock's jump prevents it. */
+// Mutant: mirror-trusts-the-wall-clock
+function hasPassedAtAllMirrors({ delegations }: MirroredPrefix, wallMs: number, nowMs: Millis): boolean {
+  for (const { wallLeadMs } of delegations) if (nowMs + wallLeadMs < wallMs) return false
+  return true
+}

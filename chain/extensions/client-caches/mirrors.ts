@@ -1,0 +1,151 @@
+/**
+ * A *mirror* is a client's copy of all keys with one prefix, from which it answers strong reads
+ * (docs/architecture/mirrors.md). It takes CRAQ one step further: the client has clean and dirty keys, too.
+ *
+ * A mirror follows the head's changefeed. A page that reaches the commit point carries a delegation of the
+ * whole prefix, except for the keys that are being written. Each of those has an open *notice*.
+ * 1. A write arrives. The head opens a notice of its key, and holds the write (`held-writes.ts`).
+ * 2. The head answers the mirror's waiting request. The new delegation lists the key as dirty.
+ * 3. The mirror's next request returns its older delegation. When all have, the write enters the log.
+ * 4. The write commits, and the notice ends. The next page has the change, and no longer lists the key.
+ *
+ * Each page is complete by itself, so a lost or repeated message needs no further rule.
+ */
+import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
+import { isReservedKey } from '../../../protocol/collections.ts'
+import type { ChangefeedCommand, ChangefeedPage, MirrorPage } from '../../../protocol/commands.ts'
+import { asMillis, type Key } from '../../../protocol/ids.ts'
+import type { CacheDelegationHolder, ReplicaOutbox } from '../../events.ts'
+import { advanceCommitAndRecovery } from '../../link-upstream.ts'
+import { orIfDamaged } from '../../recovery/damage.ts'
+import type { Replica } from '../../state.ts'
+import type { WaitingChangefeedRequest } from '../changefeed/waiting-requests.ts'
+import { newestSlotHandover } from '../slots/slot-owner.ts'
+import { delegationLengthMs, moveBeforeHandover } from './delegations.ts'
+import { releaseWritesOfKey } from './held-writes.ts'
+import type { MirrorRound } from './mirror-table.ts'
+
+type Asked = Pick<WaitingChangefeedRequest, 'command' | 'sender'>
+
+/** A delegation is replaced after this share of its time. The rest covers a tick and two round trips. */
+const RENEW_SHARE = 1 / 4
+/**
+ * Mirrors stop showing a key this long before it expires. The head can then delete it without a wait, even if
+ * its two clocks have drifted a little apart.
+ */
+const EXPIRY_MARGIN_MS = 10
+/** With more dirty keys than fit here, as during an import, mirrors read at the chain and delay no write. */
+const DIRTY_KEYS = { bytesMax: 256 * 1024, bytesEach: 64 } as const
+
+const roundOf = ({ command, sender }: Asked): MirrorRound | null =>
+  command.mirror === undefined || sender === undefined
+    ? null
+    : { client: sender.client, prefix: command.prefix, ...command.mirror }
+
+/** Whether slots have moved since a mirror read its copy, so that it lacks keys or has foreign ones. */
+// Mutant: mirror-ignores-moves
+export function isMirrorOfOtherSlots(
+  { config }: Replica,
+  { mirror, lastMove = 0 }: ChangefeedCommand,
+): boolean {
+  return mirror !== undefined && config !== null && lastMove !== lastSlotMoveNumber(config)
+}
+
+/** Ends the delegations that a mirror's request returns, and lets the writes go on that waited for them. */
+export function onMirrorRequest(replica: Replica, asked: Asked, out: ReplicaOutbox): void {
+  const round = roundOf(asked)
+  if (round !== null) onConfirmed(replica, replica.delegations.mirrors.confirm(round, replica.nowMs), out)
+}
+
+/**
+ * Handles a `returned` message, which names a cached key or a mirror's prefix. A mirror's request of that
+ * round that still waits gets no delegation any more.
+ */
+export function onDelegationReturned(
+  replica: Replica,
+  key: Key,
+  holder: CacheDelegationHolder,
+  out: ReplicaOutbox,
+): void {
+  const { changefeed, delegations, nowMs } = replica
+  for (const waiting of changefeed.waiting.of(key))
+    if (waiting.command.mirror?.round === holder.call && waiting.sender?.client === holder.client)
+      waiting.sender = undefined
+  delegations.giveBack(key, holder, nowMs)
+  onConfirmed(replica, [key, ...delegations.mirrors.giveBack(key, holder, nowMs)], out)
+}
+
+function onConfirmed(replica: Replica, keys: readonly Key[], out: ReplicaOutbox): void {
+  advanceCommitAndRecovery(replica, out)
+  for (const key of keys) releaseWritesOfKey(replica, key, out)
+}
+
+/**
+ * Ends the notices of writes that have committed or were dropped. It is called at the end of an iteration.
+ */
+export function endFinishedNotices({ delegations, heldWrites, log }: Replica): void {
+  if (delegations.mirrors.count === 0) return
+  // Mutant: notice-ends-early
+  const isInLog = (key: Key) => log.isDirty(key)
+  delegations.mirrors.endNotices((key) => heldWrites.has(key) || isInLog(key))
+}
+
+/** Whether a request must be answered although it has no changes, to replace or to end a delegation. */
+export function hasNewsForMirror(replica: Replica, asked: Asked): boolean {
+  const round = roundOf(asked)
+  if (round === null) return false
+  const state = replica.delegations.mirrors.stateOf(round, replica.nowMs)
+  return state === 'none' ? offer(replica, asked) !== null : state === 'outdated'
+}
+
+/** Returns the mirror's part of a page that is about to be sent. It grants a delegation if it may. */
+export function pageForMirror(
+  replica: Replica,
+  waiting: WaitingChangefeedRequest,
+  { next }: ChangefeedPage,
+): MirrorPage {
+  const { nowMs, log, delegations } = replica
+  // The client counts all times from its request, which has waited here.
+  const waitedMs = Math.floor(nowMs - waiting.since)
+  const wallLeadMs = replica.wallMs + EXPIRY_MARGIN_MS - nowMs
+  const wallMs = asMillis(Math.max(0, Math.ceil(waiting.since + wallLeadMs)))
+  // Mutant: mirror-delegated-behind
+  const isUpToDate = next.seq === log.commit.seq
+  const offered = isUpToDate ? offer(replica, waiting) : null
+  if (offered === null) return { wallMs }
+  const { round, ms, dirty } = offered
+  const times = { renewAtMs: nowMs + ms * RENEW_SHARE, untilMs: nowMs + ms, wallLeadMs }
+  delegations.mirrors.add(round, times, dirty)
+  return { wallMs, delegation: { ms: waitedMs + ms, dirty } }
+}
+
+/** Returns the delegation that a request may get now, or null. */
+function offer(replica: Replica, asked: Asked) {
+  const { command, sender } = asked
+  const round = roundOf(asked)
+  if (round === null || round.round === 0 || sender?.mayDelegate !== true) return null
+  const ms = delegationLengthMs(replica)
+  if (ms === 0 || !replica.delegations.mirrors.hasRoomFor(round)) return null
+  if (replica.heldWrites.blocksPrefix(command.prefix) || isMirrorOfOtherSlots(replica, command)) return null
+  // Mutant: mirror-delegated-in-handover
+  if (moveBeforeHandover(replica) !== null || orIfDamaged(() => newestSlotHandover(replica) !== null, true))
+    return null
+  const dirty: Key[] = []
+  let bytes = 0
+  for (const key of replica.delegations.mirrors.noticesOf(command.prefix) ??
+    keysBeingWritten(replica, command)) {
+    bytes += DIRTY_KEYS.bytesEach + key.length
+    if (bytes > DIRTY_KEYS.bytesMax) return null
+    dirty.push(key)
+  }
+  return { round, ms, dirty }
+}
+
+/** Returns the keys that the first delegation of a prefix must list, because their writes had no notice. */
+// Mutant: mirror-misses-open-writes
+function keysBeingWritten({ log, heldWrites }: Replica, { prefix }: ChangefeedCommand): Iterable<Key> {
+  const keys = new Set<Key>()
+  for (const some of [log.dirtyKeys(), heldWrites.keys])
+    for (const key of some) if (key.startsWith(prefix) && !isReservedKey(key)) keys.add(key)
+  return keys
+}

@@ -1,0 +1,23 @@
+import type { Millis } from '../../../protocol/ids.ts'
+import type { EndedRecall } from '../../events.ts'
+
+/** Counts how often and how long a replica has waited for clients to stop answering reads by themselves. */
+export class RecallLog {
+  count = 0
+  /** The total time during which at least one recall was unanswered. */
+  waitedMs = 0
+  /** The recalls that have ended since the server was last told. */
+  readonly ended: EndedRecall[] = []
+  #openCount = 0
+  #waitingSinceMs = 0
+
+  begin(nowMs: Millis): void {
+    this.count++
+    if (this.#openCount++ === 0) this.#waitingSinceMs = nowMs
+  }
+
+  end(recall: EndedRecall, nowMs: Millis): void {
+    this.ended.push(recall)
+    if (--this.#openCount === 0) this.waitedMs += nowMs - this.#waitingSinceMs
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * Cleans up after a collection, such as a hash, is deleted. The head first writes only a *tombstone*, a
+ * record that names the deleted collection. It deletes the collection's parts (the fields of the hash) later,
+ * in the background.
+ */
+
+import { isChangefeedHintKey, isReservedKey } from '../../../protocol/collections.ts'
+import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
+import { asMillis } from '../../../protocol/ids.ts'
+import type { ReplicaOutbox } from '../../events.ts'
+import type { ProposedEntry } from '../../hooks.ts'
+import type { Replica } from '../../state.ts'
+import { appendAtHead, versionToOverwrite } from '../../write-path.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
+import {
+  findPurgeablePartsAndTombstones,
+  type TombstoneCleanupCursor,
+  tombstonesForDeletedCollections,
+} from './tombstones.ts'
+
+interface Collections {
+  /**
+   * Whether the log has ever had a write to an internal key, such as a field of a hash. This saves a lookup:
+   * as long as no collection (such as a hash) exists, a write need not check whether it replaces one.
+   */
+  hasLoggedParts: boolean
+  /**
+   * Where the background deletion of the parts of deleted collections continues. Null means that it starts at
+   * the first tombstone (the record of a deleted collection).
+   */
+  partsFrom: TombstoneCleanupCursor | null
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly collections: Collections
+  }
+}
+
+export const newCollectionsState = (): Collections => ({ hasLoggedParts: false, partsFrom: null })
+
+export function flagIfEntryHasCollectionParts({ collections }: Replica, entry: Entry): void {
+  for (const { key } of entry.writes)
+    collections.hasLoggedParts ||= isReservedKey(key) && !isChangefeedHintKey(key)
+}
+
+export function flagIfLogHasDirtyCollectionParts({ collections, log }: Replica): void {
+  for (const key of log.dirtyKeys()) collections.hasLoggedParts ||= isReservedKey(key)
+}
+
+/**
+ * Returns the writes of a change, plus a tombstone for each collection (such as a hash) that they delete or
+ * replace. A tombstone is a record that tells the head to delete the collection's parts later.
+ */
+export function withCollectionTombstones(
+  replica: Replica,
+  { writes, copied }: ProposedEntry,
+): readonly KeyWrite[] {
+  // An entry that copies keys from another chain needs no new tombstones (records of deleted collections).
+  // The other chain's tombstones are copied like any other key.
+  // Mutant: hashes-without-tombstones
+  const mayEndCollections =
+    copied === undefined &&
+    (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(isInternal))
+  if (!mayEndCollections) return writes
+  const tombstones = tombstonesForDeletedCollections(writes, (key) => versionToOverwrite(replica, key))
+  return tombstones.length === 0 ? writes : [...writes, ...tombstones]
+}
+
+const isInternal = ({ key }: KeyWrite): boolean => isReservedKey(key)
+
+/** Runs one step of background work. @returns whether parts of deleted collections are left. */
+export function purgeDeletedCollections(replica: Replica, out: ReplicaOutbox): boolean {
+  const { background, collections, store, log, limits } = replica
+  if (!store.hasParts) return false
+  const from = collections.partsFrom
+  // The cleanup makes passes over the records of deleted collections. Do not start a new pass while the
+  // deletions of the last pass are uncommitted. The store does not show those deletions yet, so the new pass
+  // would find the same keys.
+  if (from === null && background.parts.uncommitted.length > 0) return false
+  const { keys, next } = findPurgeablePartsAndTombstones(store, new BackgroundStepBudget(limits), {
+    from,
+    isOwn: ownedKeyFilter(replica),
+  })
+  collections.partsFrom = next
+  const writes = keys
+    .filter((key) => !log.isDirty(key)) // a previous head's deletion is already in the log
+    .map((key) => ({ key, value: null, expiresAtWallMs: asMillis(0) }))
+  if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
+  return next !== null
+}

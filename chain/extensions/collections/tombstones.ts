@@ -1,0 +1,126 @@
+/**
+ * Deletes collections, such as hashes (see `protocol/collections.ts`). A collection is stored as a *root*
+ * under its own key, and as many *parts*. An entry that deletes or replaces a root also writes a *tombstone*,
+ * which records that the parts are garbage. This includes expiry and commands for plain values. The head
+ * deletes the parts later, a few at a time.
+ */
+import {
+  changefeedHintKey,
+  decodeCollectionPartKey,
+  decodeCollectionRoot,
+  isReservedKey,
+  partPrefixOfTombstoneOrTrim,
+  TOMBSTONE_KEY_PREFIX,
+  tombstoneKey,
+} from '../../../protocol/collections.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
+import type { KeyWrite } from '../../../protocol/entry.ts'
+import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { type CleanStore, DamagedRowError } from '../../store/clean-store.ts'
+import type { BackgroundStepBudget } from '../background/budget.ts'
+
+const NEVER = asMillis(0)
+const EMPTY = new Uint8Array(0)
+
+/**
+ * Returns a tombstone for each collection, such as a hash, that these writes delete or replace. A tombstone
+ * is a record that tells the head to delete the collection's parts later.
+ *
+ * A packed collection has no parts, and gets only the note of a tombstone. The changefeed needs that note to
+ * show the end of the collection among the changes of members.
+ */
+export function tombstonesForDeletedCollections(
+  writes: readonly KeyWrite[],
+  newest: (key: Key) => VersionedValue | null,
+): KeyWrite[] {
+  const tombstones: KeyWrite[] = []
+  /** The prefixes of the parts that these writes change, with null for any other internal key. */
+  let written: Set<Key | null> | undefined
+  for (const { key, value } of writes) {
+    if (isReservedKey(key)) continue
+    const before = newest(key)
+    const root = before === null ? null : decodeCollectionRoot(before.value)
+    if (root === null || (value !== null && decodeCollectionRoot(value)?.born === root.born)) continue
+    const tombstone = tombstoneKey(key, root.born)
+    written ??= new Set(
+      writes.flatMap(({ key }) =>
+        isReservedKey(key) ? [decodeCollectionPartKey(key)?.siblings ?? null] : [],
+      ),
+    )
+    // The same entry may have unpacked the collection before it deleted it.
+    // Mutant: unpacked-without-tombstone
+    const isUnpacked = written.has(partPrefixOfTombstoneOrTrim(tombstone))
+    const hasParts = !root.isPacked || isUnpacked
+    if (hasParts || written.size > 0)
+      tombstones.push({
+        key: hasParts ? tombstone : changefeedHintKey(tombstone),
+        value: EMPTY,
+        expiresAtWallMs: NEVER,
+      })
+  }
+  return tombstones
+}
+
+/**
+ * How far the cleanup of deleted collections has come. Each deleted collection has a tombstone record, and
+ * its parts (such as hash fields) are deleted in key order.
+ */
+export interface TombstoneCleanupCursor {
+  readonly tombstone: Key
+  /** The key of the last part that was chosen for deletion, or null if this collection has no parts left. */
+  readonly part: Key | null
+}
+
+/**
+ * Returns keys that may be deleted now: the parts of each deleted collection, followed by its tombstone.
+ * Equal stores give equal results at every replica.
+ *
+ * @param options.from - `next` of the previous step, whose keys must have been deleted, or null to start at
+ * the first tombstone. It keeps a step from scanning keys whose deletion has not reached the disk yet.
+ * @param options.isOwn - whether a tombstone belongs to this chain and not to a slot move. If null, all do.
+ * @returns the keys, and the cursor for the next step, which is null after the last tombstone.
+ */
+export function findPurgeablePartsAndTombstones(
+  store: CleanStore,
+  budget: BackgroundStepBudget,
+  {
+    from,
+    isOwn,
+  }: { readonly from: TombstoneCleanupCursor | null; readonly isOwn: ((key: Key) => boolean) | null },
+): { readonly keys: Key[]; readonly next: TombstoneCleanupCursor | null } {
+  const keys: Key[] = []
+  let next = from
+  while (!budget.isSpent) {
+    const tombstone = next?.part != null ? next.tombstone : tombstoneAfter(store, next?.tombstone ?? null)
+    if (tombstone === null) return { keys, next: null }
+    const after = next?.part ?? null
+    next = { tombstone, part: null }
+    if (isOwn?.(tombstone) !== false) {
+      const prefix = partPrefixOfTombstoneOrTrim(tombstone)
+      try {
+        for (const { key } of store.scan({ prefix, after, keysOnly: true, ...budget.scanBounds })) {
+          keys.push(key)
+          budget.spend(key.length)
+        }
+      } catch (error) {
+        // A part with a damaged value is garbage like the others. If it stayed in the only copy, no backup or
+        // join could ever pass it. The next pass goes on behind it.
+        if (!(error instanceof DamagedRowError && error.key?.startsWith(prefix))) throw error
+        return { keys: [...keys, error.key], next: null }
+      }
+      if (budget.isSpent) return { keys, next: { tombstone, part: keys.at(-1) ?? null } }
+      keys.push(tombstone)
+    }
+    budget.spend(tombstone.length, TOMBSTONE_ITEMS)
+  }
+  return { keys, next }
+}
+
+/**
+ * The budget cost of one tombstone (the record of a deleted collection), in items. Handling it takes two
+ * scans of the store, which cost about as much as deleting two keys.
+ */
+const TOMBSTONE_ITEMS = 2
+
+const tombstoneAfter = (store: CleanStore, after: Key | null): Key | null =>
+  store.scan({ prefix: TOMBSTONE_KEY_PREFIX, after, limit: 1 })[0]?.key ?? null

@@ -1,0 +1,90 @@
+/**
+ * Finishes large trims, such as an `LTRIM` of a million items. The command only makes the trimmed parts
+ * unreachable, and writes a *trim record* for its collection. While that record exists, the head runs steps
+ * that delete such parts. The program runner does each step, because only it knows the collection's layout.
+ *
+ * A step changes nothing that a reader can see, so it does not write the root. Every step writes the record.
+ */
+import {
+  collectionOfTrimRecord,
+  decodeCollectionRoot,
+  isReservedKey,
+  TRIM_RECORD_KEY_PREFIX,
+} from '../../../protocol/collections.ts'
+import type { KeyWrite } from '../../../protocol/entry.ts'
+import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { invariant } from '../../../protocol/invariants.ts'
+import type { ReplicaOutbox } from '../../events.ts'
+import type { Replica } from '../../state.ts'
+import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import type { ProgramRunner, ProgramStoreView } from '../programs/programs.ts'
+import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
+
+/**
+ * The newest versions, as a step sees them. They must include expired keys: until its deletion is in the log,
+ * a collection may still be alive for a later head whose clock is behind.
+ */
+export type TrimCleanupStoreView = Pick<ProgramStoreView, 'newest' | 'newestFrom' | 'seq'>
+
+const NEVER = asMillis(0)
+const NO_PAYLOAD = new Uint8Array(0)
+/** The head looks at this many records to find one that it may work on. */
+const RECORDS_LOOKED_AT = 64
+
+/** Returns the writes of the next step for one trim record. */
+export function nextTrimCleanupWrites(
+  record: Key,
+  keys: TrimCleanupStoreView,
+  programRunner: ProgramRunner,
+  budget: BackgroundStepBudget,
+): KeyWrite[] {
+  const { key, born } = collectionOfTrimRecord(record)
+  const found = keys.newest(key)
+  // If the collection has ended, its tombstone covers all its parts.
+  if (found === null || decodeCollectionRoot(found.value)?.born !== born)
+    return [{ key: record, value: null, expiresAtWallMs: NEVER }]
+  const call = { type: 'call', keys: [key], payload: NO_PAYLOAD } as const
+  const { writes } = programRunner(call, { trimBudget: budget, wallMs: NEVER, ...keys })
+  invariant(
+    'TrimUnseen',
+    writes.every((write) => isReservedKey(write.key)),
+    () => `a step for ${JSON.stringify(key)} writes a key that clients read`,
+  )
+  return writes.map((write) => ({
+    key: write.key,
+    value: write.type === 'put' ? write.value : null,
+    expiresAtWallMs: NEVER,
+  }))
+}
+
+/** Runs one step of background work. @returns whether trimmed parts may be left. */
+export function deleteTrimmedCollectionParts(replica: Replica, out: ReplicaOutbox): boolean {
+  const { store, log, limits } = replica
+  if (!store.hasParts) return false
+  const isOwn = ownedKeyFilter(replica)
+  const record = store
+    .scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: RECORDS_LOOKED_AT })
+    .find(({ key }) => isOwn?.(key) !== false && newestVersionOfKey(replica, key) !== null)
+  if (record === undefined) return false
+  // A step must see the uncommitted writes, too:
+  // 1. A trim cuts off the end of a list.
+  // 2. A push writes one of the trimmed parts again, and has not committed yet.
+  // 3. By the committed root, the part is unreachable. Its deletion would follow the push, and lose the item.
+  // Mutant: trims-see-the-clean-store
+  const keys: TrimCleanupStoreView = {
+    newest: (key) => newestVersionOfKey(replica, key),
+    newestFrom: (options) =>
+      scanPageWithDirtyVersions(replica, options, (key) => log.newestDirtyVersion(key)).items,
+    seq: log.last,
+  }
+  const writes = nextTrimCleanupWrites(
+    record.key,
+    keys,
+    replica.programRunner,
+    new BackgroundStepBudget(limits),
+  )
+  if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
+  return writes.length > 0
+}

@@ -1,0 +1,468 @@
+/**
+ * Connects the extensions to the core. Each hook calls the extensions in the order in which their effects must
+ * happen. `hooks.ts` says what each hook may do.
+ *
+ * All replicas share one object of hooks, so that each call has one target and Node.js can inline it.
+ */
+
+import { hasPastOrCurrentSlotMove } from '../../protocol/chain-config.ts'
+import { type Failure, isExpired } from '../../protocol/commands.ts'
+import { asSessionId } from '../../protocol/ids.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import { encodeKeyEvents } from '../../protocol/key-events.ts'
+import type { ClientWrite, ReplicaOutbox } from '../events.ts'
+import type { ReplicaExtensionHooks } from '../hooks.ts'
+import { failReads, onRead } from '../read-path.ts'
+import { failureForDamagedRow, runUnlessDamaged } from '../recovery/damage.ts'
+import { isHead, isMemberOrJoiner, newReplicaState, type Replica, type ReplicaCoreOptions } from '../state.ts'
+import { passesEpochFence } from '../step.ts'
+import {
+  resetBackgroundStepLimits,
+  resetBackgroundWorkProgress,
+  runBackgroundWork,
+} from './background/background.ts'
+import { newBackgroundThrottles } from './background/background-state.ts'
+import {
+  answerChangefeedRequests,
+  answerStartOfWatch,
+  failChangefeedRequests,
+  newChangefeedState,
+  onChangefeedRequest,
+  timeOutChangefeedRequests,
+  wakeMirrorsWithNews,
+  wakeRequestsForCommit,
+} from './changefeed/changes.ts'
+import { CacheDelegationTable } from './client-caches/delegation-table.ts'
+import {
+  expireCacheDelegations,
+  recallAllCacheDelegations,
+  recallDelegationsForEntry,
+  reportEndedRecalls,
+  withCacheDelegation,
+} from './client-caches/delegations.ts'
+import { HeldWriteTable } from './client-caches/held-write-table.ts'
+import {
+  holdWriteBehindHeldOnes,
+  holdWriteOfCachedKeys,
+  onWriteReleased,
+  reviewHeldWrites,
+} from './client-caches/held-writes.ts'
+import { endFinishedNotices, onDelegationReturned } from './client-caches/mirrors.ts'
+import {
+  flagIfEntryHasCollectionParts,
+  flagIfLogHasDirtyCollectionParts,
+  newCollectionsState,
+  withCollectionTombstones,
+} from './collections/collections.ts'
+import { forgetListener, newListeners, onListen, sendEarlyAnswers } from './early-answers/listeners.ts'
+import {
+  eventsOfWrite,
+  flagIfEntryHasExpiringKeys,
+  newExpiryState,
+  rewindExpiryScan,
+  withExpiryDeletions,
+} from './expiry/expiry.ts'
+import {
+  advanceReadsOfExpiredKeys,
+  dropReadsOfDisconnectedClients,
+  findExpiredItems,
+  holdReadIfKeyExpired,
+  onExpiryQuery,
+} from './expiry/expiry-reads.ts'
+import {
+  beginLeavingOrStepDownIfOrdered,
+  holdWriteWhileLeaving,
+  isHeadReplacedWhileDirty,
+  mustHoldWrites,
+  postponeDrainingWhileDelegating,
+  reportLeavingProgress,
+  retryOrTimeOutParkedRequests,
+} from './leaving/leaving.ts'
+import {
+  redirectAllParkedRequests,
+  redirectUnservableParkedRequests,
+  retryParkedRequests,
+  takeRequestsParkedForRetry,
+} from './parking/parked.ts'
+import { keepOldValuesForLongReads } from './programs/long-reads.ts'
+import { answerReadOnlyProgram, forgetUnwantedLongReads } from './programs/program-reads.ts'
+import { refuseOrParkForUndeclaredKeys, runProgramAtHead } from './programs/program-writes.ts'
+import { noOpProgramRunner, type ProgramRunner } from './programs/programs.ts'
+import { RecentDeletions } from './programs/recent-deletions.ts'
+import { answerScan } from './scans/strong-scan.ts'
+import { onScrubMessage, onScrubTick, readRangeIfAtPosition, runScrub } from './scrub/scrub.ts'
+import { newScrubState } from './scrub/scrub-state.ts'
+import {
+  answerWriteIfRetried,
+  entryOriginForWrite,
+  newSessionOpeningChange,
+} from './sessions/exactly-once.ts'
+import { validateSessionQuota, validateStoredResultQuota } from './sessions/quotas.ts'
+import { newClientSessionsState } from './sessions/session-state.ts'
+import { validateWriteOrder } from './sessions/write-order.ts'
+import { admitReadIfSlotOwner, refuseOrParkIfNotSlotOwner } from './slots/slot-owner.ts'
+import { updateSlotMoveProgress, withSlotMoveProgress } from './slots/slot-progress.ts'
+import {
+  onSlotsUnwrittenQuery,
+  onSlotsUnwrittenReply,
+  queryTargetForNewParkedReads,
+  sendSlotsUnwrittenQuery,
+} from './slots/slot-reads.ts'
+import { flushMovedSlots, markSlotMoveDurableIfFlushed } from './slots/slot-report.ts'
+import {
+  answerHeldSlotsPageRequest,
+  endRecountsOfOtherMoves,
+  handOverSlotsIfOrdered,
+  onSlotsPageRequest,
+} from './slots/slot-source.ts'
+import { lastSeqCopiedByTarget, newSlotMoveState } from './slots/slot-state.ts'
+import {
+  cleanUpAfterSlotMove,
+  continueSlotCleanupIfIdle,
+  onSlotsPage,
+  requestSlotsPage,
+} from './slots/slot-target.ts'
+import { newestSeqToVersionOffset, refreshCleanSeqToVersionOffset } from './slots/version-clock.ts'
+import {
+  abandonJoinWithoutSpace,
+  adoptSpaceLimits,
+  holdWriteIfWindowFull,
+  newSpaceLimits,
+  outcomeWithinSpace,
+  releaseHeldWrites,
+  setOtherSpaceLimits,
+  setOwnSpaceLimit,
+  withSpaceLimits,
+} from './space/space-limits.ts'
+import { answerWeakReadsAfterCatchUp, onWeakRead, timeOutWeakReads } from './weak-reads/weak-reads.ts'
+
+export interface ReplicaOptions extends ReplicaCoreOptions {
+  /** Runs programs, such as batches of Redis commands. Default: every program gets an empty reply. */
+  readonly programRunner?: ProgramRunner
+}
+
+/**
+ * Creates a replica that has no configuration yet. If its disk has data, call `restoreReplica` before the
+ * first step.
+ */
+export function createReplica(options: ReplicaOptions): Replica {
+  return newReplicaState(options, {
+    hooks: HOOKS,
+    clientSessions: newClientSessionsState(),
+    slots: newSlotMoveState(),
+    delegations: new CacheDelegationTable(),
+    heldWrites: new HeldWriteTable(),
+    expiry: newExpiryState(),
+    collections: newCollectionsState(),
+    programRunner: options.programRunner ?? noOpProgramRunner,
+    longReads: new Map(),
+    deletions: new RecentDeletions(),
+    changefeed: newChangefeedState(),
+    listeners: newListeners(),
+    behindReads: [],
+    background: newBackgroundThrottles(),
+    scrub: newScrubState(),
+    leavingSince: null,
+    parked: [],
+    space: newSpaceLimits(),
+  })
+}
+
+const HOOKS: ReplicaExtensionHooks<Replica> = {
+  // Hooks of the write path.
+
+  admitWrite(replica, write, out) {
+    const { identity } = write
+    if (isRefused(write, validateSessionQuota(replica, write.command, write.owner), out)) return false
+    if (identity !== null && answerWriteIfRetried(replica, identity, write, out)) return false
+    if (refuseOrParkIfNotSlotOwner(replica, write, out)) return false
+    if (mustHoldWrites(replica)) {
+      holdWriteWhileLeaving(replica, write)
+      return false
+    }
+    if (holdWriteIfWindowFull(replica, write, out)) return false
+    if (holdWriteBehindHeldOnes(replica, write, out)) return false
+    return !isRefused(write, validateWriteOrder(replica, identity), out)
+  },
+
+  versionShift: newestSeqToVersionOffset,
+
+  admitVersion: (replica, newest) => !isExpired(newest, replica.wallMs),
+
+  runProgram: runProgramAtHead,
+
+  amendOutcome(replica, write, evaluated, out) {
+    const outcome = outcomeWithinSpace(replica, evaluated)
+    if ('writes' in outcome) return outcome
+    out.reply(write.request, outcome)
+    return null
+  },
+
+  admitOutcome(replica, write, outcome, context, out) {
+    const { identity, owner, command } = write
+    const { result } = outcome
+    if (refuseOrParkForUndeclaredKeys(replica, write, context.usedKeys, out)) return null
+    if (
+      identity !== null &&
+      isRefused(write, validateStoredResultQuota(replica, owner, identity, result), out)
+    )
+      return null
+    const writes = withExpiryDeletions(outcome.writes, context.hiddenKeys, replica.wallMs)
+    if (holdWriteOfCachedKeys(replica, write, writes, out)) return null
+    const events = eventsOfWrite(replica, command, outcome, context.hiddenKeys)
+    return {
+      origin: entryOriginForWrite(write, result),
+      writes,
+      sessions: command.type === 'open-session' ? newSessionOpeningChange(owner) : null,
+      ...(events.length > 0 && { events: encodeKeyEvents(events) }),
+    }
+  },
+
+  entryOf(replica, epoch, seq, change) {
+    const { origin, sessions, copied, events, shift = newestSeqToVersionOffset(replica) } = change
+    if (sessions?.opens) replica.clientSessions.heard.set(asSessionId(seq), replica.nowMs)
+    const writes = withCollectionTombstones(replica, change)
+    return {
+      epoch,
+      seq,
+      origin,
+      writes,
+      sessions,
+      ...(shift > 0 && { shift }),
+      ...(copied !== undefined && { copied }),
+      ...(events !== undefined && { events }),
+    }
+  },
+
+  // Hooks for changes of the log.
+
+  onEntries(replica, entries, out) {
+    replica.deletions.beginAt(entries)
+    for (const entry of entries.unlessPlain()) {
+      flagIfEntryHasCollectionParts(replica, entry)
+      flagIfEntryHasExpiringKeys(replica, entry)
+      replica.deletions.add(entry)
+    }
+    if (replica.delegations.count > 0)
+      for (const entry of entries) recallDelegationsForEntry(replica, entry, out)
+  },
+
+  durableBound: (replica) => replica.delegations.freeUpTo,
+
+  commitStop: ({ scrub }) => scrub.awaited?.at.seq ?? null,
+
+  beforeApply({ longReads, store, limits }, entries) {
+    if (longReads.size > 0)
+      for (const entry of entries) keepOldValuesForLongReads(longReads, store, entry, limits)
+  },
+
+  onCommit(replica, entries) {
+    replica.clientSessions.dirty.remove(entries)
+    refreshCleanSeqToVersionOffset(replica)
+    if (isHead(replica)) for (const entry of entries.unlessPlain()) rewindExpiryScan(replica.expiry, entry)
+    readRangeIfAtPosition(replica)
+    wakeRequestsForCommit(replica, entries)
+  },
+
+  neededAfter: lastSeqCopiedByTarget,
+
+  onLogReplaced(replica) {
+    replica.clientSessions.dirty.clear()
+    refreshCleanSeqToVersionOffset(replica)
+    flagIfLogHasDirtyCollectionParts(replica)
+    replica.expiry.hasExpiringKeys = null
+    replica.deletions.clear()
+    replica.longReads.clear()
+    replica.listeners.bySession.clear() // the new log may give their session ids to other users
+  },
+
+  // Hooks for acks.
+
+  extendAck: withSpaceLimits,
+
+  onAck: (replica, ack) => setOtherSpaceLimits(replica, ack.space),
+
+  // Hooks of the read path.
+
+  admitRead(replica, read, out) {
+    if (read.options.consistency.type === 'strong') return true
+    onWeakRead(replica, read, out)
+    return false
+  },
+
+  admitCleanRead: admitReadIfSlotOwner,
+
+  admitAnswer(replica, read, answer, holder) {
+    const { command } = read
+    const { values } = answer
+    if (
+      command.type === 'get' &&
+      holdReadIfKeyExpired(replica, read, findExpiredItems(command.keys, values, replica.wallMs))
+    )
+      return null
+    return holder === undefined ? answer : withCacheDelegation(replica, command, holder, answer)
+  },
+
+  answerOtherRead(replica, read, at, out, holder) {
+    const { command } = read
+    if (command.type === 'call') answerReadOnlyProgram(replica, read, command, at, out, holder)
+    else if (command.type === 'scan' && command.beginsWatch) answerStartOfWatch(replica, read.request, out)
+    else if (command.type === 'scan') answerScan(replica, read, command, at, out)
+  },
+
+  waitingCount: ({ expiry, behindReads, parked }) =>
+    expiry.verdicts.count + behindReads.length + parked.length,
+
+  abandonReads(replica, reason, out) {
+    replica.longReads.clear() // each comes back from the scheduler, and is refused or begins again
+    failReads(replica, [...replica.behindReads.splice(0), ...replica.expiry.verdicts.takeAll()], reason, out)
+    if (!replica.serving) failChangefeedRequests(replica, reason, out)
+  },
+
+  // Hooks for events and messages.
+
+  onEvent(replica, event, out) {
+    switch (event.type) {
+      case 'lease':
+        if (event.untilMs === 0) recallAllCacheDelegations(replica, out) // the server wants to return its lease
+        return wakeMirrorsWithNews(replica)
+      case 'changes':
+        try {
+          return onChangefeedRequest(replica, event, out)
+        } catch (error) {
+          return out.reply(event.request, failureForDamagedRow(replica, error))
+        }
+      case 'returned':
+        return onDelegationReturned(replica, event.key, event.holder, out)
+      case 'listen':
+        return runUnlessDamaged(replica, out, () => onListen(replica, event))
+      case 'peer-down':
+        return forgetListener(replica, event.server)
+      case 'released-write':
+        return onWriteReleased(replica, event.request, out)
+      case 'store-flushed':
+        return markSlotMoveDurableIfFlushed(replica)
+      case 'space':
+        return setOwnSpaceLimit(replica, event.limit)
+      default:
+        return unreachable(event)
+    }
+  },
+
+  onMessage(replica, from, message, out) {
+    switch (message.type) {
+      // These messages come from another chain, so their epochs are not comparable with ours. Each handler
+      // does its own checks.
+      case 'slots-request':
+        return runUnlessDamaged(replica, out, () => onSlotsPageRequest(replica, from, message, out))
+      case 'slots-page':
+        return runUnlessDamaged(replica, out, () => onSlotsPage(replica, message, out))
+      case 'slots-query':
+        return onSlotsUnwrittenQuery(replica, from, message, out)
+      case 'slots-unwritten':
+        return onSlotsUnwrittenReply(replica, message, out)
+      case 'expiry-query':
+      case 'expiry-verdict':
+        if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
+        if (message.type === 'expiry-query') return onExpiryQuery(replica, from, message, out)
+        return replica.expiry.verdicts.decide(message)
+      case 'scrub-request':
+      case 'scrub-reply':
+      case 'scrub-verdict':
+      case 'scrub-ended':
+        if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
+        return onScrubMessage(replica, from, message, out)
+      default:
+        return unreachable(message)
+    }
+  },
+
+  onFenced({ config, expiry }, server) {
+    if (config?.members[0]?.server === server) expiry.verdicts.sendAgain()
+  },
+
+  beforeTick(replica, out) {
+    postponeDrainingWhileDelegating(replica)
+    expireCacheDelegations(replica, out)
+    reviewHeldWrites(replica, out)
+  },
+
+  afterTick(replica, out) {
+    dropReadsOfDisconnectedClients(replica, out)
+    forgetUnwantedLongReads(replica, out)
+    timeOutWeakReads(replica, out)
+    timeOutChangefeedRequests(replica, out)
+    retryOrTimeOutParkedRequests(replica, out)
+    sendSlotsUnwrittenQuery(replica, out)
+    runUnlessDamaged(replica, out, cleanUpAfterSlotMove)
+    runUnlessDamaged(replica, out, updateSlotMoveProgress)
+    resetBackgroundStepLimits(replica)
+    onScrubTick(replica, out)
+  },
+
+  beforeFlush(replica, out) {
+    sendEarlyAnswers(replica, out)
+    releaseHeldWrites(replica, out)
+    answerWeakReadsAfterCatchUp(replica, out)
+    endFinishedNotices(replica)
+    answerChangefeedRequests(replica, out)
+    reportEndedRecalls(replica, out)
+    advanceReadsOfExpiredKeys(replica, out, onRead)
+    runBackgroundWork(replica, out)
+    runUnlessDamaged(replica, out, continueSlotCleanupIfIdle)
+    runUnlessDamaged(replica, out, handOverSlotsIfOrdered)
+    runScrub(replica, out)
+    abandonJoinWithoutSpace(replica, out)
+  },
+
+  afterFlush(replica, out) {
+    if (replica.config !== null && hasPastOrCurrentSlotMove(replica.config)) {
+      runUnlessDamaged(replica, out, answerHeldSlotsPageRequest)
+      runUnlessDamaged(replica, out, requestSlotsPage)
+      runUnlessDamaged(replica, out, flushMovedSlots)
+      queryTargetForNewParkedReads(replica, out)
+    }
+  },
+
+  // Hooks for the report to the manager.
+
+  beforeReport: reportLeavingProgress,
+
+  extendReport: withSlotMoveProgress,
+
+  // Hooks for changes of the chain's configuration.
+
+  isOvertaken: isHeadReplacedWhileDirty,
+
+  onConfig(replica, { wasHead }, out) {
+    // A new head does not know when a client session was last heard. It has only the time marks.
+    if (!wasHead) {
+      replica.clientSessions.heard.clear()
+      replica.clientSessions.firstMet.clear()
+    }
+    replica.slots.pageRequest = null
+    endRecountsOfOtherMoves(replica)
+    replica.expiry.verdicts.askAnew()
+    resetBackgroundWorkProgress(replica)
+    adoptSpaceLimits(replica)
+    redirectUnservableParkedRequests(replica, out)
+  },
+
+  afterConfig(replica, previous, out) {
+    beginLeavingOrStepDownIfOrdered(replica, previous, out)
+    retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
+    reviewHeldWrites(replica, out)
+  },
+
+  beforeLeave: recallAllCacheDelegations,
+
+  afterLeave(replica, out) {
+    redirectAllParkedRequests(replica, out)
+    reviewHeldWrites(replica, out)
+  },
+}
+
+function isRefused({ request }: ClientWrite, refusal: Failure | null, out: ReplicaOutbox): boolean {
+  if (refusal !== null) out.reply(request, refusal)
+  return refusal !== null
+}

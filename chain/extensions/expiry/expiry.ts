@@ -1,0 +1,186 @@
+/**
+ * Expiry is a delete that the head issues by its own clock, so that replicas never disagree about it
+ * (docs/architecture/chain.md). The head finds expired keys in the background (`deleteExpiredKeysStep`), in a write that
+ * reads one (`withExpiryDeletions`), or when a replica asks about one for a read (`expiry-reads.ts`).
+ */
+
+import { isExpired, type WriteCommand } from '../../../protocol/commands.ts'
+import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
+import { asKey, asMillis, type Key, type Millis } from '../../../protocol/ids.ts'
+import type { KeyEvent } from '../../../protocol/key-events.ts'
+import { MILLIS_MAX } from '../../../protocol/limits.ts'
+import type { CommandOutcome } from '../../commands/evaluate.ts'
+import type { ReplicaOutbox, WaitingRead } from '../../events.ts'
+import { orIfDamaged } from '../../recovery/damage.ts'
+import { isHead, type Replica } from '../../state.ts'
+import type { ExpiryIndexEntry } from '../../store/clean-store.ts'
+import { EXPIRY_INDEX_START } from '../../store/memory-store.ts'
+import { appendAtHead, newestVersionOfKey, versionToOverwrite } from '../../write-path.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
+import { ReadsAwaitingExpiryCheck } from './reads-awaiting-verdict.ts'
+
+interface KeyExpiry {
+  readonly verdicts: ReadsAwaitingExpiryCheck<WaitingRead>
+  /**
+   * Where the search for expired keys continues, in the index of keys by expiry time. All keys before this
+   * point were deleted, or belong to other chains.
+   */
+  expiryFrom: ExpiryIndexEntry
+  /** Whether any key may have a time to live. Null until the store has been asked. */
+  hasExpiringKeys: boolean | null
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly expiry: KeyExpiry
+  }
+}
+
+export const newExpiryState = (): KeyExpiry => ({
+  verdicts: new ReadsAwaitingExpiryCheck(),
+  expiryFrom: EXPIRY_INDEX_START,
+  hasExpiringKeys: null,
+})
+
+/** The index of expiries is read in pages of this many keys. */
+const DUE_PER_PAGE = 128
+
+/**
+ * Returns a deletion for each of these distinct keys that has expired, until the budget is spent. It skips
+ * keys in slots that this chain does not own or has given up, because another chain decides about them and
+ * may still return them.
+ */
+export function deletionsForExpiredKeys(
+  replica: Replica,
+  keys: Iterable<Key>,
+  budget: BackgroundStepBudget,
+): KeyWrite[] {
+  const { wallMs } = replica
+  const isOwn = ownedKeyFilter(replica)
+  const writes: KeyWrite[] = []
+  for (const key of keys) {
+    if (isOwn?.(key) === false) budget.skip(key.length)
+    else {
+      // A dirty version may have changed the expiry. A damaged key stays, because its expiry is not known.
+      const newest = orIfDamaged(() => newestVersionOfKey(replica, key), null)
+      budget.spend(key.length + (newest?.value.length ?? 0))
+      if (isExpired(newest, wallMs)) writes.push({ key, value: null, expiresAtWallMs: wallMs })
+    }
+    if (budget.isSpent) break
+  }
+  return writes
+}
+
+/** Runs one step of background work. @returns whether expired keys are left. */
+export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boolean {
+  if (!mayHaveExpiringKeys(replica)) return false
+  const { expiry, store, wallMs } = replica
+  const budget = new BackgroundStepBudget(replica.limits)
+  function* dueKeys() {
+    for (;;) {
+      // The search passes over a damaged page of the index. Its keys are deleted when they are next used.
+      const page = orIfDamaged(() => store.expired(wallMs, DUE_PER_PAGE, expiry.expiryFrom), [])
+      for (const { key, at } of page) {
+        expiry.expiryFrom = { key: asKey(`${key}\0`), at }
+        yield key
+      }
+      if (page.length < DUE_PER_PAGE) break
+    }
+    // Move the search cursor forward to the current time. The expiry index on disk may still have outdated
+    // rows, for keys that were overwritten. The store never returns those rows, so without this move the
+    // cursor would not get past them.
+    if (wallMs > expiry.expiryFrom.at) expiry.expiryFrom = { key: EXPIRY_INDEX_START.key, at: wallMs }
+  }
+  const writes = deletionsForExpiredKeys(replica, dueKeys(), budget)
+  if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
+  return budget.isSpent
+}
+
+/**
+ * The head searches for expired keys in the order of their expiry times. This function moves the search back
+ * if a committed entry has a key whose expiry time the search has already passed. Otherwise the search would
+ * miss that key. This happens if the commit took longer than the key's time to live, or if the clock was set
+ * back.
+ */
+export function rewindExpiryScan(expiry: KeyExpiry, entry: Entry): void {
+  if (entry.copied !== undefined) return // keys of a slot move: the next epoch restarts the search
+  for (const { value, expiresAtWallMs: at } of entry.writes)
+    if (at !== 0 && value !== null && at <= expiry.expiryFrom.at)
+      expiry.expiryFrom = { key: EXPIRY_INDEX_START.key, at }
+}
+
+/**
+ * Adds deletions for the expired keys that a command has found, so that no replica returns them after this
+ * entry.
+ */
+export function withExpiryDeletions(
+  writes: readonly KeyWrite[],
+  expired: readonly Key[] | null,
+  wallMs: Millis,
+): readonly KeyWrite[] {
+  if (expired === null) return writes
+  const written = new Set(writes.map((write) => write.key))
+  const tombstones = [...new Set(expired)].filter((key) => !written.has(key))
+  return [...writes, ...tombstones.map((key) => ({ key, value: null, expiresAtWallMs: wallMs }))]
+}
+
+/**
+ * Whether this replica is the head and a key expires soon. If so, the server must not slow down its timer as
+ * it usually does when idle, or the key would be deleted late.
+ */
+export function isHeadWithKeyExpiringSoon(replica: Replica): boolean {
+  const { store, wallMs, limits, expiry } = replica
+  if (!isHead(replica)) return false
+  return (
+    orIfDamaged(() => store.expired(asMillis(wallMs + limits.stallMs), 1, expiry.expiryFrom), []).length > 0
+  )
+}
+
+export function flagIfEntryHasExpiringKeys({ expiry }: Replica, entry: Entry): void {
+  if (expiry.hasExpiringKeys !== true && entry.writes.some(expires)) expiry.hasExpiringKeys = true
+}
+
+const expires = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== 0
+
+/**
+ * Returns the events of a write: `expired` for each key that it has found or replaced after the key's end,
+ * and then those of its program. A write that replaces such a key would otherwise hide that it has expired.
+ *
+ * @param found - the expired keys that the write has read.
+ */
+export function eventsOfWrite(
+  replica: Replica,
+  command: WriteCommand,
+  { writes, events = NO_EVENTS }: CommandOutcome,
+  found: readonly Key[] | null,
+): readonly KeyEvent[] {
+  // A program has read each key that it writes.
+  const mayReplace = command.type !== 'call' && mayHaveExpiringKeys(replica)
+  const replaced = mayReplace ? writesOverExpiredKeys(replica, writes) : NO_EVENTS
+  if (found === null && replaced.length === 0)
+    return events.length === writes.length && areImplied(events, writes) ? NO_EVENTS : events
+  const expired = new Set([...(found ?? []), ...replaced.map(({ key }) => key)])
+  return [...Array.from(expired, (key) => ({ key, name: 'expired' })), ...events]
+}
+
+const NO_EVENTS = [] as const
+
+const writesOverExpiredKeys = (replica: Replica, writes: readonly KeyWrite[]): KeyWrite[] =>
+  writes.filter(({ key }) => isExpired(versionToOverwrite(replica, key), replica.wallMs))
+
+/** Whether the writes show their events by themselves, as those of MSET do, so that the entry needs none. */
+const areImplied = (events: readonly KeyEvent[], writes: readonly KeyWrite[]): boolean =>
+  writes.every(({ key, value, expiresAtWallMs }, i) => {
+    return value !== null && expiresAtWallMs === 0 && events[i]?.name === 'set' && events[i].key === key
+  })
+
+/** Whether any key may have a time to live. If not, a write need not look at the value that it replaces. */
+function mayHaveExpiringKeys(replica: Replica): boolean {
+  replica.expiry.hasExpiringKeys ??= findsExpiringKey(replica)
+  return replica.expiry.hasExpiringKeys
+}
+
+const findsExpiringKey = ({ store, log }: Replica): boolean =>
+  orIfDamaged(() => store.expired(asMillis(MILLIS_MAX), 1).length > 0, true) ||
+  [...log.dirtyKeys()].some((key) => log.newestDirtyVersion(key)?.write.expiresAtWallMs !== 0)

@@ -1,0 +1,129 @@
+/**
+ * Holds the reads that have found expired keys. They wait for the head's *verdict*, its answer to whether
+ * those keys have really expired. `expiry-reads.ts` has the protocol.
+ */
+import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
+import type { BackgroundStepBudget } from '../background/budget.ts'
+
+/** A read, and the keys that it has found expired. */
+interface HeldRead<Read> {
+  readonly read: Read
+  /** `bytes` is the size of key and value together, because the head reads both. */
+  readonly found: readonly { readonly key: Key; readonly bytes: number }[]
+}
+
+interface ExpiryQuery<Read> {
+  readonly id: number
+  readonly keys: readonly Key[]
+  readonly held: readonly HeldRead<Read>[]
+  /** When the query was last sent, or null if it has not been sent. */
+  sentAt: Millis | null
+}
+
+/**
+ * The reads that wait for the head to check their expired keys. A read is first in `unasked`. It moves to
+ * `query` when the head is asked, and to `decided` when the head has answered. At most one query is in
+ * flight.
+ */
+export class ReadsAwaitingExpiryCheck<Read> {
+  #unasked: HeldRead<Read>[] = []
+  #query: ExpiryQuery<Read> | null = null
+  #queries = 0
+  /**
+   * The reads that the head has answered, oldest first. Each group waits until the head's entries up to
+   * `upTo`, which delete the expired keys, have committed here.
+   */
+  #decided: { readonly upTo: Seq; readonly wallMs: Millis; readonly held: readonly HeldRead<Read>[] }[] = []
+  #count = 0
+
+  get count(): number {
+    return this.#count
+  }
+
+  add(held: HeldRead<Read>): void {
+    this.#unasked.push(held)
+    this.#count++
+  }
+
+  /**
+   * Returns the current query to the head about expired keys. If there is none, it creates one from the keys
+   * of the oldest waiting reads, until the budget is spent. If only some keys of a read fit, the read asks
+   * about the rest when it is repeated.
+   */
+  query(budget: BackgroundStepBudget): ExpiryQuery<Read> | null {
+    if (this.#query !== null || this.#unasked.length === 0) return this.#query
+    const keys = new Set<Key>()
+    let taken = 0
+    for (const { found } of this.#unasked) {
+      if (budget.isSpent) break
+      taken++
+      for (const { key, bytes } of found) {
+        if (budget.isSpent) break
+        if (!keys.has(key)) budget.spend(bytes)
+        keys.add(key)
+      }
+    }
+    this.#query = { id: ++this.#queries, keys: [...keys], held: this.#unasked.splice(0, taken), sentAt: null }
+    return this.#query
+  }
+
+  /**
+   * Records the head's answer to the current query about expired keys. The query's reads now wait until
+   * `upTo` has committed.
+   */
+  decide({
+    query,
+    upTo,
+    wallMs,
+  }: {
+    readonly query: number
+    readonly upTo: Seq
+    readonly wallMs: Millis
+  }): void {
+    if (this.#query?.id !== query) return
+    this.#decided.push({ upTo, wallMs, held: this.#query.held })
+    this.#query = null
+  }
+
+  /**
+   * Removes the reads that need not wait any longer, because the head's deletions of their expired keys have
+   * committed. @returns each read with the time at which the head checked its keys.
+   */
+  takeDecided(commit: Seq): { readonly read: Read; readonly wallMs: Millis }[] {
+    const waiting = this.#decided.findIndex(({ upTo }) => upTo > commit)
+    const done = this.#decided.splice(0, waiting < 0 ? Infinity : waiting)
+    const reads = done.flatMap(({ wallMs, held }) => held.map(({ read }) => ({ read, wallMs })))
+    this.#count -= reads.length
+    return reads
+  }
+
+  /** Makes the current query due for a repeat. The answer to an earlier copy still counts. */
+  sendAgain(): void {
+    if (this.#query !== null) this.#query.sentAt = null
+  }
+
+  /**
+   * Discards the current query about expired keys and the head's earlier answers, so that all waiting reads
+   * ask the head again. This is needed in a new epoch: each answer names a seq to wait for, and that seq may
+   * now belong to another entry.
+   */
+  askAnew(): void {
+    const asked = [...this.#decided.flatMap(({ held }) => held), ...(this.#query?.held ?? [])]
+    this.#unasked = [...asked, ...this.#unasked]
+    this.#query = null
+    this.#decided = []
+  }
+
+  takeAll(): Read[] {
+    this.askAnew()
+    this.#count = 0
+    return this.#unasked.splice(0).map(({ read }) => read)
+  }
+
+  /** Drops the reads of disconnected clients, unless they are already part of a query. */
+  keepWanted(isWanted: (read: Read) => boolean): void {
+    const wanted = this.#unasked.filter(({ read }) => isWanted(read))
+    this.#count -= this.#unasked.length - wanted.length
+    this.#unasked = wanted
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * How a live member leaves its chain, and how a head *yields*, which means that it steps down to become the
+ * tail (docs/architecture/failover.md).
+ *
+ * A head can become the tail only while it has no dirty entry. So it holds writes back, but not forever,
+ * because the chain must keep working without coordinators. It may therefore be *overtaken*:
+ * 1. The chain n1 -> n2 is to rotate. n1 reports that all its entries have committed, and the manager hangs.
+ * 2. n1 accepts writes again, and gives one of them seq 8.
+ * 3. The manager writes n2 -> n1, and n2 gives seq 8 to another write. n1 cannot tell which of its dirty
+ *    entries have committed, so it neither serves nor links. It leaves and joins again, as if it had failed.
+ */
+
+import type { Millis } from '../../../protocol/ids.ts'
+import { newFailure } from '../../commands/validation.ts'
+import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
+import type { PreviousConfigAndRole } from '../../hooks.ts'
+import { failAllWaitingReads } from '../../read-path.ts'
+import { timeoutWithRoundTripMs } from '../../round-trip.ts'
+import { isHead, ownMemberRecord, type Replica } from '../../state.ts'
+import { recallAllCacheDelegations } from '../client-caches/delegations.ts'
+import {
+  parkRequestForRetry,
+  parkRequestUntilNextConfig,
+  retryParkedRequests,
+  takeRequestsParkedForRetry,
+  timeOutParkedRequests,
+} from '../parking/parked.ts'
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    /**
+     * When this replica began to leave the chain or to step down as the head, or null if it is doing neither.
+     */
+    leavingSince: Millis | null
+  }
+}
+
+/**
+ * Whether this replica is a head that is stepping down. Its successor may already have become the head, and
+ * this replica may not know that yet.
+ */
+export const isSteppingDownAsHead = (replica: Replica): boolean =>
+  replica.config?.yielding === true && isHead(replica)
+
+/**
+ * Whether this leaving replica is still draining its pending writes. A head accepts no new writes meanwhile,
+ * so that every client learns the outcome of its write. Draining has a timeout, because a write cannot commit
+ * while another member or a link is down.
+ *
+ * It begins only when no client caches keys any more. Otherwise all writes would wait for a dead client.
+ */
+export const isDrainingWrites = (replica: Replica): boolean =>
+  replica.leavingSince !== null &&
+  replica.delegations.count === 0 &&
+  replica.nowMs - replica.leavingSince < timeoutWithRoundTripMs(replica, replica.limits.retryMs * 4)
+
+/** Keeps the timeout of draining from running before the draining has begun. It is called at each tick. */
+export function postponeDrainingWhileDelegating(replica: Replica): void {
+  if (replica.leavingSince !== null && replica.delegations.count > 0) replica.leavingSince = replica.nowMs
+}
+
+/**
+ * Sets what a replica that steps down or leaves reports to the manager. A head that steps down reports
+ * `yielded` once it has no dirty entry. A leaving replica reports `left` only when no client may cache its
+ * keys any more, because such a client answers reads on the replica's behalf.
+ */
+export function reportLeavingProgress(replica: Replica): void {
+  const { leavingSince, delegations, waiters, log } = replica
+  if (leavingSince === null) return
+  if (isSteppingDownAsHead(replica)) {
+    if (replica.serving)
+      replica.reportState = isDrainingWrites(replica) && log.dirtyCount === 0 ? 'yielded' : 'member'
+  } else if (delegations.count === 0 && (waiters.length === 0 || !isDrainingWrites(replica)))
+    replica.reportState = 'left'
+}
+
+/**
+ * Whether a new write must wait, because this head is leaving or stepping down. If the head has resumed but
+ * earlier writes are still held, the new write also waits, so that it does not overtake them.
+ */
+export const mustHoldWrites = (replica: Replica): boolean =>
+  isDrainingWrites(replica) || (replica.parked.length > 0 && isSteppingDownAsHead(replica))
+
+/**
+ * Holds a write while this head leaves or steps down. A head that only steps down keeps the whole request,
+ * because it may remain the head after all and execute the write later.
+ */
+export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite): void {
+  const message = `${replica.self} takes no more writes of ${replica.chain}; ask the next head`
+  if (isSteppingDownAsHead(replica)) parkRequestForRetry(replica, write, newFailure('NOT_HEAD', message))
+  else parkRequestUntilNextConfig(replica, write.request, newFailure('NOT_HEAD', message))
+}
+
+/**
+ * Handles the timeouts of requests that wait for the next configuration. If this head was to step down but
+ * was not replaced in time, it executes the writes that it has held.
+ */
+export function retryOrTimeOutParkedRequests(replica: Replica, out: ReplicaOutbox): void {
+  if (isSteppingDownAsHead(replica) && !isDrainingWrites(replica))
+    retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
+  timeOutParkedRequests(replica, out)
+}
+
+const hasYielded = ({ config, wasHead }: PreviousConfigAndRole): boolean =>
+  wasHead && config?.yielding === true
+
+/** Whether the new configuration has replaced this head while it had dirty entries. */
+export function isHeadReplacedWhileDirty(replica: Replica, previous: PreviousConfigAndRole): boolean {
+  // Mutant: overtaken-head-serves
+  const isAhead = replica.isOvertaken || (hasYielded(previous) && replica.log.dirtyCount > 0)
+  return isAhead && ownMemberRecord(replica) !== null && !isHead(replica)
+}
+
+/** Begins to leave the chain, or to step down as the head, if the new configuration says so. */
+export function beginLeavingOrStepDownIfOrdered(
+  replica: Replica,
+  previous: PreviousConfigAndRole,
+  out: ReplicaOutbox,
+): void {
+  const isLeaving = ownMemberRecord(replica)?.leaving === true
+  if (hasYielded(previous)) replica.leavingSince = null // restart the timeout for a later leave
+  replica.leavingSince = isLeaving ? (replica.leavingSince ?? replica.nowMs) : null
+  if (isSteppingDownAsHead(replica)) replica.leavingSince = replica.nowMs
+  if (isLeaving) failAllWaitingReads(replica, 'is leaving the chain', out)
+  if (replica.leavingSince !== null) recallAllCacheDelegations(replica, out)
+}

@@ -1,0 +1,135 @@
+/**
+ * Parks requests until the next configuration arrives, because only that configuration says which replica
+ * serves them.
+ */
+
+import type { Failure } from '../../../protocol/commands.ts'
+import type { Millis, RequestId } from '../../../protocol/ids.ts'
+import type { ClientRead, ClientRequest, ReplicaOutbox, ResumedRequestEvent } from '../../events.ts'
+import { onRead } from '../../read-path.ts'
+import { timeoutWithRoundTripMs } from '../../round-trip.ts'
+import type { Replica } from '../../state.ts'
+import { onWrite } from '../../write-path.ts'
+
+/** A request that waits for the next configuration. */
+export interface ParkedRequest {
+  readonly request: RequestId
+  readonly since: Millis
+  /**
+   * The failure that redirects the client if this replica does not serve the request. The request has had no
+   * effect.
+   */
+  readonly answer: Failure
+  /**
+   * The whole request, if this replica may still execute it later. That can happen after the next
+   * configuration has arrived, or if a head that planned to step down remains the head.
+   */
+  readonly again?: ClientRequest
+  /**
+   * Set for a read of keys that are moving to another chain. This replica may still answer it, once that
+   * chain has confirmed in its reply to `query` that it has not written them (`slot-reads.ts`).
+   */
+  readonly read?: ClientRead
+  readonly query?: number
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly parked: ParkedRequest[]
+  }
+}
+
+export function parkRequestUntilNextConfig(replica: Replica, request: RequestId, answer: Failure): void {
+  replica.parked.push({ request, since: replica.nowMs, answer })
+}
+
+/**
+ * Holds a request until the next configuration arrives. Unlike `parkRequestUntilNextConfig`, it keeps the whole request,
+ * because this replica may then execute it instead of redirecting the client.
+ */
+export function parkRequestForRetry(replica: Replica, again: ClientRequest, answer: Failure): void {
+  replica.parked.push({ request: again.request, since: replica.nowMs, answer, again })
+}
+
+/**
+ * Holds a read of keys that this chain is handing over to another chain. The read waits until that chain
+ * confirms that it has not written them yet.
+ */
+export function parkReadOfMovingSlots(replica: Replica, read: ClientRead, answer: Failure): void {
+  const query = replica.slots.queries + 1
+  replica.parked.push({ request: read.request, since: replica.nowMs, answer, read, query })
+}
+
+/**
+ * Removes and returns the requests that `parkRequestForRetry` has parked, in order. The caller handles them again.
+ */
+export const takeRequestsParkedForRetry = (replica: Replica): ClientRequest[] =>
+  take(replica, ({ again }) => again)
+
+/**
+ * Removes and returns the held reads that may now be answered. They read keys that are moving to another
+ * chain, and that chain has just confirmed that it has not written the keys. Its reply to query number
+ * `answered` covers the reads that arrived before that query was sent.
+ */
+export const takeAnswerableMovingSlotReads = (replica: Replica, answered: number): ClientRead[] =>
+  take(replica, ({ read, query = 0 }) => (query <= answered ? read : undefined))
+
+function take<Taken>(replica: Replica, pick: (one: ParkedRequest) => Taken | undefined): Taken[] {
+  const taken: Taken[] = []
+  for (const one of replica.parked.splice(0)) {
+    const picked = pick(one)
+    if (picked === undefined) replica.parked.push(one)
+    else taken.push(picked)
+  }
+  return taken
+}
+
+export function redirectAllParkedRequests(replica: Replica, out: ReplicaOutbox): void {
+  for (const { request, answer } of replica.parked.splice(0)) out.reply(request, answer)
+}
+
+/**
+ * Redirects the parked requests if the next configuration does not arrive in time. A read that waits for
+ * another chain's reply is not redirected with them, because that reply may be under way. It waits until that
+ * chain has been silent for as long as a neighbour that counts as failed.
+ */
+export function timeOutParkedRequests(replica: Replica, out: ReplicaOutbox): void {
+  const { parked, nowMs, limits } = replica
+  if (parked.length === 0) return
+  const oldest = parked.find(({ read }) => read === undefined)
+  const isLate = oldest !== undefined && nowMs - oldest.since >= limits.stallMs / 2
+  const isOver = ({ read, since }: ParkedRequest) =>
+    read === undefined ? isLate : nowMs - since >= timeoutWithRoundTripMs(replica, limits.stallMs)
+  for (const { request, answer } of take(replica, (one) => (isOver(one) ? one : undefined)))
+    out.reply(request, answer)
+}
+
+/**
+ * Redirects the clients of the requests that have waited for a new configuration. Requests that this replica
+ * may serve in the new epoch are kept.
+ */
+export function redirectUnservableParkedRequests(replica: Replica, out: ReplicaOutbox): void {
+  const released = take(replica, (one) => (one.again === undefined ? one : undefined))
+  for (const { request, answer } of released) out.reply(request, answer)
+}
+
+/** Handles requests that have waited for a configuration, as if they had just arrived. */
+export function retryParkedRequests(
+  replica: Replica,
+  requests: readonly ClientRequest[],
+  out: ReplicaOutbox,
+): void {
+  for (const asked of requests)
+    if (out.defer !== undefined) out.defer(eventOf(asked))
+    else if ('options' in asked) onRead(replica, asked, out)
+    else onWrite(replica, asked, out)
+}
+
+/**
+ * Converts a parked request to an event. A read starts again from the beginning, so only its original fields
+ * are kept.
+ */
+const eventOf = (asked: ClientRequest): ResumedRequestEvent =>
+  'options' in asked
+    ? { type: 'read', request: asked.request, command: asked.command, options: asked.options }
+    : { ...asked, type: 'write' }

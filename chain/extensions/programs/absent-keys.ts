@@ -1,0 +1,34 @@
+/**
+ * Lets a program find out whether a key has been absent ever since an earlier read (`recent-deletions.ts`).
+ */
+
+import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import type { AbsentSince } from '../../../protocol/programs.ts'
+import type { Replica } from '../../state.ts'
+import { newestVersionOfKey } from '../../write-path.ts'
+import { versionOfLastEntry } from '../slots/version-clock.ts'
+import type { AbsentKeyHistory } from './programs.ts'
+import type { RecentDeletions } from './recent-deletions.ts'
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly deletions: RecentDeletions
+  }
+}
+
+const lastMoveOf = ({ config }: Replica): number => (config === null ? 0 : lastSlotMoveNumber(config))
+
+export const absentKeyHistory = (replica: Replica): AbsentKeyHistory => ({
+  lastMove: lastMoveOf(replica),
+  mayHaveExisted: (key, since) => mayHaveExisted(replica, key, since),
+})
+
+// Mutant: deleted-keys-forgotten
+function mayHaveExisted(replica: Replica, key: Key, since: AbsentSince): boolean {
+  // After a slot move, the key may have been deleted in another chain.
+  if (since.lastMove !== lastMoveOf(replica)) return true
+  // The head hides a key that has expired, although it has not deleted it yet.
+  if (newestVersionOfKey(replica, key) !== null) return true
+  return replica.deletions.mayInclude(key, { since: since.version, last: versionOfLastEntry(replica) })
+}

@@ -1,0 +1,100 @@
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type { ProgramCall } from '../../../protocol/commands.ts'
+import type { Seq } from '../../../protocol/ids.ts'
+import type { CacheDelegationHolder, CleanStoreRead, ReplicaOutbox } from '../../events.ts'
+import { mayAnswerLocally, scheduleReadAnswer, toWaitingRead } from '../../read-path.ts'
+import type { Replica } from '../../state.ts'
+import type { StoredItem } from '../../store/clean-store.ts'
+import { withCacheDelegation } from '../client-caches/delegations.ts'
+import { holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
+import { admitReadIfSlotOwner, isAboutToOwnMovedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
+import { absentKeyHistory } from './absent-keys.ts'
+import { LongRead, type LongReads, mayPauseRead } from './long-reads.ts'
+import { type ProgramRunner, readOnlyProgramAnswer, runReadOnlyProgram } from './programs.ts'
+import {
+  UndeclaredKeyCollector,
+  type UsedKeysReadCommand,
+  validateKeysUsedByProgram,
+} from './undeclared-keys.ts'
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly programRunner: ProgramRunner
+    readonly longReads: LongReads
+  }
+}
+
+/** Runs a read-only program on the clean store, whose commit point is `at`. */
+export function answerReadOnlyProgram(
+  replica: Replica,
+  read: CleanStoreRead,
+  call: ProgramCall,
+  at: Seq,
+  out: ReplicaOutbox,
+  holder?: CacheDelegationHolder,
+): void {
+  const paused = replica.longReads.size === 0 ? undefined : replica.longReads.get(read.request)
+  if (paused !== undefined) return resumeLongRead(replica, read, paused, out)
+  const used = new UndeclaredKeyCollector(call, replica.config)
+  const expired: StoredItem[] = []
+  const outcome = runReadOnlyProgram(call, replica, {
+    at,
+    undeclared: used,
+    absentKeys: () => absentKeyHistory(replica),
+    mayPause: out.defer !== undefined && mayPauseRead(replica.longReads, replica.limits),
+    onExpired: (item) => expired.push(item),
+    isOwn: () => ownedKeyFilter(replica),
+  })
+  if (isDiscarded(replica, read, used.all, out) || holdReadIfKeyExpired(replica, read, expired)) return
+  if (outcome.paused !== undefined) return pauseLongRead(replica, read, new LongRead(outcome.paused, at), out)
+  const answer = readOnlyProgramAnswer(outcome, at, replica.limits)
+  const mayBeCached = holder !== undefined && answer.type === 'values' && used.all === null
+  out.reply(read.request, mayBeCached ? withCacheDelegation(replica, call, holder, answer) : answer)
+}
+
+/** Lets the read come back through the scheduler, like one that has waited for the tail. */
+function pauseLongRead(replica: Replica, read: CleanStoreRead, long: LongRead, out: ReplicaOutbox): void {
+  replica.longReads.set(read.request, long)
+  scheduleReadAnswer(replica, read, out)
+}
+
+function resumeLongRead(replica: Replica, read: CleanStoreRead, long: LongRead, out: ReplicaOutbox): void {
+  const { store, limits, longReads } = replica
+  longReads.delete(read.request)
+  if (long.failure !== null) return out.reply(read.request, long.failure)
+  const outcome = long.program.resume({
+    newest: (key) => long.get(store, key),
+    newestFrom: (options) => long.scan(store, options, limits.pageBytesMax),
+    mayPause: mayPauseRead(longReads, limits),
+  })
+  if (outcome.paused === undefined)
+    return out.reply(read.request, readOnlyProgramAnswer(outcome, long.at, limits))
+  long.program = outcome.paused
+  pauseLongRead(replica, read, long, out)
+}
+
+/** Drops the paused reads whose clients have left, or have been answered in another way. */
+export function forgetUnwantedLongReads({ longReads }: Replica, out: ReplicaOutbox): void {
+  for (const request of longReads.keys()) if (out.isWanted?.(request) === false) longReads.delete(request)
+}
+
+/**
+ * Checks the keys that a read-only program, such as a Lua script, has read without declaring them. @returns
+ * true if the program's result must be discarded. The read was then refused, or it waits and will run again,
+ * for example because one of those keys is dirty.
+ */
+function isDiscarded(
+  replica: Replica,
+  read: CleanStoreRead,
+  all: UsedKeysReadCommand | null,
+  out: ReplicaOutbox,
+): boolean {
+  if (all === null) return false
+  if (!read.isAsked && !mayAnswerLocally(replica, all)) {
+    replica.waitingReads.push(toWaitingRead(replica, read))
+    return true
+  }
+  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, keysOfCommand(all)))
+  if (refusal !== null) out.reply(read.request, refusal)
+  return refusal !== null || admitReadIfSlotOwner(replica, read, out, all) === null
+}

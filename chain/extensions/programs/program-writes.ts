@@ -1,0 +1,88 @@
+/** A program that writes runs at the head, on the newest versions, like any other write. */
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type { ProgramCall, VersionedValue } from '../../../protocol/commands.ts'
+import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
+import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
+import type { WriteEvaluationContext } from '../../hooks.ts'
+import type { Replica } from '../../state.ts'
+import type { StoredItem } from '../../store/clean-store.ts'
+import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
+import { isAboutToOwnMovedKeys, refuseOrParkIfNotSlotOwner } from '../slots/slot-owner.ts'
+import { absentKeyHistory } from './absent-keys.ts'
+import type {
+  AbsentKeyHistory,
+  ProgramKeyPage,
+  ProgramOutcome,
+  ProgramPageOptions,
+  ProgramStoreView,
+  UndeclaredKeyAccess,
+} from './programs.ts'
+import {
+  UndeclaredKeyCollector,
+  type UsedKeysReadCommand,
+  validateKeysUsedByProgram,
+} from './undeclared-keys.ts'
+
+/** Runs a program at the head, and notes in the context which keys it has used. */
+export function runProgramAtHead(
+  replica: Replica,
+  call: ProgramCall,
+  context: WriteEvaluationContext,
+): ProgramOutcome {
+  // Mutant: programs-see-the-clean-store
+  const run = new ProgramRun(replica, call, context)
+  const outcome = replica.programRunner(call, run)
+  context.usedKeys = run.all
+  return outcome
+}
+
+/** One run of a program at the head: the state that it sees, and the keys that it uses. */
+class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
+  readonly seq: Seq
+  readonly wallMs: Millis
+  readonly undeclared: UndeclaredKeyAccess = this
+  readonly #replica: Replica
+  readonly #context: WriteEvaluationContext
+
+  constructor(replica: Replica, call: ProgramCall, context: WriteEvaluationContext) {
+    super(call, replica.config)
+    this.seq = context.seq
+    this.wallMs = context.wallMs
+    this.#replica = replica
+    this.#context = context
+  }
+
+  newest(key: Key): VersionedValue | null {
+    return this.#context.newest(key)
+  }
+
+  newestFrom(options: ProgramPageOptions): readonly StoredItem[] {
+    const { log } = this.#replica
+    return scanPageWithDirtyVersions(this.#replica, options, (key) => log.newestDirtyVersion(key)).items
+  }
+
+  keysFrom(options: ProgramPageOptions): ProgramKeyPage {
+    return { items: this.newestFrom(options), passed: this.#replica.log.dirtyKeyCount }
+  }
+
+  absentKeys(): AbsentKeyHistory {
+    return absentKeyHistory(this.#replica)
+  }
+}
+
+/**
+ * Checks the keys that a program, such as a Lua script, has used without declaring them. Such a key may be
+ * invalid, belong to another chain, or be moving there. @returns true if the write was therefore refused or
+ * must wait.
+ */
+export function refuseOrParkForUndeclaredKeys(
+  replica: Replica,
+  write: ClientWrite,
+  all: UsedKeysReadCommand | null,
+  out: ReplicaOutbox,
+): boolean {
+  if (all === null) return false
+  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, keysOfCommand(all)))
+  if (refusal !== null) out.reply(write.request, refusal)
+  return refusal !== null || refuseOrParkIfNotSlotOwner(replica, write, out, all)
+}

@@ -1,0 +1,72 @@
+/**
+ * Remembers which keys were deleted recently, for Redis's WATCH. An absent key has no version, so nothing
+ * else shows that it was created and deleted again:
+ *
+ * 1. A client watches a lock, which is absent, and reads a row.
+ * 2. Another client takes the lock, changes the row, and deletes the lock.
+ * 3. The first client finds the lock absent, and stores the old row in its cache.
+ *
+ * Every member remembers the deletions in its log, so a new head knows them, too.
+ */
+import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
+import { isReservedKey } from '../../../protocol/collections.ts'
+import { type Entry, entryVersion } from '../../../protocol/entry.ts'
+import type { Key } from '../../../protocol/ids.ts'
+
+/** The number of deleted keys in one generation. The current and the previous one are remembered. */
+const GENERATION_KEYS = 16_384
+
+export class RecentDeletions {
+  /** The version of the last deletion for each hash of a key. */
+  #newer = new Map<number, number>()
+  #older = new Map<number, number>()
+  /** The version of the newest deletion in `#older`. */
+  #olderUpTo = 0
+  /** All deletions after this version are known. Null until an entry is added. */
+  #knownAfter: number | null = null
+
+  /** Notes that all deletions from these new entries on are added, unless an earlier beginning is known. */
+  beginAt(entries: EntryBatch): void {
+    this.#knownAfter ??= entryVersion(entries.headerAt(entries.firstSeq)) - 1
+  }
+
+  /** Notes the deletions of a new entry of the log. */
+  add(entry: Entry): void {
+    const version = entryVersion(entry)
+    for (const { key, value } of entry.writes) {
+      if (value !== null || isReservedKey(key)) continue
+      this.#newer.set(hashOf(key), version)
+      if (this.#newer.size < GENERATION_KEYS) continue
+      this.#knownAfter = Math.max(this.#knownAfter ?? version, this.#olderUpTo)
+      this.#older = this.#newer
+      this.#olderUpTo = version
+      this.#newer = new Map()
+    }
+  }
+
+  /**
+   * Whether a key may have been deleted after the version `since`. In doubt it was.
+   *
+   * @param last - the version of the log's last entry.
+   */
+  mayInclude(key: Key, { since, last }: { readonly since: number; readonly last: number }): boolean {
+    if (since > last || since < (this.#knownAfter ?? last)) return true
+    const hash = hashOf(key)
+    return (this.#newer.get(hash) ?? this.#older.get(hash) ?? 0) > since
+  }
+
+  /** Forgets all deletions, because the log was replaced. */
+  clear(): void {
+    this.#newer.clear()
+    this.#older.clear()
+    this.#olderUpTo = 0
+    this.#knownAfter = null
+  }
+}
+
+/** FNV-1a, cut to 30 bits, which Node.js stores without an allocation. */
+function hashOf(key: Key): number {
+  let hash = 0x811c9dc5
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
+  return hash >>> 2
+}

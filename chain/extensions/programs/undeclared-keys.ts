@@ -1,0 +1,76 @@
+/**
+ * Keys that a program uses although its call does not declare them, as scripts do
+ * (docs/architecture/chain.md). They are known only after the run, so the replica then applies the same
+ * checks as to declared keys. If the request would have been refused or would have waited, the run is
+ * discarded. That is safe, because a run has no effect by itself: the head has not appended an entry yet, and
+ * the reply has not been sent.
+ */
+
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type { Failure, ProgramCall, ReadCommand } from '../../../protocol/commands.ts'
+import { asKey, type Key } from '../../../protocol/ids.ts'
+import { countSlots, rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
+import { newFailure, validateReadFields } from '../../commands/validation.ts'
+import type { ChainLimits } from '../../limits.ts'
+import type { UndeclaredKeyAccess } from './programs.ts'
+
+/**
+ * A command that reads all keys that a program has really used. The replica runs its usual checks on this
+ * command, because the program's own request may not list all of them.
+ */
+export type UsedKeysReadCommand = Extract<ReadCommand, { type: 'get' | 'scan' }>
+
+const SCAN_OF_ALL_KEYS = { type: 'scan', prefix: asKey(''), after: null, limit: 1 } as const
+
+/** Collects the keys that one run of a program, such as a Lua script, uses without having declared them. */
+export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
+  readonly #call: ProgramCall
+  readonly #config: ChainConfig | null
+  #keys: Set<Key> | null = null
+  #usesAll = false
+
+  constructor(call: ProgramCall, config: ChainConfig | null) {
+    this.#call = call
+    this.#config = config
+  }
+
+  get isOnlyChain(): boolean {
+    return countSlots(this.#config?.slots ?? []) === SLOT_COUNT
+  }
+
+  // Mutant: undeclared-keys-unchecked
+  use(key: Key): void {
+    this.#keys ??= new Set(this.#call.keys)
+    this.#keys.add(key)
+  }
+
+  // Mutant: listed-keys-unchecked
+  useAll(): void {
+    this.#usesAll = true
+  }
+
+  /** All keys that the run has used, or null if it has used only declared keys. */
+  get all(): UsedKeysReadCommand | null {
+    if (this.#usesAll) return SCAN_OF_ALL_KEYS
+    return this.#keys === null ? null : { type: 'get', keys: [...this.#keys] }
+  }
+}
+
+/**
+ * Refuses a program, such as a Lua script, that has used an invalid key or a key of another chain. The error
+ * is not `WRONG_CHAIN`, which would make the client retry. The retry would come here again, because the keys
+ * that the request declares belong to this chain.
+ *
+ * @param areToCome - whether this chain is about to become the owner of the slots of all these keys.
+ */
+export function validateKeysUsedByProgram(
+  all: UsedKeysReadCommand,
+  { config, limits }: { readonly config: ChainConfig | null; readonly limits: ChainLimits },
+  areToCome = false,
+): Failure | null {
+  const isHere =
+    areToCome || keysOfCommand(all).every((key) => rangesContainSlot(config?.slots ?? [], slotOfKey(key)))
+  const message = 'the script has used a key of another chain, and was undone; give all keys one {tag}'
+  return validateReadFields(all, limits) ?? (isHere ? null : newFailure('CROSS_CHAIN', message))
+}

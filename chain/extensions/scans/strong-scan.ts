@@ -1,0 +1,38 @@
+import type { ReadCommand } from '../../../protocol/commands.ts'
+import type { Seq } from '../../../protocol/ids.ts'
+import type { CleanStoreRead, ReplicaOutbox } from '../../events.ts'
+import type { Replica } from '../../state.ts'
+import { cutPageAtExpiredKey, holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
+import { countOwnedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
+import { SCAN_SKIPPED_KEYS_MAX, scanPageOfClientVisibleKeys } from './visible-keys.ts'
+
+/** Answers a scan with one page of the clean store, whose commit point is `at`. */
+export function answerScan(
+  replica: Replica,
+  read: CleanStoreRead,
+  { prefix, after, limit }: Extract<ReadCommand, { type: 'scan' }>,
+  at: Seq,
+  out: ReplicaOutbox,
+): void {
+  const page = scanPageOfClientVisibleKeys(replica.store, {
+    prefix,
+    after,
+    limit,
+    bytesMax: replica.limits.pageBytesMax,
+    isOwn: ownedKeyFilter(replica),
+    skippedMax: SCAN_SKIPPED_KEYS_MAX,
+  })
+  const { items, more } = cutPageAtExpiredKey(replica, read, page)
+  if (holdReadIfKeyExpired(replica, read, items)) return
+  const keyCount = prefix === '' ? countOwnedKeys(replica) : null
+  out.reply(read.request, {
+    type: 'page',
+    keys: items.map((item) => item.key),
+    values: items,
+    more,
+    committed: true,
+    at,
+    ...(page.skippedTo !== undefined && { skippedTo: page.skippedTo }),
+    ...(keyCount !== null && { keyCount }),
+  })
+}

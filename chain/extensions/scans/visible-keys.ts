@@ -1,0 +1,56 @@
+import { isReservedKey, RESERVED_KEYS_END } from '../../../protocol/collections.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { scanWithinSizeLimits } from '../../recovery/snapshot-outgoing.ts'
+import type { CleanStore } from '../../store/clean-store.ts'
+
+export type PageOptions = Parameters<typeof scanWithinSizeLimits>[1]
+type Page = ReturnType<typeof scanWithinSizeLimits>
+
+/**
+ * A scan skips stored keys that belong to other chains, and a slot move may have copied millions of them
+ * here. This is the most that it skips for one page.
+ */
+export const SCAN_SKIPPED_KEYS_MAX = 2048
+/** Number of keys that are read at a time while keys of other chains are skipped. */
+const SKIPPED_AT_ONCE = 512
+
+/**
+ * Returns a page of keys as clients see them.
+ *
+ * @param options.isOwn - whether a key belongs to this chain and not to a slot move. Default: all do.
+ * @param options.skippedMax - after this many keys of other chains, an empty page with `skippedTo` is
+ * returned. Default: no limit.
+ */
+export function scanPageOfClientVisibleKeys(
+  store: CleanStore,
+  options: PageOptions & { readonly isOwn?: ((key: Key) => boolean) | null; readonly skippedMax?: number },
+): Page & { readonly skippedTo?: Key } {
+  const { isOwn = null, skippedMax = Number.POSITIVE_INFINITY, ...range } = options
+  let page = pageWithoutParts(store, range)
+  if (isOwn === null) return page
+  for (let skipped = 0; ; ) {
+    const own = page.items.filter(({ key }) => isOwn(key))
+    const last = page.items.at(-1)
+    if (own.length > 0 || !page.more || last === undefined)
+      return { items: own.slice(0, range.limit), more: page.more || own.length > range.limit }
+    // Count each page as at least `SKIPPED_AT_ONCE` keys, even if it has fewer because its values are large.
+    skipped += Math.max(page.items.length, SKIPPED_AT_ONCE)
+    if (skipped >= skippedMax) return { items: [], more: true, skippedTo: last.key }
+    page = pageWithoutParts(store, { ...range, after: last.key, limit: SKIPPED_AT_ONCE })
+  }
+}
+
+/**
+ * Scans the store, but leaves out the internal keys that hold the parts of collections, such as hash fields.
+ * They are included only if the prefix asks for them.
+ */
+function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
+  const page = scanWithinSizeLimits(store, options)
+  const hidden = isReservedKey(options.prefix) ? -1 : page.items.findIndex(({ key }) => isReservedKey(key))
+  if (hidden < 0) return page
+  // The internal keys share one prefix, so they are adjacent in key order. One more scan that starts after
+  // them skips them all.
+  return hidden === 0
+    ? pageWithoutParts(store, { ...options, after: RESERVED_KEYS_END })
+    : { items: page.items.slice(0, hidden), more: true }
+}

@@ -1,0 +1,143 @@
+/** Reads one range of a member's own rows, checks what one member alone can check, and sums the rows up. */
+import { asKey, asMillis, asSessionId } from '../../../protocol/ids.ts'
+import { unreachable } from '../../../protocol/invariants.ts'
+import { MILLIS_MAX } from '../../../protocol/limits.ts'
+import {
+  isRowBefore,
+  isSameRow,
+  type ScrubRange,
+  type ScrubRowId,
+  type ScrubSummary,
+} from '../../../protocol/scrub.ts'
+import { type CleanStore, DamagedRowError } from '../../store/clean-store.ts'
+import { RowDigest } from './digest.ts'
+import type { ScrubbedMember } from './scrub-state.ts'
+
+/** A row of any table. `content` is the value of an item, or the owner of a session. */
+interface Row extends ScrubRowId {
+  readonly version: number
+  readonly expiresAtWallMs: number
+  readonly content: Uint8Array | string
+}
+
+const NO_KEY = asKey('')
+/** Approximate size of one stored result of a session, without its values. */
+const RESULT_BYTES = 64
+
+/**
+ * The work is bounded by the range's limit and by `scrubBytesMax`, whatever the other members have. Members
+ * with equal rows end at the same row.
+ *
+ * @returns null if the member's own rows are damaged. `scrub.damage` then says why.
+ */
+export function readScrubRange(member: ScrubbedMember, range: ScrubRange): ScrubSummary | null {
+  const { store, limits, scrub } = member
+  try {
+    const rows = readRows(store, range, limits.scrubBytesMax)
+    if (range.type === 'row') return summarize(rows.filter((row) => isSameRow(row, range.row)))
+    checkOrder(range.after, rows)
+    if (range.table === 'items') countItems(store, range.after, rows)
+    if (range.table === 'sessions') {
+      const last = rows.at(-1)
+      const upTo = last === undefined ? null : asSessionId(last.number)
+      store.checkStoredSessions?.({ after: asSessionId(range.after?.number ?? 0), upTo })
+    }
+    return summarize(rows)
+  } catch (error) {
+    if (!(error instanceof DamagedRowError)) throw error
+    scrub.damage = error.message
+    return null
+  }
+}
+
+/** For a range of one row, it may return another row if that one does not exist. */
+function readRows(store: CleanStore, range: ScrubRange, bytesMax: number): Row[] {
+  const [row, after, limit] = range.type === 'row' ? [range.row, null, 1] : [null, range.after, range.limit]
+  const { table } = range
+  switch (table) {
+    case 'items':
+      // Unlike `get`, a scan neither uses nor fills the read cache.
+      return store
+        .scan({ prefix: row?.key ?? NO_KEY, after: after?.key ?? null, limit, bytesMax })
+        .map(({ key, value, version, expiresAtWallMs }) => ({
+          number: 0,
+          key,
+          version,
+          expiresAtWallMs,
+          content: value,
+        }))
+    case 'expiries': {
+      const from = row ?? (after === null ? { number: 0, key: '' } : { ...after, key: `${after.key}\0` })
+      return store
+        .expired(asMillis(MILLIS_MAX), limit, { at: asMillis(from.number), key: asKey(from.key) })
+        .map(({ at, key }) => ({ number: at, key, version: 0, expiresAtWallMs: 0, content: '' }))
+    }
+    case 'sessions':
+      return readSessions(store, row === null ? (after?.number ?? 0) : row.number - 1, { limit, bytesMax })
+    default:
+      return unreachable(table)
+  }
+}
+
+/**
+ * A session's `lastSeq` serves as its version. Its results are not compared: the checksum covers them, and a
+ * stale row has an old `lastSeq`.
+ */
+function readSessions(store: CleanStore, after: number, bounds: { limit: number; bytesMax: number }): Row[] {
+  const rows: Row[] = []
+  for (let bytes = 0; rows.length < bounds.limit && bytes < bounds.bytesMax; ) {
+    const [record] = store.sessionsAfter(asSessionId(rows.at(-1)?.number ?? after), 1)
+    if (record === undefined) break
+    const { session, owner, lastSeq, origins } = record
+    rows.push({ number: session, key: NO_KEY, version: lastSeq, expiresAtWallMs: 0, content: owner })
+    bytes += RESULT_BYTES * origins.length + (store.results(session)?.bytes ?? 0)
+  }
+  return rows
+}
+
+/** A misplaced page can hold valid rows in the wrong order. The scrub would then go round in a circle. */
+function checkOrder(after: ScrubRowId | null, rows: readonly Row[]): void {
+  let previous = after
+  for (const row of rows) {
+    if (previous !== null && !isRowBefore(previous, row))
+      throw new DamagedRowError('the rows of the store are out of order')
+    previous = row
+  }
+}
+
+/**
+ * Counts the items that this member has read, and compares that with the store's own count after the last
+ * one. The store keeps `countedRows` true while keys are written and deleted between the steps. A member that
+ * has missed a range cannot check its count in this scrub.
+ */
+function countItems(store: CleanStore, after: ScrubRowId | null, rows: readonly Row[]): void {
+  const counted = after === null ? null : (store.meta.countedRows ?? null)
+  if (after !== null && (counted === null || counted.upTo < after.key)) return
+  const added = rows.filter(({ key }) => counted === null || key > counted.upTo)
+  const count = (counted?.count ?? 0) + added.length
+  const last = added.at(-1)
+  if (last !== undefined) store.setMeta({ countedRows: { upTo: last.key, count } })
+  if (rows.length > 0) return
+  store.setMeta({ countedRows: null })
+  if (count !== store.rowCount)
+    throw new DamagedRowError(`the store should have ${store.rowCount} rows, but a scrub has found ${count}`)
+}
+
+function summarize(rows: readonly Row[]): ScrubSummary {
+  const digest = new RowDigest()
+  for (const { number, key, version, expiresAtWallMs, content } of rows) {
+    digest.addNumber(number)
+    digest.addText(key)
+    digest.addNumber(version)
+    digest.addNumber(expiresAtWallMs)
+    if (typeof content === 'string') digest.addText(content)
+    else digest.addBytes(content)
+  }
+  const last = rows.at(-1)
+  return {
+    count: rows.length,
+    digest: digest.value,
+    last: last === undefined ? null : { number: last.number, key: last.key },
+    version: last?.version ?? 0,
+  }
+}

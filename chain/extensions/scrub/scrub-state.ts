@@ -1,0 +1,73 @@
+import type { Epoch, LogPosition, Millis, ServerId } from '../../../protocol/ids.ts'
+import type { ScrubDifference, ScrubRange, ScrubSummary } from '../../../protocol/scrub.ts'
+import type { Replica } from '../../state.ts'
+
+/** What the members' summaries of one row show. */
+export interface RowVerdict extends ScrubDifference {
+  /** The members that a majority contradicts. It is empty if nothing shows which member is right. */
+  readonly outvoted: readonly ServerId[]
+}
+
+/** The state of a scrub that is lost in a restart. `StoreMeta.scrub` has the rest. */
+export interface ScrubState {
+  // At the member that leads the scrub.
+  /** No step begins before this time. Null until the first tick. */
+  nextStepAtMs: number | null
+  /** How many more steps may begin before the next tick. */
+  stepsLeft: number
+  /** The operator's order that was seen last. */
+  order: string | null
+  /** The limit on rows while a difference is narrowed down to one row. Otherwise null. */
+  narrowedLimit: number | null
+  /** The results of the listed differences that have been read again. Null means that the members agree. */
+  rechecked: (RowVerdict | null)[]
+  /** The epoch to which `rechecked` and `round` belong. */
+  epoch: Epoch | null
+  /** Number of requests that this member has sent. */
+  requests: number
+  /** The step that waits for the members' summaries. */
+  round: {
+    readonly request: number
+    readonly range: ScrubRange
+    readonly sentAt: Millis
+    readonly summaries: Map<ServerId, ScrubSummary>
+  } | null
+
+  // At every member.
+  /** The range that this member reads when its commit point reaches `at`. */
+  awaited: ScrubReading | null
+  /** The reply that the next flush sends. */
+  reply: (ScrubReading & { readonly summary: ScrubSummary | null }) | null
+  /** Damage that was found in this member's own rows, and that the next flush reports. */
+  damage: string | null
+}
+
+interface ScrubReading {
+  readonly epoch: Epoch
+  readonly request: number
+  readonly range: ScrubRange
+  readonly at: LogPosition
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly scrub: ScrubState
+  }
+}
+
+/** The parts of a replica that a scrub needs if it compares nothing. Replicas of all protocols have them. */
+export type ScrubbedMember = Pick<Replica, 'self' | 'store' | 'limits' | 'nowMs' | 'wallMs' | 'scrub'>
+
+export const newScrubState = (): ScrubState => ({
+  nextStepAtMs: null,
+  stepsLeft: 0,
+  order: null,
+  narrowedLimit: null,
+  rechecked: [],
+  epoch: null,
+  requests: 0,
+  round: null,
+  awaited: null,
+  reply: null,
+  damage: null,
+})

@@ -1,0 +1,164 @@
+/**
+ * Lets all serving members read a range at the same position of the log, so that they can be compared
+ * (docs/architecture/damage.md). The head leads, and `steps.ts` chooses the ranges.
+ *
+ * Departs: CockroachDB orders such a comparison with a log entry. Ours writes none, so that a scrub costs no
+ * sync of the log, and no client sees it. The head names its newest entry instead. The request takes the way
+ * of the entries, ahead of all later ones, so it finds each member at or before that entry.
+ */
+import { successorOf } from '../../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import { isSameLogPosition, type ServerId } from '../../../protocol/ids.ts'
+import type { ScrubProgress } from '../../../protocol/scrub.ts'
+import type { ReplicaOutbox, ScrubConditions } from '../../events.ts'
+import { isHead, type Replica } from '../../state.ts'
+import { readScrubRange } from './read-range.ts'
+import { endScrubStep, planScrubSteps, saveScrubProgress, takeNextScrubRange } from './steps.ts'
+import { describeDifference } from './verdict.ts'
+
+type ScrubMessage = Extract<ChainMessage, { type: `scrub-${string}` }>
+type ScrubRequest = Extract<ScrubMessage, { type: 'scrub-request' }>
+
+const ALONE_AND_IDLE: ScrubConditions = { order: null, isBusy: false, runningCount: 1 }
+
+/** Whether this replica's store is the chain's state at its commit point, as far as the replica knows. */
+const mayVote = ({ serving, incoming, damage, unreadable, scrub }: Replica): boolean =>
+  serving && incoming === null && damage === null && unreadable === null && scrub.damage === null
+
+const leadsScrub = (replica: Replica): boolean => isHead(replica) && mayVote(replica)
+
+const otherVoters = ({ config, self }: Replica): ServerId[] =>
+  (config?.members ?? []).flatMap(({ server, serving }) => (serving && server !== self ? server : []))
+
+/** Plans the steps until the next tick, and gives up a step whose request or reply was lost. */
+export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
+  const { scrub, nowMs, limits } = replica
+  scrub.nextStepAtMs ??= nowMs + limits.scrubDelayMs
+  forgetStepsOfOldEpoch(replica)
+  if (!leadsScrub(replica)) return
+  if (scrub.round !== null && nowMs - scrub.round.sentAt >= limits.stallMs) scrub.round = null
+  const progress = planScrubSteps(replica, out.scrubConditions ?? ALONE_AND_IDLE)
+  // The end of a scrub is repeated now and then, because members change and messages get lost.
+  if (progress?.isRunning === false) announce(replica, progress, out)
+}
+
+/** Votes from different epochs must not be combined, because a member may have been rebuilt in between. */
+function forgetStepsOfOldEpoch({ scrub, config }: Replica): void {
+  if (config === null || scrub.epoch === config.epoch) return
+  Object.assign(scrub, { epoch: config.epoch, round: null, rechecked: [], stepsLeft: 0, order: null })
+}
+
+/** Sends this member's summary, and at the head begins the next step. Called at each flush. */
+export function runScrub(replica: Replica, out: ReplicaOutbox): void {
+  const { scrub } = replica
+  if (scrub.reply !== null) sendReply(replica, out)
+  while (scrub.stepsLeft > 0 && scrub.round === null && beginStep(replica, out)) sendReply(replica, out)
+}
+
+/** @returns false if no step may begin now. */
+function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
+  const { scrub, store, config, log, nowMs } = replica
+  forgetStepsOfOldEpoch(replica)
+  if (config === null || !leadsScrub(replica) || out.mayWork?.() === false) return false
+  const range = takeNextScrubRange(replica)
+  const progress = store.meta.scrub
+  if (range === null || progress === undefined) return false
+  const [request, at] = [++scrub.requests, log.lastPosition]
+  scrub.round = { request, range, sentAt: nowMs, summaries: new Map() }
+  onRequest(replica, { type: 'scrub-request', epoch: config.epoch, request, at, range, progress }, out)
+  return true
+}
+
+function announce(replica: Replica, progress: ScrubProgress, out: ReplicaOutbox): void {
+  const { config } = replica
+  if (config === null) return
+  for (const server of otherVoters(replica))
+    out.send(server, { type: 'scrub-ended', epoch: config.epoch, progress })
+}
+
+/** Handles a message whose epoch is the replica's own. */
+export function onScrubMessage(
+  replica: Replica,
+  from: ServerId,
+  message: ScrubMessage,
+  out: ReplicaOutbox,
+): void {
+  if (message.type === 'scrub-reply') return onReply(replica, from, message, out)
+  if (message.type === 'scrub-verdict') return out.reportDamage?.(message.reason)
+  // A head that was rebuilt may not have heard when the last scrub ended.
+  const endedAtWallMs = message.progress.endedAtWallMs || (replica.store.meta.scrub?.endedAtWallMs ?? 0)
+  if (mayVote(replica)) saveScrubProgress(replica, { ...message.progress, endedAtWallMs })
+  if (message.type === 'scrub-request') onRequest(replica, message, out)
+}
+
+function onRequest(replica: Replica, message: ScrubRequest, out: ReplicaOutbox): void {
+  const { scrub, config, self, hasPrimary } = replica
+  if (config === null) return
+  const successor = successorOf(config, self)
+  if (hasPrimary && isHead(replica)) for (const backup of otherVoters(replica)) out.send(backup, message)
+  else if (successor !== null) out.send(successor.server, message)
+  scrub.awaited = message
+  readRangeIfAtPosition(replica)
+}
+
+/** Reads the awaited range if the commit point has reached its position. Called after each commit. */
+export function readRangeIfAtPosition(replica: Replica): void {
+  const { scrub, log } = replica
+  const { awaited } = scrub
+  if (awaited === null) return
+  // Mutant: scrub-at-any-position
+  const isAtPosition = isSameLogPosition(log.commit, awaited.at)
+  if (!isAtPosition && log.commit.seq < awaited.at.seq) return
+  scrub.awaited = null
+  const summary = isAtPosition && mayVote(replica) ? readScrubRange(replica, awaited.range) : null
+  scrub.reply = { ...awaited, summary }
+}
+
+function sendReply(replica: Replica, out: ReplicaOutbox): void {
+  const { scrub, config, self } = replica
+  const { reply, damage } = scrub
+  scrub.reply = null
+  scrub.damage = null
+  if (damage !== null) out.reportDamage?.(damage)
+  const head = config?.members[0]?.server
+  if (reply === null || head === undefined || reply.epoch !== config?.epoch) return
+  const { epoch, request, summary } = reply
+  const isBusy = out.scrubConditions?.isBusy ?? false
+  const message = { type: 'scrub-reply', epoch, request, summary, isBusy } as const
+  if (head === self) onReply(replica, self, message, out)
+  else out.send(head, message)
+}
+
+function onReply(
+  replica: Replica,
+  from: ServerId,
+  { request, summary, isBusy }: Extract<ScrubMessage, { type: 'scrub-reply' }>,
+  out: ReplicaOutbox,
+): void {
+  forgetStepsOfOldEpoch(replica)
+  const { scrub, config, self, store } = replica
+  const { round } = scrub
+  const voters = [self, ...otherVoters(replica)]
+  if (config === null || round?.request !== request || !voters.includes(from)) return
+  if (summary === null || !leadsScrub(replica)) {
+    // The step is repeated after the next pause. A damaged member is about to leave the chain.
+    scrub.round = null
+    scrub.stepsLeft = 0
+    return
+  }
+  if (isBusy) scrub.stepsLeft = 0
+  round.summaries.set(from, summary)
+  if (round.summaries.size < voters.length) return
+  scrub.round = null
+  const before = store.meta.scrub
+  for (const [server, reason] of endScrubStep(replica, round.range, round.summaries))
+    if (server === self) out.reportDamage?.(reason)
+    else out.send(server, { type: 'scrub-verdict', epoch: config.epoch, reason })
+  const progress = store.meta.scrub
+  if (before === undefined || progress === undefined) return
+  const hasEnded = before.isRunning && !progress.isRunning
+  for (const difference of progress.differences.slice(hasEnded ? 0 : before.differences.length))
+    out.note(`the members differ: ${describeDifference(difference)}`)
+  if (hasEnded) out.note(`a scrub of ${progress.rows} rows has ended`)
+  if (!progress.isRunning) announce(replica, progress, out)
+}

@@ -1,0 +1,111 @@
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
+import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
+import type { EntryHeader } from '../../../protocol/entry.ts'
+import {
+  asSeq,
+  asSessionId,
+  type Seq,
+  type SessionId,
+  type SessionRequestNumber,
+} from '../../../protocol/ids.ts'
+import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import type { InMemoryChainLog } from '../../log.ts'
+import { ResultRanges } from '../../store/result-ranges.ts'
+
+const NO_RESULTS = new ResultRanges()
+
+/**
+ * An index of what uncommitted entries do to client sessions: which sessions they open or expire, and which
+ * requests they answer. Only the head needs it, to recognize retries. So it is updated only when it is used.
+ */
+export class UncommittedSessionIndex {
+  /** The dirty entries up to this seq are in the index. */
+  #upTo = 0
+  readonly #requests = new ShortLivedEntryMap<SessionId, ResultRanges>()
+  readonly #openers = new Map<SessionId, string>()
+  readonly #openingCounts = new Map<string, number>()
+  readonly #expiring = new Set<SessionId>()
+
+  /** Returns the seq of the dirty entry that answers this request, or null. */
+  seqOf(session: SessionId, requestNumber: SessionRequestNumber): Seq | null {
+    return this.#requests.get(session)?.seqOf(requestNumber) ?? null
+  }
+
+  /** Counts the results of a session's dirty entries, and the bytes of the values in them. */
+  resultsOf(session: SessionId): { readonly count: number; readonly bytes: number } {
+    return this.#requests.get(session) ?? NO_RESULTS
+  }
+
+  isExpiring(session: SessionId): boolean {
+    return this.#expiring.has(session)
+  }
+
+  /** Returns the owner of a session that a dirty entry opens; null if none does. */
+  openerOf(session: SessionId): string | null {
+    return this.#openers.get(session) ?? null
+  }
+
+  /** Number of sessions that dirty entries open. */
+  get openingCount(): number {
+    return this.#openers.size
+  }
+
+  openingCountOf(owner: string): number {
+    return this.#openingCounts.get(owner) ?? 0
+  }
+
+  /** Adds the dirty entries that were appended since the last call. */
+  catchUp(log: InMemoryChainLog): this {
+    for (let seq = Math.max(this.#upTo, log.commit.seq) + 1; seq <= log.last; seq++) {
+      const entry = log.headerAt(asSeq(seq))
+      if (entry !== null) this.#add(entry)
+      this.#upTo = seq
+    }
+    return this
+  }
+
+  #add({ seq, origin, sessions }: EntryHeader): void {
+    if (sessions?.opens) {
+      const owner = sessions.owner ?? NON_USER_SESSION_OWNER
+      this.#openers.set(asSessionId(seq), owner)
+      addTo(this.#openingCounts, owner, 1)
+    }
+    if (sessions?.expired) for (const session of sessions.expired) this.#expiring.add(session)
+    if (origin === null) return
+    const requests = this.#requests.get(origin.session) ?? new ResultRanges()
+    if (requests.count === 0) this.#requests.set(origin.session, requests)
+    requests.add(seq, origin)
+  }
+
+  /** Removes entries from this index, because they have committed. */
+  remove(entries: EntryBatch): void {
+    entries.between(0, this.#upTo).visit({ onRun: (first, count) => this.#removeRun(first, count) })
+  }
+
+  #removeRun({ seq, origin, sessions }: EntryHeader, count: number): void {
+    if (sessions?.opens) {
+      this.#openers.delete(asSessionId(seq))
+      addTo(this.#openingCounts, sessions.owner ?? NON_USER_SESSION_OWNER, -1)
+    }
+    if (sessions?.expired) for (const session of sessions.expired) this.#expiring.delete(session)
+    if (origin === null) return
+    const requests = this.#requests.get(origin.session)
+    requests?.delete(origin.requestNumber, origin.requestNumber + count)
+    if (requests?.count === 0) this.#requests.delete(origin.session)
+  }
+
+  clear(): void {
+    this.#upTo = 0
+    this.#requests.clear()
+    this.#openers.clear()
+    this.#openingCounts.clear()
+    this.#expiring.clear()
+  }
+}
+
+/** Adds `amount` to a sum in a map, and deletes the sum if it becomes zero. */
+function addTo(sums: Map<string, number>, name: string, amount: number): void {
+  const sum = (sums.get(name) ?? 0) + amount
+  if (sum === 0) sums.delete(name)
+  else sums.set(name, sum)
+}

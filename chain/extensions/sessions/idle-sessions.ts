@@ -1,0 +1,107 @@
+import { asSessionId, type Millis, NO_SEQ, type SessionId } from '../../../protocol/ids.ts'
+import type { ReplicaOutbox } from '../../events.ts'
+import type { Replica } from '../../state.ts'
+import type { ClientSessionRecord } from '../../store/clean-store.ts'
+import { appendAtHead } from '../../write-path.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import { sessionIdleTimeoutMs } from './quotas.ts'
+import { getUncommittedSessionIndex } from './session-state.ts'
+import {
+  appendTimeMark,
+  readTimeMarks,
+  SEARCHES_PER_TIMEOUT,
+  seqAtTime,
+  TIME_MARKS_OWNER,
+} from './time-marks.ts'
+
+/**
+ * The search for idle sessions has a budget in bytes, and is charged this much for each write result that a
+ * session stores. The amount is small, because reading a session copies only a reference to each result.
+ */
+const RESULT_BYTES = 8
+
+/** Returns the time between two searches for idle sessions. */
+export const sessionSearchIntervalMs = ({ sessionIdleMs }: Replica['limits']): number =>
+  sessionIdleMs / SEARCHES_PER_TIMEOUT
+
+interface SessionSearch extends Pick<Replica, 'store' | 'limits' | 'nowMs'> {
+  /** When each session sent its last request. */
+  readonly heard: Map<SessionId, Millis>
+  /** When a search first met each session that was not heard. The step adds to it. */
+  readonly firstMet: Map<SessionId, Millis>
+}
+
+const silenceMs = ({ heard, firstMet, nowMs }: SessionSearch, session: SessionId): number =>
+  nowMs - (heard.get(session) ?? firstMet.get(session) ?? nowMs)
+
+/**
+ * Runs one step of the search for idle client sessions. The id of an expired session is never reused, so no
+ * request is executed twice.
+ *
+ * @param after - `next` of the previous step, or null to begin a search.
+ * @returns `idle`: the sessions to expire. `others`: the rest of those that this step has read. `next`: the
+ * cursor for the next step, which is null when the search is complete.
+ */
+export function scanForIdleSessionsStep(
+  search: SessionSearch,
+  after: SessionId | null,
+): { readonly idle: SessionId[]; readonly others: ClientSessionRecord[]; readonly next: SessionId | null } {
+  const { store, limits, nowMs, heard, firstMet } = search
+  const budget = new BackgroundStepBudget(limits)
+  const idle: SessionId[] = []
+  const others: ClientSessionRecord[] = []
+  let next = after ?? asSessionId(0)
+  while (!budget.isSpent) {
+    const [record] = store.sessionsAfter(next, 1)
+    if (record === undefined) return { idle, others, next: null }
+    budget.spend(record.origins.length * RESULT_BYTES)
+    next = record.session
+    if (silenceMs(search, next) >= sessionIdleTimeoutMs(record.owner, store, limits)) {
+      heard.delete(next)
+      firstMet.delete(next)
+      idle.push(next)
+    } else {
+      if (!heard.has(next) && !firstMet.has(next)) firstMet.set(next, nowMs)
+      others.push(record)
+    }
+  }
+  return { idle, others, next }
+}
+
+/**
+ * Appends an entry that expires idle client sessions. A session that this head has never heard is idle too if
+ * a time mark shows that it has not written for the timeout. But the head waits one search interval for it.
+ * So neither a long outage nor a wrong clock ends the session of a client that is still retrying.
+ *
+ * @returns whether the search continues.
+ */
+export function expireIdleSessions(replica: Replica, out: ReplicaOutbox): boolean {
+  const { clientSessions, store, limits, nowMs, wallMs } = replica
+  if (clientSessions.searchAfter === null) {
+    if (nowMs - clientSessions.searchedAt < sessionSearchIntervalMs(limits)) return false
+    clientSessions.searchedAt = nowMs
+  }
+  const { heard, firstMet } = clientSessions
+  const search = { store, limits, nowMs, heard, firstMet }
+  const { idle, others, next } = scanForIdleSessionsStep(search, clientSessions.searchAfter)
+  clientSessions.searchAfter = next
+  clientSessions.timeMarks =
+    others.findLast(({ owner }) => owner === TIME_MARKS_OWNER)?.session ?? clientSessions.timeMarks
+  const marks = readTimeMarks(replica)
+  // Mutant: sessions-outlive-heads
+  const idleUpTo = seqAtTime(marks, wallMs - limits.sessionIdleMs)
+  const dirty = getUncommittedSessionIndex(replica)
+  for (const { session, lastSeq } of others) {
+    if (silenceMs(search, session) < sessionSearchIntervalMs(limits)) continue
+    clientSessions.needsTimeMark ||= lastSeq > (marks?.lastSeq ?? NO_SEQ)
+    if (lastSeq > idleUpTo || heard.has(session) || dirty.resultsOf(session).count > 0) continue
+    firstMet.delete(session)
+    idle.push(session)
+  }
+  if (idle.length > 0) appendAtHead(replica, { origin: null, writes: [], sessions: { expired: idle } }, out)
+  if (next === null && clientSessions.needsTimeMark) {
+    clientSessions.needsTimeMark = false
+    appendTimeMark(replica, out)
+  }
+  return next !== null
+}

@@ -1,0 +1,45 @@
+import { asMillis, asSessionId, type Millis, type SessionId } from '../../../protocol/ids.ts'
+import type { Replica } from '../../state.ts'
+import { UncommittedSessionIndex } from './dirty-sessions.ts'
+
+/** What a head knows of client sessions, beyond the results in its store. */
+interface ClientSessions {
+  /**
+   * What uncommitted entries do to client sessions. Read it through `getUncommittedSessionIndex`, which first brings it
+   * up to date.
+   */
+  readonly dirty: UncommittedSessionIndex
+  /** When the head last received a request of each session. */
+  readonly heard: Map<SessionId, Millis>
+  /** When a search first met each session that the head has not heard. */
+  readonly firstMet: Map<SessionId, Millis>
+  /** When the last search for idle sessions began. */
+  searchedAt: Millis
+  /** The session after which the search continues, or null if no search is in progress. */
+  searchAfter: SessionId | null
+  /** The session in which a search has last found the time marks, or 0. */
+  timeMarks: SessionId
+  /** Whether the search has met a silent session that is newer than all time marks. */
+  needsTimeMark: boolean
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly clientSessions: ClientSessions
+  }
+}
+
+export const newClientSessionsState = (): ClientSessions => ({
+  dirty: new UncommittedSessionIndex(),
+  heard: new Map(),
+  firstMet: new Map(),
+  // Start with a fraction, not an integer. Otherwise the first real time would change the object's layout,
+  // and Node.js would recompile the write path while clients wait.
+  searchedAt: asMillis(0.5),
+  searchAfter: null,
+  timeMarks: asSessionId(0),
+  needsTimeMark: false,
+})
+
+export const getUncommittedSessionIndex = ({ clientSessions, log }: Replica): UncommittedSessionIndex =>
+  clientSessions.dirty.catchUp(log)

@@ -1,0 +1,51 @@
+/**
+ * A time mark says at which wall-clock time a head's log had reached a seq. A client session whose last entry
+ * is older has written nothing since then. So a new head can tell how long a session has been idle, and
+ * sessions expire even if no head lasts for a whole timeout.
+ *
+ * The marks are the results of a session that no client owns. So they are replicated and stored like any
+ * result, and expire when no session needs them.
+ */
+import { asSeq, asSessionId, asSessionRequestNumber, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import type { ReplicaOutbox } from '../../events.ts'
+import type { Replica } from '../../state.ts'
+import type { ClientSessionRecord } from '../../store/clean-store.ts'
+import { appendAtHead } from '../../write-path.ts'
+import { newSessionOpeningChange } from './exactly-once.ts'
+import { getUncommittedSessionIndex } from './session-state.ts'
+
+/** No client has this name, because that of a user contains a slash (see `sessionOwnerName`). */
+export const TIME_MARKS_OWNER = 'time marks'
+
+/** A head searches for idle sessions this often within one timeout. Each search adds at most one mark. */
+export const SEARCHES_PER_TIMEOUT = 60
+
+/** Returns the committed marks, or null if there are none, or if no search has met them yet. */
+export function readTimeMarks({ store, clientSessions }: Replica): ClientSessionRecord | null {
+  const record = store.session(clientSessions.timeMarks)
+  return record?.owner === TIME_MARKS_OWNER ? record : null
+}
+
+/** Returns the seq of the newest mark that was made at `wallMs` or earlier, or `NO_SEQ`. */
+export const seqAtTime = (marks: ClientSessionRecord | null, wallMs: number): Seq =>
+  marks?.origins.findLast(
+    ({ origin: { result } }) => result.type === 'written' && (result.number ?? Infinity) <= wallMs,
+  )?.seq ?? NO_SEQ
+
+/** Appends a mark with the head's present time. It drops the marks that are more than a timeout older. */
+export function appendTimeMark(replica: Replica, out: ReplicaOutbox): void {
+  const seq = asSeq(replica.log.last + 1)
+  const marks = readTimeMarks(replica)
+  const isOpen = marks !== null && !getUncommittedSessionIndex(replica).isExpiring(marks.session)
+  const session = isOpen ? marks.session : asSessionId(seq)
+  const oldestKept = isOpen ? (marks.origins.at(-SEARCHES_PER_TIMEOUT) ?? marks.origins[0])?.seq : seq
+  replica.clientSessions.heard.set(session, replica.nowMs)
+  const origin = {
+    session,
+    requestNumber: asSessionRequestNumber(seq),
+    answeredBelow: asSessionRequestNumber(oldestKept ?? seq),
+    result: { type: 'written', version: seq, number: Math.ceil(replica.wallMs) },
+  } as const
+  const sessions = isOpen ? null : newSessionOpeningChange(TIME_MARKS_OWNER)
+  appendAtHead(replica, { origin, writes: [], sessions }, out)
+}

@@ -1,0 +1,200 @@
+/**
+ * Decides which slots this chain owns (docs/architecture/shards.md). A slot is a group of keys with the same
+ * hash, and can move from one chain to another.
+ *
+ * The configuration names the owner of each slot, with one exception. Near the end of a move, the old chain
+ * appends an entry that *gives up* the slots. From then on, no chain writes them until a new configuration
+ * names their owner. Writes wait here for that configuration. Reads continue (`slot-reads.ts`).
+ */
+
+import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type { Failure, ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
+import { asSeq, type Key, type Seq } from '../../../protocol/ids.ts'
+import { rangesContainSlot, slotOfKey, subtractRanges } from '../../../protocol/slots.ts'
+import { newFailure } from '../../commands/validation.ts'
+import type { CleanStoreRead, ClientRequest, ReplicaOutbox } from '../../events.ts'
+import type { Replica } from '../../state.ts'
+import { parkReadOfMovingSlots, parkRequestForRetry, parkRequestUntilNextConfig } from '../parking/parked.ts'
+import {
+  decodeSlotRecord,
+  decodeStoredSlotMoveState,
+  SLOT_HANDOVER_KEY,
+  SLOT_MOVE_STATE_KEY,
+  type SlotHandover,
+  slotOfStoredKey,
+} from './slot-records.ts'
+import { versionAtCommitPoint } from './version-clock.ts'
+
+/**
+ * Decodes the stored record which says that this chain has stopped writing the slots that move to another
+ * chain. Returns null if there is no record, or if it is left from a move that has ended.
+ */
+function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
+  if (record === null || config?.moving?.from !== chain) return null
+  const given = decodeSlotRecord<SlotHandover>(record.value)
+  return given.move > lastSlotMoveNumber(config) ? given : null
+}
+
+export const committedSlotHandover = (replica: Replica): SlotHandover | null =>
+  replica.config?.moving?.from === replica.chain
+    ? givenUp(replica, replica.store.get(SLOT_HANDOVER_KEY))
+    : null
+
+/**
+ * Returns the record which says that this chain has stopped writing the slots that move to another chain, or
+ * null. It also finds a record that has not committed yet.
+ */
+export function newestSlotHandover(replica: Replica): SlotHandover | null {
+  if (replica.config?.moving?.from !== replica.chain) return null
+  const dirty = replica.log.newestDirtyVersion(SLOT_HANDOVER_KEY)
+  if (dirty === null) return committedSlotHandover(replica)
+  return dirty.write.value === null ? null : givenUp(replica, { value: dirty.write.value })
+}
+
+type Command = ReadCommand | WriteCommand
+const isOf = (given: SlotHandover, key: Key): boolean => rangesContainSlot(given.slots, slotOfKey(key))
+
+/**
+ * Whether a command uses a key that is moving to another chain, and that this chain has already stopped
+ * writing. This is true as soon as the entry that stops the writes is in the log, committed or not.
+ */
+export function usesHandedOverSlots(replica: Replica, command: Command): boolean {
+  const given = newestSlotHandover(replica)
+  if (given === null) return false
+  return command.type === 'scan' || keysOfCommand(command).some((key) => isOf(given, key))
+}
+
+/**
+ * Returns the version to report for a read of keys that this chain is handing over to another chain. Returns
+ * null if the read must wait for the next configuration.
+ *
+ * One log entry marks the handover, and the read counts as made just before that entry. So a client that then
+ * watches for changes from the reported version sees the entry, and learns of the move.
+ *
+ * A scan must always wait. After the entry has committed, a read must also wait if it includes keys that stay
+ * in this chain, because those keys may have changed since the entry.
+ */
+function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
+  const given = newestSlotHandover(replica)
+  if (given === null || command.type === 'scan') return null
+  if (replica.log.isDirty(SLOT_HANDOVER_KEY)) return versionAtCommitPoint(replica)
+  if (!keysOfCommand(command).every((key) => isOf(given, key))) return null
+  return asSeq(slotHandoverVersion(replica) - 1)
+}
+
+/**
+ * Returns the version of the entry with which this chain stopped writing the slots that move to another
+ * chain. No key in those slots has a higher version here.
+ */
+export const slotHandoverVersion = (replica: Replica): Seq =>
+  replica.store.get(SLOT_HANDOVER_KEY)?.version ?? versionAtCommitPoint(replica)
+
+/**
+ * Refuses or parks a request if this chain does not own all of its slots, or is giving some of them up.
+ *
+ * @param command - names the keys. After a program has run, these are all keys that it has used.
+ * @returns whether the request was refused or parked.
+ */
+export function refuseOrParkIfNotSlotOwner(
+  replica: Replica,
+  asked: ClientRequest,
+  out: ReplicaOutbox,
+  command = asked.command,
+): boolean {
+  if (refusedAsForeign(replica, asked, out, command)) return true
+  // Mutant: writes-after-giving-up
+  if (!usesHandedOverSlots(replica, command)) return false
+  parkRequestUntilNextConfig(replica, asked.request, wrongChainFailure(replica))
+  return true
+}
+
+/**
+ * Refuses a request for slots that this chain does not own, or parks it if the chain is about to own them.
+ */
+function refusedAsForeign(
+  replica: Replica,
+  asked: ClientRequest,
+  out: ReplicaOutbox,
+  command: Command,
+): boolean {
+  const { request } = asked
+  const { config } = replica
+  if (config === null || !hasPastOrCurrentSlotMove(config)) return false
+  const keys = keysOfCommand(command)
+  // Mutant: takes-early, trusts-its-log
+  const ownsKeys =
+    command.type === 'scan' || keys.every((key) => rangesContainSlot(config.slots, slotOfKey(key)))
+  // Mutant: scan-ignores-moves
+  const hasOtherMap =
+    command.type === 'scan' &&
+    command.lastMove !== undefined &&
+    command.lastMove !== lastSlotMoveNumber(config)
+  if (ownsKeys && !hasOtherMap) return false
+  if (isAboutToOwnMovedKeys(replica, keys)) parkRequestForRetry(replica, asked, wrongChainFailure(replica))
+  else out.reply(request, wrongChainFailure(replica))
+  return true
+}
+
+/**
+ * Checks that this chain may answer for the keys of a read, and returns the version to put into the reply. A
+ * null result means that the read was refused or must wait. It waits if its keys are moving between chains:
+ * for the end of the move, or until the new owner confirms that it has not written them yet.
+ */
+export function admitReadIfSlotOwner(
+  replica: Replica,
+  read: CleanStoreRead,
+  out: ReplicaOutbox,
+  command = read.command,
+): Seq | null {
+  if (refusedAsForeign(replica, read, out, command)) return null
+  // Mutant: give-up-is-clean
+  if (!usesHandedOverSlots(replica, command)) return versionAtCommitPoint(replica)
+  const version = versionOfGiven(replica, command)
+  // Mutant: reads-after-giving-up
+  const { isConfirmed } = read
+  if (version !== null && isConfirmed) return version
+  if (version === null) parkRequestUntilNextConfig(replica, read.request, wrongChainFailure(replica))
+  else parkReadOfMovingSlots(replica, read, wrongChainFailure(replica))
+  return null
+}
+
+/**
+ * Whether this chain is about to own all these keys: it has finished copying the slots that move here, and
+ * only the new configuration is missing. A request for such keys should wait. The client may have seen the
+ * new configuration first, so a redirect would only send it here again.
+ */
+export function isAboutToOwnMovedKeys({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
+  const move = config?.moving
+  if (config === null || move?.to !== chain || slots.kept === null || keys.length === 0) return false
+  return keys.every((key) => rangesContainSlot([...config.slots, ...move.slots], slotOfKey(key)))
+}
+
+export const wrongChainFailure = ({ chain }: Replica): Failure =>
+  newFailure('WRONG_CHAIN', `${chain} does not have all of these slots; ask for a newer map`)
+
+/**
+ * Returns a test for whether a stored key belongs to this chain, and is not a copy or a leftover of a slot
+ * move. Returns null if all keys belong to it.
+ */
+export function ownedKeyFilter(replica: Replica): ((key: Key) => boolean) | null {
+  const { config } = replica
+  if (config === null || !hasPastOrCurrentSlotMove(config)) return null
+  const slots = subtractRanges(config.slots, newestSlotHandover(replica)?.slots ?? [])
+  return (key) => {
+    const slot = slotOfStoredKey(key)
+    return slot === null || rangesContainSlot(slots, slot)
+  }
+}
+
+/**
+ * Counts the committed keys that this chain owns. Returns null while the cleanup after a slot move is
+ * unfinished, because the store then holds an unknown number of other chains' keys.
+ */
+export function countOwnedKeys({ config, store }: Replica): number | null {
+  if (config === null || !hasPastOrCurrentSlotMove(config)) return store.keyCount
+  const { copy, swept } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
+  const count = store.keyCount - (copy?.keys ?? 0)
+  // A store that has lost a copied row may have fewer keys than the record of the copy says.
+  return swept === lastSlotMoveNumber(config) && count >= 0 ? count : null
+}

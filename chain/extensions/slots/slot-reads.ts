@@ -1,0 +1,72 @@
+/**
+ * Reads of slots that a chain has given up (docs/architecture/shards.md). The keys no longer change here, but
+ * the target chain may already own and write them:
+ * 1. The manager gives the slots to c1. The members of c1 adopt that configuration, and commit x = 2.
+ * 2. n1 of c0 does not have the new configuration yet, and would answer x = 1.
+ *
+ * So n1 first asks the members of c1. A member that has a lease and is still in the old configuration knows
+ * that c1 has committed no such write, because a commit needs every member.
+ */
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import type { ReplicaOutbox } from '../../events.ts'
+import { isServingMemberWithLease, scheduleReadAnswer } from '../../read-path.ts'
+import type { Replica } from '../../state.ts'
+import { takeAnswerableMovingSlotReads } from '../parking/parked.ts'
+
+type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
+type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
+
+/**
+ * If new reads are waiting for keys that are moving to another chain, asks that chain to confirm that it has
+ * not written those keys yet. One query serves all reads that have arrived so far.
+ */
+export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbox): void {
+  const { slots, parked } = replica
+  if (!parked.some(({ query = 0 }) => query > slots.queries)) return
+  slots.queries++
+  sendSlotsUnwrittenQuery(replica, out)
+}
+
+/**
+ * Sends the newest query to the chain that takes over our slots, if reads still wait for its reply. The query
+ * is sent again at each timer tick, because it may be lost or get no answer.
+ */
+export function sendSlotsUnwrittenQuery({ config, slots, parked }: Replica, out: ReplicaOutbox): void {
+  if (config?.moving === undefined || !parked.some(({ read }) => read !== undefined)) return
+  const { to, number: move } = config.moving
+  out.tellChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: slots.queries })
+}
+
+/**
+ * At the chain that receives slots, confirms to the old owner that the move has not ended, so that the old
+ * owner may still answer reads of them. If the move has ended, there is no reply, because the sender will
+ * soon get the new configuration.
+ */
+export function onSlotsUnwrittenQuery(
+  replica: Replica,
+  from: ServerId,
+  asked: SlotsQuery,
+  out: ReplicaOutbox,
+): void {
+  const { epoch, query } = asked
+  // Mutant: unwritten-after-taking
+  const move = replica.config?.moving
+  if (move?.number !== asked.move || move.to !== replica.chain || !isServingMemberWithLease(replica)) return
+  out.tellChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })
+}
+
+/**
+ * Handles the reply in which the chain that takes over our slots confirms that it has not written them yet.
+ * The waiting reads are then answered. A reply from another epoch is ignored, because query numbers start
+ * again at 1 after a restart, and an old reply could match a new query.
+ */
+export function onSlotsUnwrittenReply(
+  replica: Replica,
+  { epoch, query }: SlotsUnwritten,
+  out: ReplicaOutbox,
+): void {
+  if (epoch !== replica.config?.epoch) return
+  for (const read of takeAnswerableMovingSlotReads(replica, query))
+    scheduleReadAnswer(replica, { ...read, isConfirmed: true }, out)
+}

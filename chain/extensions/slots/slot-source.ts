@@ -1,0 +1,260 @@
+/**
+ * Moves slots (groups of keys) away from this chain, the *source*, to another chain, the *target*. The head
+ * sends the pages of keys that the target's head requests. When the target has caught up, the head tells the
+ * manager. On the manager's order it appends an entry that *gives up* the slots: it accepts no more writes to
+ * them. Only a manager can end that state, so a head must not enter it while there may be no manager.
+ */
+
+import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
+import type { ChainMessage, SlotMoveKeyValue } from '../../../protocol/chain-messages.ts'
+import { type Entry, versionOfWrite } from '../../../protocol/entry.ts'
+import { asKey, asMillis, asSeq, type Key, type LogPosition, type ServerId } from '../../../protocol/ids.ts'
+import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
+import type { ReplicaOutbox } from '../../events.ts'
+import { addScannedRows, beginRecount, WHOLE_STORE } from '../../recovery/recount.ts'
+import { isHead, type Replica } from '../../state.ts'
+import { appendAtHead } from '../../write-path.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import { recallSlots } from '../client-caches/delegations.ts'
+import { newestSlotHandover, slotHandoverVersion } from './slot-owner.ts'
+import { encodeSlotRecord, SLOT_HANDOVER_KEY, slotOfStoredKey } from './slot-records.ts'
+import { versionAtCommitPoint } from './version-clock.ts'
+
+type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
+type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
+
+/**
+ * Most keys that one request of a slot move scans in the store. The limit counts scanned keys and not sent
+ * keys, because most keys may be in slots that do not move.
+ */
+const KEYS_LOOKED_AT = 512
+/** Approximate size of one item without its key and value. */
+const ITEM_BYTES = 32
+
+export function onSlotsPageRequest(
+  replica: Replica,
+  from: ServerId,
+  message: SlotsRequest,
+  out: ReplicaOutbox,
+): void {
+  const move = replica.config?.moving
+  if (!isHead(replica) || !replica.serving || replica.config === null) return
+  if (move === undefined && lastSlotMoveNumber(replica.config) < message.move) {
+    // The chain that asks for the slots has learned of the move before this head has. Hold its request until
+    // the configuration that starts the move arrives here.
+    replica.slots.heldRequest = { from, message }
+    return
+  }
+  if (move === undefined) return
+  if (move.number !== message.move || move.from !== replica.chain || move.to !== message.chain) return
+  // Remember up to which entry the other chain has copied our slots, so that the log keeps the later entries.
+  // That chain's first request has no position, so the copy starts at our commit point. If the first request
+  // is repeated, keep the old position, because the other chain may still accept our first reply.
+  if (message.upTo !== null || replica.slots.copied?.move !== move.number)
+    replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
+  const given = newestSlotHandover(replica)
+  // Mutant: map-first
+  if (given !== null && replica.log.isDirty(SLOT_HANDOVER_KEY)) {
+    // Hold the other chain's request until the entry that stops our writes to the slots has committed. The
+    // reply can then be the last page of the copy.
+    replica.slots.heldRequest = { from, message }
+    return
+  }
+  if (given !== null && message.isChecked && message.upTo !== null && isNotBefore(message.upTo, given.at))
+    return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, message.upTo))
+  if (replica.lacksRows) return
+  const page = pageFor(replica, message, move.slots, out)
+  const { commit } = replica.log
+  if (message.hasAll && !message.isChecked && page.rowCount === null && message.upTo?.seq === commit.seq) {
+    // The copy lacks nothing but the number of its rows, which this head is still counting.
+    replica.slots.heldRequest = { from, message }
+    return
+  }
+  const isUpToDate = page.hasAll && message.isChecked && page.upTo?.seq === commit.seq
+  // Mutant: whole-before-given-up
+  const hasGivenUp = given !== null
+  if (isUpToDate && given === null) {
+    if (replica.slots.caughtUp?.move !== move.number) recallSlots(replica, move.slots, out)
+    replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
+  }
+  const isHeld = isUpToDate && !hasGivenUp && waitsForOrder(replica, message)
+  replica.slots.heldRequest = isHeld ? { from, message, awaitsOrder: true } : null
+  if (isHeld) return
+  const answer =
+    isUpToDate && hasGivenUp ? { ...page, isLast: true, version: slotHandoverVersion(replica) } : page
+  out.tellChain?.(message.chain, { server: from }, answer)
+}
+
+/**
+ * Whether to hold a request of a copy that has caught up, until the manager orders the handover. Usually the
+ * order comes soon, and the reply is then the last page. If it does not come, the request is repeated, and
+ * gets the changes so far. So the copy stays close behind for any time, with a few pages a second.
+ */
+function waitsForOrder({ slots, log }: Replica, { epoch, request, upTo }: SlotsRequest): boolean {
+  const held = slots.heldRequest?.message
+  const isRepeated = held?.epoch === epoch && held.request === request
+  return !isRepeated || upTo?.seq === log.commit.seq
+}
+
+/**
+ * Whether `position` is at or after the position `entry`. The log is not consulted, because it may no longer
+ * hold either entry.
+ */
+const isNotBefore = (position: LogPosition, entry: LogPosition): boolean =>
+  position.epoch >= entry.epoch && position.seq >= entry.seq
+
+/**
+ * Returns an empty page that is marked as the last one of a slot move. It answers a chain that has already
+ * copied everything, and only asks again to check that its copy is still complete.
+ */
+const lastPage = (
+  replica: Replica,
+  { epoch, request, after }: SlotsRequest,
+  upTo: LogPosition,
+): SlotsPage => ({
+  type: 'slots-page',
+  epoch: replica.config?.epoch ?? upTo.epoch,
+  askedIn: epoch,
+  request,
+  items: [],
+  upTo,
+  after,
+  hasAll: true,
+  isLast: true,
+  version: slotHandoverVersion(replica),
+  rowCount: null,
+})
+
+/**
+ * Answers the page request of a slot move that this head had put aside. The request waited for the
+ * configuration that starts the move, or for the commit of the entry that stops writes to the slots.
+ */
+export function answerHeldSlotsPageRequest(replica: Replica, out: ReplicaOutbox): void {
+  const { heldRequest } = replica.slots
+  if (heldRequest === null || replica.log.isDirty(SLOT_HANDOVER_KEY)) return
+  if (heldRequest.awaitsOrder && newestSlotHandover(replica) === null) return
+  replica.slots.heldRequest = null
+  onSlotsPageRequest(replica, heldRequest.from, heldRequest.message, out)
+}
+
+/**
+ * If the manager has ordered the handover, appends the entry after which this chain accepts no more writes to
+ * the slots of its move. The head obeys at once. If it waited for something, such as the target's next
+ * request, the manager might be long dead by then.
+ */
+export function handOverSlotsIfOrdered(replica: Replica, out: ReplicaOutbox): void {
+  const move = replica.config?.moving
+  if (move?.from !== replica.chain || !isHead(replica) || !replica.serving) return
+  // Mutant: gives-up-by-itself
+  const isOrdered = move.handover === true
+  if (!isOrdered || newestSlotHandover(replica) !== null) return
+  replica.slots.caughtUp = null
+  const at = { epoch: replica.config?.epoch ?? replica.log.commit.epoch, seq: asSeq(replica.log.last + 1) }
+  const value = encodeSlotRecord({ move: move.number, to: move.to, slots: move.slots, at })
+  const writes = [{ key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: asMillis(0) }]
+  appendAtHead(replica, { origin: null, writes, sessions: null }, out)
+  out.note(`gives up the slots of move ${move.number}, for ${move.to}`)
+}
+
+/**
+ * Builds the next page for the chain that copies slots from this one. The page first has the new writes to
+ * keys that were already copied. If it includes all such writes up to the commit point, it also has the next
+ * keys from the clean store.
+ *
+ * The clean store is exactly at the commit point too. So the copy is consistent after each page, and a
+ * deleted key does not reappear.
+ *
+ * A damaged store may skip keys without an error, and the pages may come from several heads. So each head
+ * recounts its rows, and tells a copy that has all keys how many it must have.
+ */
+function pageFor(
+  replica: Replica,
+  { epoch, upTo, after, hasAll, isChecked, request, move }: SlotsRequest,
+  slots: readonly SlotRange[],
+  out: ReplicaOutbox,
+): SlotsPage {
+  const { log, config } = replica
+  const items = new Map<Key, SlotMoveKeyValue>()
+  const isOf = (key: Key): boolean => {
+    const slot = slotOfStoredKey(key)
+    return slot !== null && rangesContainSlot(slots, slot)
+  }
+  const base = {
+    type: 'slots-page',
+    epoch: config?.epoch ?? log.commit.epoch,
+    askedIn: epoch,
+    request,
+    isLast: false,
+    version: versionAtCommitPoint(replica),
+    rowCount: null,
+  } as const
+  const name = recountName(move)
+  if (isChecked) replica.recounts.delete(name)
+  else if (upTo === null || !replica.recounts.has(name)) beginRecount(replica, name, isOf)
+  const recount = replica.recounts.get(name)
+  const movingRows = () => (recount?.isComplete ? (recount.part?.rows ?? null) : null)
+  const from = upTo ?? log.commit
+  if (from.seq > log.commit.seq || !log.has(from))
+    return { ...base, items: [], upTo: null, after: null, hasAll: false }
+  const isCopied = (key: Key) => hasAll || (after !== null && key <= after)
+  const reached = addChanges(replica, from.seq, (key) => isCopied(key) && isOf(key), items)
+  const position = log.positionAt(reached) ?? from
+  if (hasAll || reached < log.commit.seq) {
+    const rowCount = reached < log.commit.seq ? null : movingRows()
+    return { ...base, items: [...items.values()], upTo: position, after, hasAll, rowCount }
+  }
+  const found = replica.store.scan({
+    prefix: asKey(''),
+    after,
+    limit: KEYS_LOOKED_AT,
+    bytesMax: replica.limits.snapshotPageBytes,
+  })
+  for (const item of found) if (isOf(item.key)) items.set(item.key, item)
+  const last = found.at(-1)?.key ?? null
+  if (recount !== undefined) addScannedRows(replica, recount, after, found, out)
+  const progress = { upTo: position, after: last ?? after, hasAll: last === null }
+  return { ...base, items: [...items.values()], ...progress, rowCount: last === null ? movingRows() : null }
+}
+
+const recountName = (move: number): string => `move ${move}`
+
+/** Stops counting the rows of moves that have ended, or whose source this replica no longer leads. */
+export function endRecountsOfOtherMoves(replica: Replica): void {
+  const move = isHead(replica) ? replica.config?.moving : undefined
+  for (const name of replica.recounts.keys())
+    if (name !== WHOLE_STORE && name !== (move && recountName(move.number))) replica.recounts.delete(name)
+}
+
+/**
+ * Adds the writes of the entries after `from` to `items`. @returns the seq of the last entry that it has
+ * read.
+ */
+function addChanges(
+  { log, limits }: Replica,
+  from: number,
+  isWanted: (key: Key) => boolean,
+  items: Map<Key, SlotMoveKeyValue>,
+) {
+  let bytes = 0
+  let seq = asSeq(from)
+  const budget = new BackgroundStepBudget(limits)
+  while (seq < log.commit.seq && bytes < limits.snapshotPageBytes && !budget.isSpent) {
+    const entry = log.entryAt(asSeq(seq + 1))
+    if (entry === null) break
+    seq = entry.seq
+    budget.skip(0)
+    for (const { key } of entry.writes) budget.skip(key.length)
+    bytes += addWrites(entry, isWanted, items)
+  }
+  return seq
+}
+
+function addWrites(entry: Entry, isWanted: (key: Key) => boolean, items: Map<Key, SlotMoveKeyValue>): number {
+  let bytes = 0
+  for (const [i, { key, value, expiresAtWallMs }] of entry.writes.entries()) {
+    if (!isWanted(key)) continue
+    items.set(key, { key, value, version: versionOfWrite(entry, i), expiresAtWallMs })
+    bytes += ITEM_BYTES + key.length + (value?.length ?? 0)
+  }
+  return bytes
+}

@@ -1,0 +1,82 @@
+/**
+ * Converts between seqs and versions. Usually the version of a write is the seq of its entry. After slots
+ * have moved in from a chain with higher versions, it is the seq plus a *shift*, which only grows. So the
+ * version of a key never decreases. Clients see only versions, also in session tokens and changefeed
+ * positions.
+ */
+import { entryVersion } from '../../../protocol/entry.ts'
+import { asSeq, type LogPosition, type Seq } from '../../../protocol/ids.ts'
+import type { Replica } from '../../state.ts'
+import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
+
+/** Returns the *shift* at the commit point: the offset that is added to an entry's seq to get its version. */
+function cleanShift({ slots, store }: Replica): number {
+  if (slots.cleanShift !== null) return slots.cleanShift
+  slots.cleanShift = decodeStoredSlotMoveState(store.hasParts ? store.get(SLOT_MOVE_STATE_KEY) : null).shift
+  return slots.cleanShift
+}
+
+/**
+ * Updates the cached offset between seqs and versions from the entry at the commit point. If the log no
+ * longer has that entry, the offset is read from the store when it is next needed.
+ */
+export function refreshCleanSeqToVersionOffset({ slots, log }: Replica): void {
+  const entry = log.headerAt(log.commit.seq)
+  slots.cleanShift = entry === null ? null : (entry.shift ?? 0)
+}
+
+/**
+ * Returns the offset between seq and version (the *shift*) of the newest entry, dirty or not. The next entry
+ * gets the same offset.
+ */
+export function newestSeqToVersionOffset(replica: Replica): number {
+  const { log } = replica
+  if (log.dirtyCount === 0) return cleanShift(replica)
+  return log.headerAt(log.last)?.shift ?? 0
+}
+
+/** Returns the commit point as a version. */
+export const versionAtCommitPoint = (replica: Replica): Seq =>
+  asSeq(replica.log.commit.seq + cleanShift(replica))
+
+export const versionOfLastEntry = (replica: Replica): Seq =>
+  asSeq(replica.log.last + newestSeqToVersionOffset(replica))
+
+/**
+ * Converts a client's position, which is a version, to a position in the log, which is a seq. The result is
+ * the newest entry whose version is not higher than the client's. If the log has already dropped entries that
+ * follow that one, the returned seq is below `log.base`.
+ */
+export function clientPositionToLogPosition(
+  replica: Replica,
+  { epoch, seq: version }: LogPosition,
+): LogPosition {
+  const { log } = replica
+  const shift = newestSeqToVersionOffset(replica)
+  const direct = asSeq(version - shift)
+  if (shift === 0 || direct >= log.last || log.headerAt(direct)?.shift === shift)
+    return { epoch, seq: direct }
+  let [low, high] = [log.base.seq as number, log.last as number]
+  while (low < high) {
+    const middle = Math.ceil((low + high) / 2)
+    if (versionAt(replica, middle) <= version) low = middle
+    else high = middle - 1
+  }
+  const isKept = low > log.base.seq || low === 0 || versionAt(replica, low + 1) === version + 1
+  return { epoch, seq: asSeq(isKept ? low : low - 1) }
+}
+
+/** Converts a log position to the version that clients see. */
+export function logPositionToClientPosition(replica: Replica, { epoch, seq }: LogPosition): LogPosition {
+  const { log } = replica
+  const shift = newestSeqToVersionOffset(replica)
+  if (shift === 0 || seq >= log.last) return { epoch, seq: asSeq(seq + shift) }
+  const entry = log.headerAt(seq)
+  const version = entry === null ? versionAt(replica, seq + 1) - 1 : entryVersion(entry)
+  return { epoch, seq: asSeq(Number.isFinite(version) ? version : seq) }
+}
+
+function versionAt({ log }: Replica, seq: number): number {
+  const entry = log.headerAt(asSeq(seq))
+  return entry === null ? Number.POSITIVE_INFINITY : entryVersion(entry)
+}

@@ -1,0 +1,202 @@
+/**
+ * Keeps a chain from filling the disk of any member (docs/architecture/space.md). Each ack carries the limits
+ * of its sender and of the members after it. So the head hears of a filling disk with the same ack that
+ * commits the writes which have filled it, and no writer can be faster than that news.
+ */
+import { findMember } from '../../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import type { Failure } from '../../../protocol/commands.ts'
+import { bytesOfWriteResult } from '../../../protocol/entry.ts'
+import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
+import {
+  AMPLE_MEMBERS_TO_LEAVE,
+  isSpaceAtOrBelow,
+  type MemberSpaceLimit,
+  type SpaceLevel,
+} from '../../../protocol/space.ts'
+import type { CommandOutcome } from '../../commands/evaluate.ts'
+import { newFailure } from '../../commands/validation.ts'
+import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
+import { isHead, isJoiner, isTail, type Replica } from '../../state.ts'
+import { onWrite, versionToOverwrite } from '../../write-path.ts'
+import { storeGrowthBytes } from './store-growth.ts'
+
+type Ack = Extract<ChainMessage, { type: 'ack' }>
+
+interface SpaceLimits {
+  own: MemberSpaceLimit | null
+  /** The limits of the members after this one, as of the last ack. */
+  others: readonly MemberSpaceLimit[]
+  /** `own` and `others` together. It is empty while all disks are large. */
+  all: readonly MemberSpaceLimit[]
+  /** The log's `addedBytes` when the present configuration began. */
+  configuredAtBytes: number
+  /** The writes that wait at the head for room in the window, oldest first. */
+  readonly held: ClientWrite[]
+  heldBytes: number
+  isReleasing: boolean
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly space: SpaceLimits
+  }
+}
+
+const NO_LIMITS: readonly MemberSpaceLimit[] = []
+
+export const newSpaceLimits = (): SpaceLimits => ({
+  own: null,
+  others: [],
+  all: [],
+  configuredAtBytes: 0,
+  held: [],
+  heldBytes: 0,
+  isReleasing: false,
+})
+
+/** The limits of held writes, as a share of those of dirty entries. */
+const HELD_SHARE = 1 / 4
+
+/**
+ * An exhausted disk does not count a result up to this size, so that a Redis client still gets the reply to a
+ * command that changes nothing.
+ */
+const SMALL_RESULT_BYTES = 1024
+
+// How the limits reach the head.
+
+export function setOwnSpaceLimit(replica: Replica, own: MemberSpaceLimit | null): void {
+  replica.space.own = own
+  setOtherSpaceLimits(replica, replica.space.others)
+}
+
+/** Replaces the limits of the other members. Those of a joiner are ignored, because no write waits for it. */
+export function setOtherSpaceLimits(replica: Replica, limits = NO_LIMITS): void {
+  const { space, config, self } = replica
+  if (limits.length === 0 && space.own === null && space.all.length === 0) return
+  const isLast = isTail(replica) || (replica.hasPrimary && !isHead(replica))
+  space.others = limits.filter(
+    ({ server }) => !isLast && server !== self && config !== null && findMember(config, server) !== null,
+  )
+  const before = space.all
+  space.all = space.own === null ? space.others : [space.own, ...space.others]
+  if (replica.upstream !== null && !areSameLimits(before, space.all)) replica.upstream.ackWanted = true
+}
+
+const areSameLimits = (a: readonly MemberSpaceLimit[], b: readonly MemberSpaceLimit[]): boolean =>
+  a.length === b.length &&
+  a.every(({ server, level, windowBytes }, i) => {
+    const other = b[i]
+    return server === other?.server && level === other.level && windowBytes === other.windowBytes
+  })
+
+/** Forgets the limits of members that have left. A new head keeps the rest, so it need not wait for an ack. */
+export function adoptSpaceLimits(replica: Replica): void {
+  replica.space.configuredAtBytes = replica.log.addedBytes
+  setOtherSpaceLimits(replica, replica.space.others)
+}
+
+// Mutant: full-member-keeps-silent
+export function withSpaceLimits({ space }: Replica, ack: Ack): Ack {
+  return space.all.length === 0 ? ack : { ...ack, space: space.all }
+}
+
+// What the head does about them.
+
+/** Returns a member whose level is `bound` or worse, or null. */
+export const memberShortOfSpace = ({ space }: Replica, bound: SpaceLevel): MemberSpaceLimit | null =>
+  space.all.find(({ level }) => isSpaceAtOrBelow(level, bound)) ?? null
+
+/** Whether some member has no room to log more uncommitted entries. */
+export function isSpaceWindowFull({ space, log }: Replica): boolean {
+  for (const { windowBytes } of space.all) if (log.dirtyBytes >= windowBytes) return true
+  return false
+}
+
+/**
+ * Holds a write back until earlier ones have committed. A refusal would make a client send its whole pipeline
+ * again for each window.
+ *
+ * @returns whether the write was held, or refused because too many are held.
+ */
+export function holdWriteIfWindowFull(replica: Replica, write: ClientWrite, out: ReplicaOutbox): boolean {
+  const { space, limits, chain } = replica
+  if (space.isReleasing || (space.held.length === 0 && !isSpaceWindowFull(replica))) return false
+  if (
+    space.held.length >= HELD_SHARE * limits.dirtyEntriesMax ||
+    space.heldBytes >= HELD_SHARE * limits.dirtyBytesMax
+  ) {
+    const message = `${chain}: ${space.held.length} writes wait for room on a disk; try again later`
+    out.reply(write.request, newFailure('OVERLOADED', message))
+    return true
+  }
+  space.held.push(write)
+  space.heldBytes += bytesOfCommand(write.command)
+  return true
+}
+
+/** Handles held writes as if they had just arrived. A replica that is no longer the head refuses them all. */
+export function releaseHeldWrites(replica: Replica, out: ReplicaOutbox): void {
+  const { space } = replica
+  if (space.held.length === 0) return
+  let count = 0
+  space.isReleasing = true
+  for (const write of space.held) {
+    if (isHead(replica) && replica.serving && isSpaceWindowFull(replica)) break
+    count++
+    space.heldBytes -= bytesOfCommand(write.command)
+    onWrite(replica, write, out)
+  }
+  space.isReleasing = false
+  space.held.splice(0, count)
+}
+
+/**
+ * Returns the outcome of a write, or the refusal that takes its place because a disk is full.
+ *
+ * `DISK_FULL` is an outcome like that of a failed condition: it gets an entry without writes, and the session
+ * records it. So it is final, even if another attempt of the same request arrives when there is room again.
+ * And a pipelined write that names this one finds it executed.
+ */
+export function outcomeWithinSpace(replica: Replica, outcome: CommandOutcome): CommandOutcome | Failure {
+  if (replica.space.all.length === 0) return outcome
+  const full = memberShortOfSpace(replica, 'exhausted') ?? memberShortOfSpace(replica, 'full')
+  // Mutant: full-disk-takes-writes
+  if (full === null || fits(replica, outcome, full.level)) return outcome
+  const what = `the disk of ${full.server} is full`
+  if (mayLeave(replica))
+    return newFailure('OVERLOADED', `${replica.chain}: ${what}; writes go on when it has left the chain`)
+  const message = `${what}, so ${replica.chain} takes no write that needs more room. Nothing was changed. Delete keys, or enlarge the disk`
+  return { writes: [], result: { type: 'refused', code: 'DISK_FULL', message } }
+}
+
+function fits(replica: Replica, { writes, result }: CommandOutcome, level: SpaceLevel): boolean {
+  const growth = storeGrowthBytes(writes, (key) => versionToOverwrite(replica, key))
+  if (level === 'full') return growth <= 0
+  // Overwrites and recorded results need room, too, for example while a backup keeps the old pages in use.
+  const kept = Math.max(0, bytesOfWriteResult(result) - SMALL_RESULT_BYTES)
+  return growth + kept < 0 || (kept === 0 && writes.every(({ value }) => value === null))
+}
+
+/** Whether the manager is about to remove the full members, because enough others have ample room. */
+function mayLeave({ config, space }: Replica): boolean {
+  const ample = config?.members.filter(
+    ({ server, serving, leaving }) =>
+      serving && !leaving && space.all.every((limit) => limit.server !== server || limit.level === 'ample'),
+  )
+  return (ample?.length ?? 0) >= AMPLE_MEMBERS_TO_LEAVE
+}
+
+/**
+ * Ends a join that does not fit on the disk, before it takes the room of the server's other chains. A joiner
+ * that lacks only a few entries goes on: a chain needs two members to take the deletes that make room.
+ */
+export function abandonJoinWithoutSpace(replica: Replica, out: ReplicaOutbox): void {
+  const { space, log } = replica
+  if (space.own?.level !== 'exhausted' || replica.upstream === null || !isJoiner(replica)) return
+  if (replica.incoming === null && log.addedBytes - space.configuredAtBytes <= space.own.windowBytes) return
+  replica.upstream = null
+  replica.reportState = 'failed'
+  out.note('gives up its join: the disk has no room for the data')
+}

@@ -1,0 +1,34 @@
+import {
+  decodeCollectionRoot,
+  isChangefeedHintKey,
+  PACKED_COLLECTION_BYTES_MAX,
+} from '../../../protocol/collections.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
+import type { KeyWrite } from '../../../protocol/entry.ts'
+import type { Key } from '../../../protocol/ids.ts'
+
+/**
+ * Returns by how many bytes of keys and values these writes grow the store. The result is negative if they
+ * shrink it. Writes that only delete count as -1, without a look at the old values.
+ */
+export function storeGrowthBytes(
+  writes: readonly KeyWrite[],
+  newest: (key: Key) => VersionedValue | null,
+): number {
+  if (writes.every(({ value }) => value === null)) return writes.length === 0 ? 0 : -1
+  let bytes = 0
+  for (const { key, value } of writes) {
+    if (isChangefeedHintKey(key)) continue // no store keeps it
+    const old = newest(key)?.value ?? null
+    bytes += rowBytes(key, value) - rowBytes(key, old)
+    // A collection that loses members may first need a new record, and frees their parts only later.
+    if (memberCount(value) < memberCount(old)) bytes -= key.length + PACKED_COLLECTION_BYTES_MAX
+  }
+  return bytes
+}
+
+const rowBytes = (key: Key, value: Uint8Array | null): number =>
+  value === null ? 0 : 1 + key.length + value.length
+
+const memberCount = (value: Uint8Array | null): number =>
+  value === null ? 0 : (decodeCollectionRoot(value)?.counts[0] ?? 0)

@@ -1,0 +1,74 @@
+import { findMember } from '../../../protocol/chain-config.ts'
+import type { ReplicaStatus } from '../../../protocol/status.ts'
+import { describeChainRole } from '../../configuration.ts'
+import { orIfDamaged } from '../../recovery/damage.ts'
+import { describeDecodeFailure } from '../../recovery/decode-failures.ts'
+import { isLeaseValid, type Replica } from '../../state.ts'
+import { hasBackgroundWork } from '../background/background.ts'
+import { newestSlotHandover } from '../slots/slot-owner.ts'
+import { summarizeKeysOfOtherChains } from '../slots/slot-target.ts'
+
+/** Describes one replica for status pages. */
+export function replicaStatus(replica: Replica): ReplicaStatus {
+  const { log, config, downstream, upstream } = replica
+  const foreign = orIfDamaged(() => summarizeKeysOfOtherChains(replica), { copied: 0, any: true })
+  return {
+    chain: replica.chain,
+    role: describeChainRole(replica),
+    epoch: config?.epoch ?? 0,
+    members: config?.members ?? [],
+    joining: config?.joining ?? null,
+    serving: replica.serving,
+    leaving: config !== null && findMember(config, replica.self)?.leaving === true,
+    last: log.last,
+    durable: replica.incoming === null ? replica.walDurable : 0,
+    upstreamDurable: replica.upstreamDurable,
+    commit: log.commit.seq,
+    dirty: log.dirtyCount,
+    retainedBytes: log.retainedBytes,
+    keys: replica.store.keyCount - foreign.copied,
+    holdsForeign: foreign.any,
+    hasGivenSlotsUp: orIfDamaged(() => newestSlotHandover(replica), null) !== null,
+    sessions: replica.store.sessionCount,
+    isLeaseValid: isLeaseValid(replica),
+    leaseMs: Math.max(0, Math.round(replica.leaseUntil - replica.nowMs)),
+    successor:
+      downstream === null
+        ? null
+        : {
+            server: downstream.server,
+            lag: log.last - downstream.received,
+            hopMs: Math.round(downstream.hopMs * 10) / 10,
+          },
+    predecessor: upstream === null ? null : { server: upstream.server, linked: upstream.linked },
+    receivingSnapshot: replica.incoming !== null,
+    delegations: replica.delegations.count,
+    recalls: replica.delegations.recalls.count,
+    delegationWaitMs: Math.round(replica.delegations.recalls.waitedMs),
+    waitingReads:
+      replica.waitingReads.length + (replica.query?.reads.length ?? 0) + replica.expiry.verdicts.count,
+    suspects: replica.suspects,
+    unreadable:
+      replica.unreadable === null
+        ? null
+        : { seq: replica.unreadable.seq, text: describeDecodeFailure(replica) ?? '' },
+    counters: { ...replica.counters },
+  }
+}
+
+/**
+ * Whether nothing in this replica waits for a retry or a timeout. Ticks may then be less frequent, unless a
+ * key expires soon.
+ */
+export const isReplicaIdle = (replica: Replica): boolean =>
+  replica.log.dirtyCount === 0 &&
+  replica.space.held.length === 0 &&
+  replica.query === null &&
+  replica.behindReads.length + replica.changefeed.waiting.count + replica.parked.length === 0 &&
+  replica.expiry.verdicts.count === 0 &&
+  !hasBackgroundWork(replica) &&
+  replica.delegations.count + replica.heldWrites.count === 0 &&
+  replica.upstream?.linked !== false &&
+  replica.slots.sweep === null &&
+  !replica.config?.joining &&
+  !replica.config?.moving
