@@ -1,6 +1,6 @@
 import yargs, { type CommandModule } from 'yargs'
 import { packageVersion } from '../runtime/package-version.ts'
-import { setPrivateUmask } from '../runtime/storage/private-files.ts'
+import { setPrivateUmask } from '../storage/files/private-files.ts'
 import { escapeDashArguments, unescapeDashArguments } from './options/dash-arguments.ts'
 import { ignoreUnrelatedEnvVariables } from './options/foreign-variables.ts'
 import { addNatsOptionsToTransportUrl, refuseUnusedNatsOptions } from './options/nats-options.ts'

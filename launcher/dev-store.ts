@@ -25,7 +25,7 @@ import { chainConfigPath, chainResetOrderPath, serverRegistrationPath } from '..
 import { packageVersion } from '../runtime/package-version.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import type { TlsFilePaths } from '../runtime/security/tls.ts'
-import { LOCK_HOLDER_FILE, lockDirectory } from '../runtime/storage/directory-lock.ts'
+import { LOCK_HOLDER_FILE, lockDirectory } from '../storage/directory/directory-lock.ts'
 import { areAllChainsFullyReplicated, areAllChainsServing } from './chain-state.ts'
 import { LOOPBACK_ADDRESS } from './forwarder.ts'
 import { type RunningDataServer, startDataServerInThisProcess } from './server-process.ts'

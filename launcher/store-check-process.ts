@@ -1,8 +1,8 @@
 /** The child process of store-check.ts. It reads every row of each store whose path it is sent. */
 import { DamagedRowError } from '../chain/store/clean-store.ts'
 import { asError } from '../runtime/as-error.ts'
-import { isDiskFull } from '../runtime/storage/disk-space.ts'
-import { openLmdbStore } from '../server/storage/lmdb-store.ts'
+import { isDiskFull } from '../storage/files/disk-space.ts'
+import { openLmdbStore } from '../storage/lmdb/lmdb-store.ts'
 import type { StoreCheckMessage } from './store-check.ts'
 
 const send = (message: StoreCheckMessage) => new Promise((resolve) => process.send?.(message, resolve))

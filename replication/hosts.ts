@@ -2,9 +2,9 @@
 
 import type { Rng } from '../coordinator/raft/events.ts'
 import { REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../protocol/replication.ts'
+import { ChainHost } from '../server/chain-host/host.ts'
 import type { ReplicaHost, ReplicaHostOptions, ReplicationProtocol } from '../server/hosting/replica-host.ts'
 import { AbdHost } from './abd/host.ts'
-import { ChainHost } from './chain/host.ts'
 import { HermesHost } from './hermes/host.ts'
 import { PrimaryBackupHost } from './primary-backup/host.ts'
 import { QuorumHost } from './quorum/quorum-host.ts'

@@ -11,7 +11,7 @@ import { importsOf, syntaxOf } from './syntax.mjs'
 const COORDINATOR_PROCESS = ['coordinator/process', 'coordinator/manager-process', 'coordinator/zookeeper']
 
 const CORE_LAYERS = ['protocol', 'chain', 'coordinator']
-const SHARED_LAYERS = [...CORE_LAYERS, 'transport', 'client', 'runtime']
+const SHARED_LAYERS = [...CORE_LAYERS, 'transport', 'client', 'runtime', 'storage']
 const DEPLOYED_LAYERS = [...SHARED_LAYERS, 'coordinator/process', 'server', 'redis']
 
 /** Which layers a layer may import from, besides itself. */
@@ -22,10 +22,11 @@ const MAY_IMPORT = {
   transport: ['protocol'],
   client: ['protocol', 'transport'],
   runtime: ['protocol', 'transport', 'client'],
-  'coordinator/process': ['protocol', 'coordinator', 'transport', 'client', 'runtime'],
+  storage: ['protocol', 'chain', 'transport', 'client', 'runtime'],
+  'coordinator/process': ['protocol', 'coordinator', 'transport', 'client', 'runtime', 'storage'],
   server: SHARED_LAYERS,
   redis: ['protocol', 'chain', 'transport', 'client', 'runtime', 'server'],
-  replication: [...CORE_LAYERS, 'transport', 'runtime', 'coordinator/process', 'server'],
+  replication: [...CORE_LAYERS, 'transport', 'runtime', 'storage', 'coordinator/process', 'server'],
   launcher: [...DEPLOYED_LAYERS, 'replication'],
   sim: [...DEPLOYED_LAYERS, 'replication', 'launcher'],
   compare: [...DEPLOYED_LAYERS, 'launcher', 'sim'],
@@ -89,6 +90,7 @@ const PORTABLE = [
   'test/explore/chain',
   'test/explore/move',
   'test/explore/raft',
+  'server/chain-host',
   'replication',
   'compare/description',
   'compare/simulate/testbed.ts',

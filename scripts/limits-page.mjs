@@ -40,8 +40,8 @@ const SECTIONS = {
   ],
   'All chains of a server together': [
     ['chain', 'retainedBytesMax', 'committed entries that stay in memory for successors and the changefeed'],
-    ['runtime', 'RESERVE_BYTES_MAX', 'the reserve of a large disk; a small one keeps a quarter'],
-    ['server', 'LAG_BYTES', 'the growth of the log after which the records of an idle chain are moved'],
+    ['storage', 'RESERVE_BYTES_MAX', 'the reserve of a large disk; a small one keeps a quarter'],
+    ['storage', 'LAG_BYTES', 'the growth of the log after which the records of an idle chain are moved'],
   ],
   'Each member of an ABD group (for comparison)': [
     ['replication/abd', 'MEMBERS_MAX', 'members of the group'],

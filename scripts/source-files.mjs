@@ -10,6 +10,7 @@ export const SOURCE_FOLDERS = [
   'transport',
   'client',
   'runtime',
+  'storage',
   'server',
   'redis',
   'replication',

@@ -6,7 +6,8 @@ import type { HealthReport } from '../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../protocol/ids.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { AdminTicket } from '../protocol/ticket.ts'
-import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
+import type { ChainWalManager, WalDurabilitySetting } from '../storage/chain-log/chain-log.ts'
+import type { FsyncPolicy } from '../storage/wal/wal.ts'
 import type { CacheDelegationRelay } from './clients/delegations.ts'
 import type { InProcessRequests } from './clients/local-calls.ts'
 import type { NativeProtocolListener } from './clients/native-listener.ts'
@@ -26,7 +27,6 @@ import type { OutgoingMessageBatcher } from './network/outgoing.ts'
 import type { PeerRouter } from './network/peers.ts'
 import type { ClientWorkScheduler } from './scheduler.ts'
 import type { SpaceMonitor } from './space/space-monitor.ts'
-import type { ChainWalManager, WalDurabilitySetting } from './storage/chain-log.ts'
 
 /**
  * The parts of one data server. Every part that needs other parts, and every replica's host, is given this

@@ -3,20 +3,21 @@
  * the simulator both use this file. They differ only in the machine: clock, files, stores and network.
  */
 import type { ChainId, Incarnation } from '../protocol/ids.ts'
-import { overwriteFileStartAsync } from '../runtime/storage/atomic-file.ts'
-import { directoryBytes, joinPath } from '../runtime/storage/directories.ts'
-import type { DataDirectory } from '../runtime/storage/directory-identity.ts'
-import type { DiskSpace } from '../runtime/storage/disk-space.ts'
-import type { WalCorruptError } from '../runtime/storage/wal/errors.ts'
-import { openWal, type Wal } from '../runtime/storage/wal/wal.ts'
+import type { ChainRecordWriter, ChainWalRecord } from '../storage/chain-log/chain-records.ts'
+import { createChainRecordWriter, decodeWalRecord } from '../storage/chain-log/chain-records.ts'
+import { createAsideFolder, DamageFiles, type StoreFiles } from '../storage/damage-files.ts'
+import type { DataDirectory } from '../storage/directory/directory-identity.ts'
+import { overwriteFileStartAsync } from '../storage/files/atomic-file.ts'
+import { directoryBytes, joinPath } from '../storage/files/directories.ts'
+import type { DiskSpace } from '../storage/files/disk-space.ts'
+import type { WalCorruptError } from '../storage/wal/errors.ts'
+import { openWal, type Wal } from '../storage/wal/wal.ts'
 import type { DataServerOptions } from './context.ts'
 import { DataServer } from './data-server.ts'
-import type { ChainRecordWriter, ChainWalRecord, DataServerEnvironment, WalCallbacks } from './environment.ts'
+import type { DataServerEnvironment, WalCallbacks } from './environment.ts'
 import { ClusterMembershipAgent } from './membership/membership.ts'
 import type { MembershipOptions } from './membership/membership-ports.ts'
 import { SavedClusterState } from './membership/saved-cluster-state.ts'
-import { createChainRecordWriter, decodeWalRecord } from './storage/chain-records.ts'
-import { createAsideFolder, DamageFiles, type StoreFiles } from './storage/damage-files.ts'
 
 export interface WiredServerOptions extends DataServerOptions {
   readonly data: DataDirectory

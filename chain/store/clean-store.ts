@@ -114,7 +114,7 @@ export class DamagedRowError extends Error {
 /**
  * The committed state of one chain at one replica. The interface is synchronous, so that the core stays pure.
  * Reads see writes at once, and writes reach the disk in the background, in order (see
- * `server/storage/lmdb-store.ts`). The LMDB and the in-memory implementation pass the same tests.
+ * `storage/lmdb/lmdb-store.ts`). The LMDB and the in-memory implementation pass the same tests.
  *
  * `get`, `scan` and `expired` throw a {@link DamagedRowError} rather than return or skip a damaged row.
  * `apply` and `putSnapshotItem` never throw it: they trust nothing of a damaged row, and overwrite it.

@@ -1,6 +1,6 @@
 import type { InferredOptionTypes } from 'yargs'
 import type { ClientListenerAddresses, ClusterStatusPollerOptions } from '../../learn/live/watch-cluster.ts'
-import { restoreUmask } from '../../runtime/storage/private-files.ts'
+import { restoreUmask } from '../../storage/files/private-files.ts'
 import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
 import { findReachableHttpAddresses } from '../cluster/http-addresses.ts'
 import { defineCommand } from '../command.ts'

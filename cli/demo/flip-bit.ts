@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { DATA_FILE } from '../../server/storage/lmdb/file-options.ts'
+import { DATA_FILE } from '../../storage/lmdb/file-options.ts'
 
 /** This bit turns the digit 1 into a 9. */
 const BIT = 0x08

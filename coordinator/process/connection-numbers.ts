@@ -1,4 +1,4 @@
-import type { DataDirectory } from '../../runtime/storage/directory-identity.ts'
+import type { DataDirectory } from '../../storage/directory/directory-identity.ts'
 
 /**
  * Connection numbers are reserved on disk in blocks of this size, so that few connections need a disk write.

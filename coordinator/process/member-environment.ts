@@ -5,7 +5,7 @@
 
 import type { Timers } from '../../protocol/timers.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import type { DataDirectory } from '../../runtime/storage/directory-identity.ts'
+import type { DataDirectory } from '../../storage/directory/directory-identity.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
 import type { Rng } from '../raft/events.ts'
 import type { RaftMemberId } from '../raft/ids.ts'

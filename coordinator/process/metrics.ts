@@ -5,7 +5,6 @@ import {
   CERTIFICATE_METRICS,
   type CertificateMetricsSource,
 } from '../../runtime/metrics/certificate-metrics.ts'
-import { diskSpaceMetrics } from '../../runtime/metrics/disk-metrics.ts'
 import {
   defineCounter,
   defineGauge,
@@ -13,6 +12,7 @@ import {
   type MetricSample,
   PrometheusMetricsPage,
 } from '../../runtime/metrics/metric-page.ts'
+import { diskSpaceMetrics } from '../../storage/files/disk-metrics.ts'
 import { MANAGER_METRICS } from '../manager-process/metrics.ts'
 import { type CoordinatorStatus, whyCoordinatorNotReady } from './status.ts'
 

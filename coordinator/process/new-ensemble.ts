@@ -8,7 +8,7 @@
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
+import { openDataDirectory } from '../../storage/directory/data-directory.ts'
 import { namesDirectories } from '../raft/directories.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../raft/ids.ts'
 import { encodeMembership, type RaftMember } from '../raft/membership.ts'

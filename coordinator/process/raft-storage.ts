@@ -2,8 +2,8 @@
  * Stores a member's persistent Raft state (Raft, Figure 2) in one write-ahead log: term, vote and entries.
  */
 
-import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
-import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
+import { WalCorruptError } from '../../storage/wal/errors.ts'
+import type { WalRecord } from '../../storage/wal/replay.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import type { HardState, RaftDiskWrite } from '../raft/events.ts'
 import type { DiskWriteId, LogIndex } from '../raft/ids.ts'

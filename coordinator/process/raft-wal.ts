@@ -1,5 +1,5 @@
-import type { StorageEnvironment } from '../../runtime/storage/storage-environment.ts'
-import { type FsyncPolicy, openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
+import type { StorageEnvironment } from '../../storage/files/storage-environment.ts'
+import { type FsyncPolicy, openWal, type Wal } from '../../storage/wal/wal.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
 import type { DiskWriteId } from '../raft/ids.ts'
 import { RaftStorage, type StoredRaftState } from './raft-storage.ts'

@@ -21,8 +21,8 @@ import { unreachable } from '../../protocol/invariants.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
-import { directoryFormatFor } from '../../runtime/storage/directory-format.ts'
-import { createDirectoryDurably } from '../../runtime/storage/node-storage.ts'
+import { directoryFormatFor } from '../../storage/directory/directory-format.ts'
+import { createDirectoryDurably } from '../../storage/files/node-storage.ts'
 import type { CoordinatorChildProcess } from './coordinator-child.ts'
 import {
   chooseEnsembleReconcileAction,

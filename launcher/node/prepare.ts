@@ -25,7 +25,7 @@ import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import {
   DIRECTORY_FORMAT_VERSION,
   READABLE_DIRECTORY_FORMATS,
-} from '../../runtime/storage/directory-format.ts'
+} from '../../storage/directory/directory-format.ts'
 import { findFreePorts } from '../free-ports.ts'
 import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
 import {

@@ -11,7 +11,7 @@ import { clusterMemberCredentials } from '../../runtime/security/link-authentica
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
-import { checkIsNoClone, directoryCopyId, markAsClone } from '../../runtime/storage/directory-copies.ts'
+import { checkIsNoClone, directoryCopyId, markAsClone } from '../../storage/directory/directory-copies.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import type { NodeDirectory } from './node-directory.ts'
 import { checkIsNewestCopy, readEnsembleAndRoster, serverIdForNode } from './roster.ts'

@@ -3,7 +3,7 @@ import { beginPayload, type FieldWriter } from '../../protocol/codec/field-write
 import { CodecError, FieldReader, throwUnknownKind } from '../../protocol/codec/fields.ts'
 import { asEpoch, type Key } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { MessageCodec } from '../base-host.ts'
+import type { MessageCodec } from '../../server/hosting/base-host.ts'
 import { decodeRegisterFields, encodeRegisterFields } from '../leaderless/register.ts'
 import { decodeTagFields, encodeTagFields } from '../leaderless/tag.ts'
 import type {

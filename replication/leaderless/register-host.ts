@@ -1,5 +1,5 @@
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
-import { BaseHost, type ProtocolEvent, payloadToWalRecord } from '../base-host.ts'
+import { BaseHost, type ProtocolEvent, payloadToWalRecord } from '../../server/hosting/base-host.ts'
 import { RegisterStore } from './registers.ts'
 
 /**

@@ -3,8 +3,8 @@ import { replicaStatus } from '../../chain/extensions/status/replica-status.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
+import { ChainOutboxHost } from '../../server/chain-host/outbox-host.ts'
 import type { ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
-import { ChainOutboxHost } from '../chain/outbox-host.ts'
 import {
   configWithPrimaryFirst,
   createPrimaryBackupState,

@@ -5,8 +5,8 @@ import { encodeRaftRecordPayload, RAFT_RECORD_TYPES } from '../../coordinator/pr
 import type { RaftRecordLog } from '../../coordinator/process/raft-storage.ts'
 import { type LogEntry, raftEntryBytes } from '../../coordinator/raft/entry.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
-import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
-import { payloadToWalRecord } from '../base-host.ts'
+import { payloadToWalRecord } from '../../server/hosting/base-host.ts'
+import type { WalRecord } from '../../storage/wal/replay.ts'
 import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-block.ts'
 
 /**

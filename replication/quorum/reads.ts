@@ -31,7 +31,7 @@ import type {
 } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { DeferredApplyStore } from '../../server/storage/deferred-store.ts'
+import type { DeferredApplyStore } from '../../storage/deferred-store.ts'
 import { ReadIndexBatches, type WaitingRead } from './read-rounds.ts'
 
 /** The fields and methods of a Raft member (`QuorumHost`) that the read path uses. */

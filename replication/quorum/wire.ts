@@ -14,7 +14,7 @@ import {
 } from '../../coordinator/raft/messages.ts'
 import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader, throwUnknownKind } from '../../protocol/codec/fields.ts'
-import { createMessageCodec } from '../base-host.ts'
+import { createMessageCodec } from '../../server/hosting/base-host.ts'
 import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-block.ts'
 
 /** A message of Raft, with what a leader adds to its entries, heartbeats and snapshots. */

@@ -12,10 +12,10 @@ import { supportsFeature, unsupportedFeatureMessage } from '../../protocol/repli
 import { sumOverSlots } from '../../protocol/slots.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
+import type { StoreSnapshot } from '../../storage/durable-store.ts'
 import type { DataServer } from '../data-server.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { createHttpProcessingHeartbeat, measureSlotSizes } from '../status/slot-usage.ts'
-import type { StoreSnapshot } from '../storage/durable-store.ts'
 import {
   BACKUP_FORMAT_VERSION,
   type BackupChainHeader,

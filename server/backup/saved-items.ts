@@ -17,7 +17,7 @@ import { iterateListItems } from '../../protocol/list-layout.ts'
 import { PackedCollectionMembers } from '../../protocol/packed-members.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 import { iterateSortedSetMembers } from '../../protocol/sorted-set-layout.ts'
-import type { StoreSnapshot } from '../storage/durable-store.ts'
+import type { StoreSnapshot } from '../../storage/durable-store.ts'
 import { buildCollectionHeaderItem, buildCollectionMemberItem, ITEM_BLOCK_TARGET_BYTES } from './format.ts'
 
 type Member = readonly [name: string, value: Uint8Array]

@@ -1,7 +1,7 @@
 /** Decides when a store's file is compacted without an operator, and whether the disk has room for that. */
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
-import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
-import type { StoreFileUsage } from '../storage/durable-store.ts'
+import type { StoreFileUsage } from '../../storage/durable-store.ts'
+import type { DiskSpace } from '../../storage/files/disk-space.ts'
 
 const COMPACTION_LIMITS = {
   /** A file with fewer free bytes is left alone. */

@@ -6,8 +6,8 @@ import { decodeCollectionPartKey } from '../../protocol/collections.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
 import type { DamageStatus } from '../../protocol/status.ts'
+import type { SetAsideCause } from '../../storage/damage-files.ts'
 import type { DataServerComponents } from '../context.ts'
-import type { SetAsideCause } from '../environment.ts'
 
 /** A longer reason is cut, because it is copied into registrations and reports. */
 const REASON_CHARACTERS_MAX = 300

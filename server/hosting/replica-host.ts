@@ -38,8 +38,8 @@ import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
 import type { ReplicationProtocolTraits } from '../../protocol/replication.ts'
 import type { MemberSpaceLimit } from '../../protocol/space.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
+import type { DeferredApplyStore } from '../../storage/deferred-store.ts'
 import type { DataServerComponents } from '../context.ts'
-import type { DeferredApplyStore } from '../storage/deferred-store.ts'
 
 export interface ReplicationProtocol extends ReplicationProtocolTraits {
   readonly makeHost: ReplicaHostFactory
@@ -62,7 +62,7 @@ export interface ReplicaHostOptions {
 }
 
 /**
- * Runs one replica in a data server. `BaseHost` in replication/ implements the part that all protocols share.
+ * Runs one replica in a data server. `BaseHost` implements the part that all protocols share.
  *
  * The server promises:
  * 1. If the disk has data of this chain at the start, `restore` gets its records before any event but

@@ -8,8 +8,8 @@ import { scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import type { ScrubStatus } from '../../protocol/status.ts'
+import type { DeferredApplyStore } from '../../storage/deferred-store.ts'
 import type { DataServerComponents } from '../context.ts'
-import type { DeferredApplyStore } from '../storage/deferred-store.ts'
 import type { ReplicaHost } from './replica-host.ts'
 
 /** A server counts as busy from this rate of its clients' requests. */

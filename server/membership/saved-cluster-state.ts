@@ -13,10 +13,10 @@ import {
   readTextFile,
   writeFileAtomicallyAsync,
   writeJsonAtomicallyAsync,
-} from '../../runtime/storage/atomic-file.ts'
-import { hasWrongChecksum, withChecksum } from '../../runtime/storage/checked-json.ts'
-import { joinPath, namesIn, syncPath, syncPathAsync } from '../../runtime/storage/directories.ts'
-import type { FileSystem, StorageEnvironment } from '../../runtime/storage/storage-environment.ts'
+} from '../../storage/files/atomic-file.ts'
+import { hasWrongChecksum, withChecksum } from '../../storage/files/checked-json.ts'
+import { joinPath, namesIn, syncPath, syncPathAsync } from '../../storage/files/directories.ts'
+import type { FileSystem, StorageEnvironment } from '../../storage/files/storage-environment.ts'
 
 const OPTIONS = 'cluster.json'
 const CONFIGURATIONS = 'configurations'

@@ -1,6 +1,6 @@
 /** Computes how much room a disk has for each store (docs/architecture/space.md). It reads no file. */
 import type { SpaceLevel } from '../../protocol/space.ts'
-import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
+import type { DiskSpace } from '../../storage/files/disk-space.ts'
 
 export interface StoreSpaceUsage {
   /** The size of the uncommitted entries, and of the changes that are not in the store's file yet. */

@@ -8,7 +8,6 @@ import {
   CERTIFICATE_METRICS,
   type CertificateMetricsSource,
 } from '../../runtime/metrics/certificate-metrics.ts'
-import { diskSpaceMetrics } from '../../runtime/metrics/disk-metrics.ts'
 import {
   defineCounter,
   defineGauge,
@@ -16,6 +15,7 @@ import {
   type MetricSample,
   PrometheusMetricsPage,
 } from '../../runtime/metrics/metric-page.ts'
+import { diskSpaceMetrics } from '../../storage/files/disk-metrics.ts'
 import { whyServerNotSynced } from './readiness.ts'
 
 export interface ServerMetricsSource extends CertificateMetricsSource {

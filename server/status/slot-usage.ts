@@ -9,8 +9,8 @@ import { asChainId, type Key } from '../../protocol/ids.ts'
 import { countSchema } from '../../protocol/json.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
+import type { StoreSnapshot } from '../../storage/durable-store.ts'
 import type { DataServer } from '../data-server.ts'
-import type { StoreSnapshot } from '../storage/durable-store.ts'
 
 /** A list with one number for each slot. */
 export const countPerSlotSchema = v.array(countSchema)

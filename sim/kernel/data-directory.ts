@@ -1,15 +1,15 @@
-import { crc32 } from '../../runtime/storage/crc32.ts'
-import { directoryBytes } from '../../runtime/storage/directories.ts'
 import {
   type DataDirectory,
   type LockedDirectoryOptions,
   openLockedDirectory,
-} from '../../runtime/storage/directory-identity.ts'
-import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
-import { isOutOfSpaceError } from '../../runtime/storage/reserve.ts'
-import type { StorageEnvironment } from '../../runtime/storage/storage-environment.ts'
-import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
-import { SEGMENT_BYTES_MAX } from '../../runtime/storage/wal/wal.ts'
+} from '../../storage/directory/directory-identity.ts'
+import { isOutOfSpaceError } from '../../storage/directory/reserve.ts'
+import { crc32 } from '../../storage/files/crc32.ts'
+import { directoryBytes } from '../../storage/files/directories.ts'
+import type { DiskSpace } from '../../storage/files/disk-space.ts'
+import type { StorageEnvironment } from '../../storage/files/storage-environment.ts'
+import { WalCorruptError } from '../../storage/wal/errors.ts'
+import { SEGMENT_BYTES_MAX } from '../../storage/wal/wal.ts'
 import type { SimDisk } from './disk.ts'
 import { type DiskAccess, SimFileReader, SimFileSystem } from './file-system.ts'
 import { LogFileReader } from './log-file-reader.ts'

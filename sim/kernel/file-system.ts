@@ -1,5 +1,5 @@
-import { baseName, parentPath } from '../../runtime/storage/directories.ts'
-import type { FileSystem, OpenFile, OpenMode } from '../../runtime/storage/storage-environment.ts'
+import { baseName, parentPath } from '../../storage/files/directories.ts'
+import type { FileSystem, OpenFile, OpenMode } from '../../storage/files/storage-environment.ts'
 import { SimDirectory, SimFile, type SimInode } from './page-cache.ts'
 
 /** How the user of a file system reaches its disk. */

@@ -1,14 +1,14 @@
-import { crc32 } from '../../runtime/storage/crc32.ts'
-import type { FileSystem } from '../../runtime/storage/storage-environment.ts'
-import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
+import { crc32 } from '../../storage/files/crc32.ts'
+import type { FileSystem } from '../../storage/files/storage-environment.ts'
+import { WalCorruptError } from '../../storage/wal/errors.ts'
 import {
   decodeSegmentHeader,
   findValidRecordEnd,
   isSyncMark,
   syncedPositionOfMark,
-} from '../../runtime/storage/wal/format.ts'
-import { listSegmentNumbers, segmentFile } from '../../runtime/storage/wal/segments.ts'
-import type { WalOptions } from '../../runtime/storage/wal/wal.ts'
+} from '../../storage/wal/format.ts'
+import { listSegmentNumbers, segmentFile } from '../../storage/wal/segments.ts'
+import type { WalOptions } from '../../storage/wal/wal.ts'
 
 export interface LogFilePart {
   readonly type: 'header' | 'record' | 'sync-mark'

@@ -3,7 +3,7 @@ import { isHead, type Replica } from '../../chain/state.ts'
 import { isCollectionRoot, isReservedKey } from '../../protocol/collections.ts'
 import { asKey, type ChainId } from '../../protocol/ids.ts'
 import { isSpaceAtOrBelow } from '../../protocol/space.ts'
-import { ChainOutboxHost } from '../../replication/chain/outbox-host.ts'
+import { ChainOutboxHost } from '../../server/chain-host/outbox-host.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 import { assertInvariant } from './violation.ts'
 

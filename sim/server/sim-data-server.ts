@@ -14,25 +14,26 @@ import { asServerId, type ChainId, type LogPosition, type ServerId } from '../..
 import { invariant } from '../../protocol/invariants.ts'
 import { isChainMessage, NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
 import type { ReplicationProtocolName } from '../../protocol/replication.ts'
-import { getChainReplica } from '../../replication/chain/host.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
+import { getChainReplica } from '../../server/chain-host/host.ts'
 import type { DataServerOptions } from '../../server/context.ts'
 import type { DataServer } from '../../server/data-server.ts'
-import type { ChainWalRecord, MessageSender } from '../../server/environment.ts'
+import type { MessageSender } from '../../server/environment.ts'
 import type { ReplicaHost, ReplicaHostFactory } from '../../server/hosting/replica-host.ts'
 import type { ClusterMembershipAgent } from '../../server/membership/membership.ts'
 import {
   readSavedConfigurations,
   type SavedClusterState,
 } from '../../server/membership/saved-cluster-state.ts'
-import { FSYNC_BY_DURABILITY } from '../../server/storage/chain-log.ts'
-import { DamageFiles, type StoreFiles } from '../../server/storage/damage-files.ts'
 import {
   MembershipWiring,
   openSavedClusterState,
   recoverDataServer,
   type ServerMachine,
 } from '../../server/wiring.ts'
+import { FSYNC_BY_DURABILITY } from '../../storage/chain-log/chain-log.ts'
+import type { ChainWalRecord } from '../../storage/chain-log/chain-records.ts'
+import { DamageFiles, type StoreFiles } from '../../storage/damage-files.ts'
 import { runKvOperationProgram } from '../client/programs.ts'
 import { createSimControlPlaneEnvironment, traceLogger } from '../control/control-ports.ts'
 import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'

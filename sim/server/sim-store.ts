@@ -1,8 +1,7 @@
 import type { Entry } from '../../protocol/entry.ts'
 import type { LogPosition } from '../../protocol/ids.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
-import type { DurableStoreCallbacks } from '../../server/environment.ts'
-import type { DurableStore } from '../../server/storage/durable-store.ts'
+import type { DurableStore, DurableStoreCallbacks } from '../../storage/durable-store.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 import { type AtomicStoreWriteBatch, CrashableStore, type DeferredStoreWrite } from './crashable-store.ts'
 

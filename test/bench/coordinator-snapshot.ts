@@ -19,7 +19,7 @@ import { applyCommandToTree } from '../../coordinator/znodes/apply.ts'
 import { IncrementalSnapshot } from '../../coordinator/znodes/incremental-snapshot.ts'
 import { encodeTreeSnapshot } from '../../coordinator/znodes/snapshot.ts'
 import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
-import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
+import { openDataDirectory } from '../../storage/directory/data-directory.ts'
 
 const DATA = 'x'.repeat(100)
 const PER_PARENT = 1000

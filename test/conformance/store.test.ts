@@ -10,11 +10,11 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
-import { DeferredApplyStore } from '../../server/storage/deferred-store.ts'
-import type { DurableStore } from '../../server/storage/durable-store.ts'
-import { DATA_FILE, PAGE_BYTES } from '../../server/storage/lmdb/file-options.ts'
-import { openLmdbStore } from '../../server/storage/lmdb-store.ts'
-import { StoreModel } from '../server/storage/store-model.ts'
+import { DeferredApplyStore } from '../../storage/deferred-store.ts'
+import type { DurableStore } from '../../storage/durable-store.ts'
+import { DATA_FILE, PAGE_BYTES } from '../../storage/lmdb/file-options.ts'
+import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+import { StoreModel } from '../storage/store-model.ts'
 
 /**
  * A store under test. `disturb` does something that must change no data, such as a background flush or a

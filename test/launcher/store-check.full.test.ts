@@ -6,7 +6,7 @@ import { pino } from 'pino'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { checkStoresAfterDeaths, recordCleanStop } from '../../launcher/store-check.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import { openLmdbStore } from '../../server/storage/lmdb-store.ts'
+import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
 const CHAINS = ['c0', 'c1', 'c2']
 let dataPath: string

@@ -8,7 +8,7 @@ import { type ESTree, parseSync } from 'rolldown/utils'
 
 /** The folders of the code that is deployed. */
 const FOLDERS = [
-  ...'chain client coordinator protocol redis replication runtime server transport'.split(' '),
+  ...'chain client coordinator protocol redis replication runtime server storage transport'.split(' '),
   'sim/server', // the simulated store checks its rows in place of the checksums
 ]
 

@@ -1,6 +1,6 @@
 /** A long read runs in pieces, so that other clients are served in between. It answers as of its start. */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
-import { ChainOutboxHost } from '../../replication/chain/outbox-host.ts'
+import { ChainOutboxHost } from '../../server/chain-host/outbox-host.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 

@@ -5,8 +5,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { nodeStorage } from '../../runtime/storage/node-storage.ts'
 import { SavedClusterState } from '../../server/membership/saved-cluster-state.ts'
+import { nodeStorage } from '../../storage/files/node-storage.ts'
 
 const OPTIONS: ClusterOptions = {
   clusterId: 'blue',

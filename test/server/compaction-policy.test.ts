@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CompactionPolicy, checkDiskRoomForCompaction } from '../../server/compaction/compaction-policy.ts'
-import type { StoreFileUsage } from '../../server/storage/durable-store.ts'
+import type { StoreFileUsage } from '../../storage/durable-store.ts'
 
 const MIB = 1024 * 1024
 const DAY = 86_400

@@ -6,9 +6,9 @@ import { expect, test } from 'vitest'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { openDataServer } from '../../server/process/open-data-server.ts'
 import { whyServerNotSynced } from '../../server/status/readiness.ts'
+import { openDataDirectory } from '../../storage/directory/data-directory.ts'
 import { CRAQ } from '../support/protocols.ts'
 
 const MIB = 1024 * 1024

@@ -7,10 +7,10 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { asChainId, asKey, asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
-import { getChainReplica } from '../../replication/chain/host.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
 import { backupRoute } from '../../server/backup/backup-listener.ts'
 import { BACKUP_FORMAT_VERSION } from '../../server/backup/format.ts'
+import { getChainReplica } from '../../server/chain-host/host.ts'
 import { MovingCluster, PATIENCE, wordsOf } from '../support/moving-cluster.ts'
 
 const C0 = asChainId('c0')

@@ -6,8 +6,8 @@
 import { expect, test } from 'vitest'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../protocol/ids.ts'
-import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import { DataServer } from '../../server/data-server.ts'
+import type { FsyncPolicy } from '../../storage/wal/wal.ts'
 import { CRAQ } from '../support/protocols.ts'
 import { portsWithoutDisk } from '../support/solo-server.ts'
 

@@ -1,8 +1,8 @@
 /** The chains of a server share the memory for committed entries. */
 import { expect, test } from 'vitest'
 import { asChainId } from '../../protocol/ids.ts'
-import { ChainOutboxHost } from '../../replication/chain/outbox-host.ts'
 import { QuorumHost } from '../../replication/quorum/quorum-host.ts'
+import { ChainOutboxHost } from '../../server/chain-host/outbox-host.ts'
 import { CommittedEntryMemoryBudget } from '../../server/hosting/log-memory-budget.ts'
 import type { ReplicaHost } from '../../server/hosting/replica-host.ts'
 import { SimCluster } from '../../sim/cluster.ts'

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
-import { ReconfigurationLogger } from '../../replication/chain/reconfigurations.ts'
+import { ReconfigurationLogger } from '../../server/chain-host/reconfigurations.ts'
 
 const [chain, self] = [asChainId('c0'), asServerId('n1')]
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { reserveBytesForDisk, reserveShares } from '../../runtime/storage/reserve.ts'
 import { DiskRoom, type StoreSpaceUsage } from '../../server/space/room.ts'
+import { reserveBytesForDisk, reserveShares } from '../../storage/directory/reserve.ts'
 
 const MIB = 2 ** 20
 const store = (usage: Partial<StoreSpaceUsage> = {}): StoreSpaceUsage => ({

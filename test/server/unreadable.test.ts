@@ -9,7 +9,7 @@ import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '../../protocol/ids.ts'
 import { whyServerNotSynced } from '../../server/status/readiness.ts'
-import { decodeWalRecord } from '../../server/storage/chain-records.ts'
+import { decodeWalRecord } from '../../storage/chain-log/chain-records.ts'
 import { rawTime } from '../support/raw-payload.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 

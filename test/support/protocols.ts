@@ -1,8 +1,8 @@
 import type { Replica } from '../../chain/state.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { ReplicationProtocolName } from '../../protocol/replication.ts'
-import { getChainReplica } from '../../replication/chain/host.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
+import { getChainReplica } from '../../server/chain-host/host.ts'
 import type { DataServer } from '../../server/data-server.ts'
 
 export const protocolOf = (name: ReplicationProtocolName) =>

@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Durability } from '../../protocol/cluster.ts'
-import { crc32 } from '../../runtime/storage/crc32.ts'
-import { nodeFiles } from '../../runtime/storage/node-storage.ts'
-import { findValidRecordEnd, isSyncMark } from '../../runtime/storage/wal/format.ts'
-import { listSegmentNumbers, segmentFile } from '../../runtime/storage/wal/segments.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
+import { crc32 } from '../../storage/files/crc32.ts'
+import { nodeFiles } from '../../storage/files/node-storage.ts'
+import { findValidRecordEnd, isSyncMark } from '../../storage/wal/format.ts'
+import { listSegmentNumbers, segmentFile } from '../../storage/wal/segments.ts'
 
 const SECTOR_BYTES = 512
 

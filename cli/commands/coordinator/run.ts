@@ -137,7 +137,7 @@ export const runCoordinatorCommand = defineCommand({
     await refuseInsecureBind(args, host, '--members: this coordinator’s host')
     return runServerUntilSignal(args['log-level'], async (logger) => {
       const { startCoordinatorProcess } = await import('../../../coordinator/process/coordinator-process.ts')
-      const { RestartWithRoom } = await import('../../../runtime/storage/restart-with-room.ts')
+      const { RestartWithRoom } = await import('../../../storage/directory/restart-with-room.ts')
       const settings = {
         id: args.id,
         members,

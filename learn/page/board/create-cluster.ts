@@ -1,7 +1,7 @@
 /** Creates the simulated cluster for a run of the page. */
 
 import type { ReplicaEvent } from '../../../chain/events.ts'
-import { ChainHost } from '../../../replication/chain/host.ts'
+import { ChainHost } from '../../../server/chain-host/host.ts'
 import type { ReplicaHostOptions } from '../../../server/hosting/replica-host.ts'
 import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
 import type { BreakableRule, BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'

@@ -1,7 +1,7 @@
 /** The core of Hermes: events in, effects out. state.ts says what the protocol is. */
 import { asMillis, NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
-import type { ProtocolEvent } from '../../base-host.ts'
+import type { ProtocolEvent } from '../../../server/hosting/base-host.ts'
 import {
   beginRoundsForNewWrites,
   countOwnAcks,

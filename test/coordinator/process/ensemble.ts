@@ -6,8 +6,8 @@ import { type Coordinator, startCoordinator } from '../../../coordinator/process
 import type { CoordinatorOptions, EnsembleMember } from '../../../coordinator/process/options.ts'
 import { findFreePorts } from '../../../launcher/free-ports.ts'
 import type { Address } from '../../../protocol/transport.ts'
-import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
-import type { DataDirectory } from '../../../runtime/storage/directory-identity.ts'
+import { openDataDirectory } from '../../../storage/directory/data-directory.ts'
+import type { DataDirectory } from '../../../storage/directory/directory-identity.ts'
 import { Disconnected, RawClient, type SessionOfClient } from './raw-client.ts'
 
 const HOST = '127.0.0.1'

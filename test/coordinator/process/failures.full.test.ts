@@ -7,8 +7,8 @@ import {
   RAFT_RECORD_TYPES,
 } from '../../../coordinator/process/raft-records.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
-import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
-import { openWal } from '../../../runtime/storage/wal/wal.ts'
+import { openDataDirectory } from '../../../storage/directory/data-directory.ts'
+import { openWal } from '../../../storage/wal/wal.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, type RawClient } from './raw-client.ts'

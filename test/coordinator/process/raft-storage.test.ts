@@ -7,8 +7,8 @@ import { SnapshotCorruptError, SnapshotFiles } from '../../../coordinator/proces
 import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
-import { nodeStorage } from '../../../runtime/storage/node-storage.ts'
-import { WalCorruptError, WalForeignError } from '../../../runtime/storage/wal/errors.ts'
+import { nodeStorage } from '../../../storage/files/node-storage.ts'
+import { WalCorruptError, WalForeignError } from '../../../storage/wal/errors.ts'
 import { eventually } from './ensemble.ts'
 import { textOf, utf8 } from './raw-client.ts'
 

@@ -22,7 +22,7 @@ import {
   type ServerId,
 } from '../../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
-import { describeStoredData } from '../../../replication/chain/outbox-host.ts'
+import { describeStoredData } from '../../../server/chain-host/outbox-host.ts'
 import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
 import type { BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'

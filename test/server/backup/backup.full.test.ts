@@ -27,12 +27,12 @@ import {
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
 import { slotOfKey, splitSlotsEvenly } from '../../../protocol/slots.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
-import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
 import { backupRoute } from '../../../server/backup/backup-listener.ts'
 import { collectionMemberNameOfItem, decodeItemBlock } from '../../../server/backup/format.ts'
 import { itemsToBackUp } from '../../../server/backup/saved-items.ts'
 import type { DataServer } from '../../../server/data-server.ts'
 import { openDataServer } from '../../../server/process/open-data-server.ts'
+import { openDataDirectory } from '../../../storage/directory/data-directory.ts'
 import { runProgram } from '../../support/program-host.ts'
 import { CRAQ } from '../../support/protocols.ts'
 

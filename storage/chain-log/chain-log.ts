@@ -1,0 +1,346 @@
+/** The server's one write-ahead log, shared by its replicas: one fdatasync serves all chains. */
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import { type ClusterOptions, DURABILITY_MODES, type Durability } from '../../protocol/cluster.ts'
+import type { ChainId, LogPosition } from '../../protocol/ids.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
+import type { FsyncPolicy } from '../wal/wal.ts'
+import type { ChainRecordWriter, ChainWalRecord, WalCopyForwardMarker } from './chain-records.ts'
+import { estimateRecordBytes, UnflushedRecords, type WalRecordPosition } from './unflushed-records.ts'
+
+/** A chain holds the log back if the other chains have appended this much after a record that it needs. */
+const LAG_BYTES = 64 * 1024 * 1024
+/** Records are released in spans that are this many times smaller than that. */
+const SPANS_PER_LAG = 64
+
+/**
+ * The write-ahead log that all replicas of a server share. Positions are consecutive. The class `Wal`
+ * documents the methods.
+ */
+export interface ServerWal {
+  /** Every record up to here is durable, as the fsync policy defines it. */
+  readonly durablePosition: number
+  /** Every record up to here is synced. With the policy `never`, it is only written. */
+  readonly syncedPosition: number
+  readonly lastPosition: number
+  /** The fsync policy that applies now. If absent, the log still has the policy that it was opened with. */
+  readonly policy?: FsyncPolicy
+  /** Changes the policy while the server runs. */
+  usePolicy?(policy: FsyncPolicy): void
+  requireSync?(): void
+  syncSoon?(): void
+  write(): void
+  writeHints(): void
+  dropBefore(walPosition: number): void
+  close(): PromiseLike<void>
+}
+
+/** The newest position of a chain that has become durable. */
+export interface ChainDurablePosition {
+  readonly walPosition: number
+  readonly position: LogPosition
+  readonly rewrites: number
+}
+
+interface Pending extends ChainDurablePosition {
+  walPosition: number
+  position: LogPosition
+  rewrites: number
+}
+
+interface ChainTrack {
+  /**
+   * The positions of this chain that were written to the log but are not reported as durable yet. There is
+   * one for each event loop iteration that wrote records.
+   */
+  pending: Pending[]
+  /**
+   * The element of `pending` that belongs to the current event loop iteration, or null. Each further record
+   * of the iteration updates it.
+   */
+  open: Pending | null
+  /**
+   * How often this chain's log was truncated or reset since the process started. The replica uses the count
+   * to ignore a sync from before the last such change.
+   */
+  rewrites: number
+  needed: UnflushedRecords
+}
+
+type Wanted = Exclude<WriteAheadLogRecord, { type: 'commit' }>
+
+/**
+ * Writes the replicas' records to the log, reports what has become durable, and drops records that the stores
+ * have flushed. A `commit` record is only a hint for recovery, so only a chain's last one in each event loop
+ * iteration is written.
+ *
+ * The log is trimmed only at its front, so one chain that is idle or stuck could keep the records of all the
+ * others. If a chain holds the log back, its store is asked for a flush. If the chain needs old records even
+ * after that flush, they are copied to the end of the log.
+ */
+export class ChainWalManager {
+  readonly #wal: ServerWal
+  readonly #writer: ChainRecordWriter
+  /** The records of this iteration, and earlier ones of the chains in `#held`. */
+  #queued: { readonly chain: ChainId; record: Wanted }[] = []
+  readonly #held = new Set<ChainId>()
+  readonly #tracks = new Map<ChainId, ChainTrack>()
+  readonly #commits = new ShortLivedEntryMap<ChainId, LogPosition>()
+  readonly #lagBytes: number
+  readonly #askFlush: (chain: ChainId) => void
+  /** The size of all records so far. Copies do not count, so that one copy never causes another. */
+  #bytes = 0
+  /** The position of the newest record that cancels earlier ones. Nothing is dropped until it is synced. */
+  #cancelledAt = 0
+
+  /** @param options.askFlush - makes the store of a chain flush soon, even if nothing has changed. */
+  constructor(
+    wal: ServerWal,
+    writer: ChainRecordWriter,
+    options: { readonly askFlush?: (chain: ChainId) => void; readonly lagBytes?: number | undefined } = {},
+  ) {
+    this.#wal = wal
+    this.#writer = writer
+    this.#askFlush = options.askFlush ?? (() => {})
+    this.#lagBytes = options.lagBytes ?? LAG_BYTES
+  }
+
+  /**
+   * Queues a record. It is encoded at the end of the iteration, after the entries have been sent to the
+   * successor.
+   */
+  append(chain: ChainId, record: WriteAheadLogRecord): void {
+    if (record.type === 'commit') {
+      this.#commits.set(chain, record.position)
+      return
+    }
+    if (record.type === 'reset') this.#commits.delete(chain) // that commit point is in the discarded log
+    // Entries share a record where they can, because each costs a header, a checksum and a dozen calls.
+    const last = this.#queued.at(-1)
+    const entries =
+      last?.record.type === 'entries' && record.type === 'entries'
+        ? last.record.entries.joinedWith(record.entries)
+        : null
+    if (last !== undefined && entries !== null) last.record = { type: 'entries', entries }
+    else this.#queued.push({ chain, record })
+  }
+
+  /**
+   * Writes this iteration's records to the disk (see `Wal.write`). The commit watermarks follow the entries.
+   */
+  write(): void {
+    if (this.#queued.some(({ chain }) => !this.#held.has(chain))) {
+      for (const { chain, record } of this.#queued) {
+        const walPosition = this.#writer.append(chain, record)
+        const track = this.#track(chain)
+        track.needed.add(record, { walPosition, atBytes: this.#bytes })
+        this.#bytes += estimateRecordBytes(record)
+        if (record.type === 'truncate' || record.type === 'reset') this.#cancelledAt = walPosition
+        if (record.type === 'encoded' && record.needsSync === true) this.#wal.requireSync?.()
+        // Under any durability, the chain can restart after a power cut only if some disk proves a membership.
+        if (record.type === 'member') this.#wal.syncSoon?.()
+        else awaitDurable(track, record, walPosition)
+      }
+      this.#queued = []
+      for (const track of this.#tracks.values()) track.open = null
+    }
+    for (const [chain, position] of this.#commits)
+      this.#writer.appendHint(chain, { type: 'commit', position })
+    this.#commits.clear()
+    this.#wal.write()
+  }
+
+  /**
+   * Keeps a chain's records from causing a write and a sync, until `release`. They are still written when
+   * another chain causes one.
+   */
+  hold(chain: ChainId): void {
+    this.#held.add(chain)
+  }
+
+  release(chain: ChainId): void {
+    if (this.#held.size > 0) this.#held.delete(chain)
+  }
+
+  /** Forgets a removed chain, so that its records no longer prevent the deletion of old parts of the log. */
+  forget(chain: ChainId): void {
+    this.#tracks.delete(chain)
+    this.#queued = this.#queued.filter((one) => one.chain !== chain)
+  }
+
+  /**
+   * Writes the buffered `commit` records to the operating system's page cache. They are only hints for
+   * recovery, so they need no sync.
+   */
+  writeHints(): void {
+    this.#wal.writeHints()
+  }
+
+  #track(chain: ChainId): ChainTrack {
+    let track = this.#tracks.get(chain)
+    if (track === undefined) {
+      track = {
+        pending: [],
+        open: null,
+        rewrites: 0,
+        needed: new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG),
+      }
+      this.#tracks.set(chain, track)
+    }
+    return track
+  }
+
+  /**
+   * Returns, for each chain, the newest position that has become durable since the last call. It skips a
+   * chain for which `mayConfirm` returns false.
+   */
+  takeDurable(mayConfirm: (chain: ChainId) => boolean): [ChainId, ChainDurablePosition][] {
+    // Mutant: ack-before-durable
+    const walPosition = this.#wal.durablePosition
+    const durable: [ChainId, ChainDurablePosition][] = []
+    for (const [chain, track] of this.#tracks) {
+      if (track.pending.length === 0 || !mayConfirm(chain)) continue
+      let count = 0
+      while ((track.pending[count]?.walPosition ?? Infinity) <= walPosition) count++
+      const newest = track.pending[count - 1]
+      if (newest === undefined) continue
+      track.pending.splice(0, count)
+      durable.push([chain, newest])
+    }
+    return durable
+  }
+
+  /**
+   * Called when the store of `chain` is on the disk up to `seq`, together with the epoch `memberEpoch`. It
+   * drops the part of the shared log that no store needs any more.
+   */
+  onStoreFlushed(chain: ChainId, seq: number, memberEpoch: number): void {
+    this.#track(chain).needed.release(seq, memberEpoch)
+    let safe = this.#wal.lastPosition
+    for (const [other, { needed }] of this.#tracks) {
+      safe = Math.min(safe, needed.oldest?.walPosition ?? safe)
+      if (other !== chain && this.#holdsBack(needed)) this.#askFlush(other)
+    }
+    if (this.#wal.syncedPosition < this.#cancelledAt) return
+    this.#wal.dropBefore(safe)
+  }
+
+  /** The chain's own bytes count twice, so that a copy is never larger than what the others have appended. */
+  #holdsBack({ oldest, bytes }: UnflushedRecords): boolean {
+    return oldest !== null && this.#bytes - oldest.atBytes >= this.#lagBytes + 2 * bytes
+  }
+
+  /**
+   * Replaces all records of a chain by a copy at the end of the log, if the chain holds the log back. The
+   * copy causes no sync and no `durable` event. It counts only if it reaches the disk whole (see `collect`).
+   *
+   * @param restate - returns the records of the copy, or null if there can be none now.
+   */
+  copyForward(chain: ChainId, restate: () => readonly WriteAheadLogRecord[] | null): void {
+    const track = this.#track(chain)
+    if (!this.#holdsBack(track.needed) || track.needed.hasMember) return
+    if (this.#queued.some((one) => one.chain === chain)) return // they would follow the copy, which has them
+    const records = restate()
+    if (records === null) return
+    track.needed = new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG)
+    this.#mark(chain, 'begin')
+    for (const record of records) {
+      this.#writer.appendHint(chain, record)
+      const place = { walPosition: this.#wal.lastPosition, atBytes: this.#bytes }
+      track.needed.add(record, place)
+    }
+    this.#mark(chain, 'end')
+  }
+
+  #mark(chain: ChainId, step: WalCopyForwardMarker['step']): void {
+    this.#writer.appendHint(chain, { type: 'copy', step })
+    this.#cancelledAt = this.#wal.lastPosition
+  }
+
+  /**
+   * Sorts the records of the log by chain when the server starts, and remembers what they cover. A whole copy
+   * replaces the chain's earlier records. A copy that a crash has cut off is ignored, and gets the mark
+   * `abort`, so that later starts can tell it from the records that follow it.
+   */
+  collect(records: Iterable<ChainWalRecord>): Map<ChainId, WriteAheadLogRecord[]> {
+    const found = new Map<ChainId, (WalRecordPosition & { readonly record: WriteAheadLogRecord })[]>()
+    /** The index at which a chain's open copy begins. If the mark `begin` was trimmed, that is 0. */
+    const copies = new Map<ChainId, number>()
+    for (const { chain, record, walPosition } of records) {
+      const list = found.get(chain) ?? []
+      found.set(chain, list)
+      if (record.type !== 'copy') {
+        list.push({ record, walPosition, atBytes: this.#bytes })
+        this.#bytes += estimateRecordBytes(record)
+      } else if (record.step === 'begin') copies.set(chain, list.length)
+      else {
+        if (record.step === 'end') list.splice(0, copies.get(chain) ?? 0)
+        else list.length = copies.get(chain) ?? 0
+        copies.delete(chain)
+      }
+    }
+    for (const [chain, begin] of copies) {
+      found.get(chain)?.splice(begin)
+      this.#mark(chain, 'abort')
+    }
+    const byChain = new Map<ChainId, WriteAheadLogRecord[]>()
+    for (const [chain, list] of found) {
+      const { needed } = this.#track(chain)
+      for (const one of list) needed.add(one.record, one)
+      byChain.set(
+        chain,
+        list.map(({ record }) => record),
+      )
+    }
+    return byChain
+  }
+}
+
+/** Remembers the log position of a chain's newest record, so that it can be reported as durable. */
+function awaitDurable(
+  track: ChainTrack,
+  record: Exclude<Wanted, { type: 'member' }>,
+  walPosition: number,
+): void {
+  const position: LogPosition = record.type === 'entries' ? record.entries.lastPosition : record.to
+  if (record.type === 'truncate' || record.type === 'reset') track.rewrites++
+  if (track.open === null) {
+    track.open = { walPosition, position, rewrites: track.rewrites }
+    track.pending.push(track.open)
+  } else {
+    track.open.walPosition = walPosition
+    track.open.position = position
+    track.open.rewrites = track.rewrites
+  }
+}
+
+/** The log's fsync policy for each durability setting of the cluster. */
+export const FSYNC_BY_DURABILITY: Readonly<Record<Durability, FsyncPolicy>> = {
+  sync: 'sync',
+  interval: 'interval',
+  memory: 'never',
+}
+
+/** The durability setting of one server's log. An operator may change it while the server runs. */
+export class WalDurabilitySetting {
+  readonly #wal: Pick<ServerWal, 'policy' | 'usePolicy'>
+  readonly #first: FsyncPolicy
+
+  constructor(wal: Pick<ServerWal, 'policy' | 'usePolicy'>, first: FsyncPolicy) {
+    this.#wal = wal
+    this.#first = first
+  }
+
+  get policy(): FsyncPolicy {
+    return this.#wal.policy ?? this.#first
+  }
+
+  /** The durability that applies to new writes now. */
+  get present(): Durability {
+    return DURABILITY_MODES.find((durability) => FSYNC_BY_DURABILITY[durability] === this.policy) ?? 'memory'
+  }
+
+  /** Switches to the cluster's durability setting, as soon as all earlier records are synced. */
+  follow({ durability }: ClusterOptions): void {
+    this.#wal.usePolicy?.(FSYNC_BY_DURABILITY[durability])
+  }
+}

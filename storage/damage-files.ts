@@ -1,0 +1,171 @@
+/**
+ * The files that damage leaves in a data directory. `damaged/<chain>` is the mark of a chain, and holds the
+ * reason. `aside/<time>.<cause>.<chain>/` holds a store that was replaced, and `aside/<time>.log/` a damaged
+ * write-ahead log.
+ */
+import { toBase64 } from '../protocol/base64.ts'
+import type { Entry } from '../protocol/entry.ts'
+import { asChainId, type ChainId } from '../protocol/ids.ts'
+import type { FilesSetAside } from '../protocol/status.ts'
+import { readTextFile, writeFileAtomically } from './files/atomic-file.ts'
+import { createFolderDurably, directoryBytes, joinPath, namesIn, syncPath } from './files/directories.ts'
+import type { DiskSpace } from './files/disk-space.ts'
+import type { FileSystem, StorageEnvironment } from './files/storage-environment.ts'
+
+const MARKS = 'damaged'
+const ASIDE = 'aside'
+const ENTRIES_FILE = 'entries.ndjson'
+const ASIDE_NAME = /^[^.]+\.(?:log|(damaged|unopenable|diverged)\.(.+))$/
+
+/**
+ * Why a store is replaced by an empty one. The cause decides what happens if the disk has no room for two.
+ * - `damaged`: a snapshot is about to replace it. It is deleted without room, or if an older one lies aside.
+ * - `unopenable`: it cannot be opened, or is older than its log allows. It is always kept, because it may be
+ *   the last copy.
+ * - `diverged`: it has committed what the chain lacks. Without room it stays in place, unchanged.
+ */
+export type SetAsideCause = Exclude<FilesSetAside['cause'], 'log'>
+
+/**
+ * What a server keeps about damage, outside its log and its stores. Every change is durable when the method
+ * returns. The methods throw if the disk fails. Only `DamageTracker` calls them.
+ */
+export interface DamageStorage {
+  /** Returns the marked chains, each with its reason. */
+  marks(): Iterable<readonly [ChainId, string]>
+  mark(chain: ChainId, reason: string): void
+  /**
+   * Deletes a chain's mark and its stores that lie aside, except `diverged` ones. With the last mark, it also
+   * deletes the logs that lie aside.
+   */
+  clear(chain: ChainId): void
+  /**
+   * Replaces a chain's store, open or not, by an empty one, and keeps it aside with `entries`.
+   *
+   * @returns where it is kept, or null if it is not kept.
+   */
+  setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[]): string | null
+  listAside(): FilesSetAside[]
+}
+
+/** The files of a server's stores: those of LMDB, or simulated ones. */
+export interface StoreFiles {
+  bytes(chain: ChainId): number
+  /**
+   * Makes a chain's store, open or not, go on with a new, empty file.
+   *
+   * @param keepIn - the folder for the old file, or null to delete it.
+   */
+  replace(chain: ChainId, keepIn: string | null): void
+}
+
+export interface DamageFilesOptions {
+  readonly environment: StorageEnvironment
+  /** The data directory. */
+  readonly path: string
+  readonly stores: StoreFiles
+  readonly disk: () => DiskSpace
+}
+
+export class DamageFiles implements DamageStorage {
+  readonly #options: DamageFilesOptions
+  readonly #files: FileSystem
+
+  constructor(options: DamageFilesOptions) {
+    this.#options = options
+    this.#files = options.environment.files
+  }
+
+  marks(): Map<ChainId, string> {
+    const folder = joinPath(this.#options.path, MARKS)
+    const reasonIn = (name: string) => readTextFile(this.#files, joinPath(folder, name)).trim() || 'unknown'
+    const names = namesIn(this.#files, folder).filter((name) => !name.endsWith('.tmp'))
+    return new Map(names.map((name) => [asChainId(name), reasonIn(name)]))
+  }
+
+  mark(chain: ChainId, reason: string): void {
+    const { environment, path } = this.#options
+    writeFileAtomically(environment, joinPath(createFolder(this.#files, path, MARKS), chain), `${reason}\n`)
+  }
+
+  /** The mark is deleted last. So a crash in between leaves no old files that nobody would delete. */
+  clear(chain: ChainId): void {
+    const isLastMark = [...this.marks().keys()].every((marked) => marked === chain)
+    for (const { path, cause, chain: owner } of this.listAside())
+      if (cause === 'log' ? isLastMark : owner === chain && cause !== 'diverged') this.#files.remove(path)
+    const folder = createFolder(this.#files, this.#options.path, MARKS)
+    this.#files.remove(joinPath(folder, chain))
+    syncPath(this.#files, folder)
+  }
+
+  setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[]): string | null {
+    const { environment, path, stores, disk } = this.#options
+    const lines = entries.map(entryAsLine).join('')
+    const { freeBytes, reserveBytes } = disk()
+    // Moving a file needs no room. The snapshot that follows does, and is about as large.
+    const hasRoom = freeBytes - reserveBytes >= stores.bytes(chain) + lines.length
+    if (!hasRoom && cause === 'diverged') return null
+    // After a rebuild that a crash has cut off, the store is only a part of a snapshot. The first one counts.
+    const isKeptAlready = this.listAside().some(
+      (files) => files.chain === chain && files.cause !== 'diverged',
+    )
+    const keeps = cause === 'damaged' ? hasRoom && !isKeptAlready : true
+    const folder = keeps ? createAsideFolder(environment, path, `${cause}.${chain}`) : null
+    if (folder !== null && lines !== '')
+      writeFileAtomically(environment, joinPath(folder, ENTRIES_FILE), lines)
+    stores.replace(chain, folder)
+    return folder
+  }
+
+  listAside(): FilesSetAside[] {
+    const folder = joinPath(this.#options.path, ASIDE)
+    return namesIn(this.#files, folder).flatMap((name): FilesSetAside[] => {
+      const match = ASIDE_NAME.exec(name)
+      if (match === null) return []
+      const [, cause = 'log', chain] = match
+      const path = joinPath(folder, name)
+      const bytes = directoryBytes(this.#files, path)
+      return [
+        {
+          path,
+          cause: cause as FilesSetAside['cause'],
+          chain: chain === undefined ? null : asChainId(chain),
+          bytes,
+        },
+      ]
+    })
+  }
+}
+
+/**
+ * Creates a new folder under `aside/`, durably, and returns its path.
+ *
+ * @param what - `log`, or `<cause>.<chain>`.
+ */
+export function createAsideFolder(
+  { files, wallMs, timeInName }: StorageEnvironment,
+  dataPath: string,
+  what: string,
+): string {
+  const parent = createFolder(files, dataPath, ASIDE)
+  for (let atMs = wallMs(); ; atMs++) {
+    const name = `${timeInName(atMs)}.${what}`
+    if (files.size(joinPath(parent, name)) === null) return createFolder(files, parent, name)
+  }
+}
+
+function createFolder(files: FileSystem, parent: string, name: string): string {
+  const path = joinPath(parent, name)
+  createFolderDurably(files, path)
+  return path
+}
+
+/** Keys and values are in base64, because they are bytes. A null value is a deletion. */
+function entryAsLine({ epoch, seq, writes }: Entry): string {
+  const changes = writes.map(({ key, value, expiresAtWallMs }) => ({
+    key: toBase64(Uint8Array.from(key, (byte) => byte.charCodeAt(0))),
+    value: value === null ? null : toBase64(value),
+    expiresAtWallMs,
+  }))
+  return `${JSON.stringify({ epoch, seq, writes: changes })}\n`
+}

@@ -1,0 +1,207 @@
+import type {
+  ClientSessionRecord,
+  ExpiryIndexEntry,
+  ScanOptions,
+  SessionQuotaUsage,
+  SessionWriteResults,
+  StoredItem,
+  StoreMeta,
+} from '../chain/store/clean-store.ts'
+import { EntryBatch } from '../protocol/codec/entry-batch.ts'
+import type { VersionedValue } from '../protocol/commands.ts'
+import { type Entry, entryBytes } from '../protocol/entry.ts'
+import {
+  isSameLogPosition,
+  type Key,
+  type LogPosition,
+  type Millis,
+  type SessionId,
+} from '../protocol/ids.ts'
+import type { ScrubProgress } from '../protocol/scrub.ts'
+import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
+
+/**
+ * If no client reads from a store, it collects committed entries until they have this size, and applies them
+ * together. That is cheaper than applying a few in each event loop iteration.
+ */
+const GATHERED_BYTES = 128 * 1024
+
+/**
+ * Delays applying committed entries until the next read, or until the iteration's messages have been sent.
+ * Readers see no difference. But the ack is sent first, so the predecessor works while this replica applies
+ * the entries. Otherwise an ack would wait for the store of each replica on its way back to the head.
+ */
+export class DeferredApplyStore implements DurableStore {
+  readonly #store: DurableStore
+  readonly #onWork: (units: number) => void
+  #entries: (Entry | EntryBatch)[] = []
+  #bytes = 0
+  /**
+   * Whether the store was used since the last `catchUp`. If so, entries are applied in every iteration, so
+   * that the next reader does not wait.
+   */
+  #isUsed = false
+
+  /** @param onWork - called with the units of work of each read (`health/work-signs.ts`). */
+  constructor(store: DurableStore, onWork: (units: number) => void = () => {}) {
+    this.#store = store
+    this.#onWork = onWork
+  }
+
+  apply(entry: Entry): void {
+    this.#entries.push(entry)
+    this.#bytes += entryBytes(entry)
+  }
+
+  applyBatch(entries: EntryBatch): void {
+    this.#entries.push(entries)
+    this.#bytes += entries.size
+  }
+
+  endIteration(): void {
+    if (this.#bytes >= (this.#isUsed ? 1 : GATHERED_BYTES)) this.catchUp()
+  }
+
+  catchUp(): void {
+    this.#current()
+    this.#isUsed = false
+  }
+
+  #current(): DurableStore {
+    this.#isUsed = true
+    const entries = this.#entries
+    if (entries.length === 0) return this.#store
+    this.#entries = []
+    this.#bytes = 0
+    for (const next of entries) {
+      if (next instanceof EntryBatch) this.#store.applyBatch(next)
+      else this.#store.apply(next)
+    }
+    return this.#store
+  }
+
+  get(key: Key): VersionedValue | null {
+    this.#onWork(1)
+    return this.#current().get(key)
+  }
+
+  scan(options: ScanOptions): StoredItem[] {
+    const items = this.#current().scan(options)
+    this.#onWork(1 + items.length)
+    return items
+  }
+
+  putSnapshotItem(item: StoredItem): void {
+    this.#current().putSnapshotItem(item)
+  }
+
+  putSnapshotSession(record: ClientSessionRecord): void {
+    this.#current().putSnapshotSession(record)
+  }
+
+  clear(): void {
+    this.#current().clear()
+  }
+
+  setMeta(meta: Partial<StoreMeta>): void {
+    this.#current().setMeta(meta)
+  }
+
+  get meta(): StoreMeta {
+    return this.#current().meta
+  }
+
+  /** Returns `meta.scrub`, and leaves the delayed entries delayed. */
+  get scrubProgress(): ScrubProgress | undefined {
+    return this.#store.meta.scrub
+  }
+
+  /** Returns `meta.receivingSnapshot`, and leaves the delayed entries delayed. */
+  get isReceivingSnapshot(): boolean {
+    return this.#store.meta.receivingSnapshot
+  }
+
+  /** Whether no entry was applied after this position. It leaves the delayed entries delayed. */
+  isAt(position: LogPosition): boolean {
+    return this.#entries.length === 0 && isSameLogPosition(this.#store.meta.applied, position)
+  }
+
+  /** Whether the store was set back to before this position, as the beginning of a snapshot does. */
+  isBefore(position: LogPosition): boolean {
+    return this.#store.meta.applied.seq < position.seq
+  }
+
+  expired(wallMs: Millis, limit: number, from?: ExpiryIndexEntry): ExpiryIndexEntry[] {
+    return this.#current().expired(wallMs, limit, from)
+  }
+
+  session(session: SessionId): ClientSessionRecord | null {
+    return this.#current().session(session)
+  }
+
+  results(session: SessionId): SessionWriteResults | null {
+    return this.#current().results(session)
+  }
+
+  sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[] {
+    return this.#current().sessionsAfter(after, limit)
+  }
+
+  checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
+    this.#store.checkStoredSessions?.(range)
+  }
+
+  get keyCount(): number {
+    return this.#current().keyCount
+  }
+
+  get rowCount(): number {
+    return this.#current().rowCount
+  }
+
+  /**
+   * Whether the store may hold parts of collections, such as hash fields. Unlike the other getters, this one
+   * does not first apply the delayed entries, because the head calls it at every write. That is safe, because
+   * the head also checks its log, which has those entries.
+   */
+  get hasParts(): boolean {
+    return this.#store.hasParts
+  }
+
+  get sessionCount(): number {
+    return this.#current().sessionCount
+  }
+  sessionUse(owner?: string): SessionQuotaUsage {
+    return this.#current().sessionUse(owner)
+  }
+
+  get overlayBytes(): number {
+    return this.#store.overlayBytes
+  }
+
+  /** The size of all changes that are not in the file yet, those of the delayed entries included. */
+  get unwrittenBytes(): number {
+    return this.#bytes + this.#store.overlayBytes
+  }
+
+  get file(): CompactableFile | undefined {
+    return this.#store.file
+  }
+
+  get storedBytes(): number {
+    return this.#store.storedBytes ?? 0
+  }
+
+  /** @returns null if the wrapped store does not support snapshots. */
+  openSnapshot(): StoreSnapshot | null {
+    return this.#current().snapshot?.() ?? null
+  }
+
+  flush(): Promise<LogPosition> {
+    return this.#current().flush()
+  }
+
+  close(): Promise<void> {
+    return this.#current().close()
+  }
+}

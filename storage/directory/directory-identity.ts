@@ -1,0 +1,233 @@
+/** Reads and writes `identity.json`, which says whose data a directory holds. */
+
+import * as v from 'valibot'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { asIncarnation, type Incarnation } from '../../protocol/ids.ts'
+import { lenientObjectSchema, parseJsonOrThrow, type SchemaOutput } from '../../protocol/json.ts'
+import { readTextFile, writeFileAtomically, writeFileAtomicallyAsync } from '../files/atomic-file.ts'
+import { hasWrongChecksum, withChecksum } from '../files/checked-json.ts'
+import { joinPath } from '../files/directories.ts'
+import type { FileSystem, StorageEnvironment } from '../files/storage-environment.ts'
+import type { WalOptions } from '../wal/wal.ts'
+import { directoryFormatFor, READABLE_DIRECTORY_FORMATS } from './directory-format.ts'
+
+export const IDENTITY_FILE = 'identity.json'
+
+export const KEEP_DIRECTORY_ADVICE =
+  'Keep the directory: it may hold the last copy. "A small file is damaged" in docs/OPERATIONS.md has the steps.'
+
+/** The content of `identity.json`. */
+type Identity = SchemaOutput<typeof identitySchema>
+const identitySchema = lenientObjectSchema({
+  format: v.picklist(READABLE_DIRECTORY_FORMATS),
+  kind: v.picklist(['server', 'coordinator']),
+  id: v.string(),
+  /** The cluster that the data belongs to; null until the process has joined one. */
+  clusterId: v.nullable(v.string()),
+  /**
+   * A random id, chosen when the directory is created. It distinguishes a wiped directory from the old one.
+   */
+  dataId: v.string(),
+  /**
+   * The last incarnation number that `nextIncarnation` returned, or 0 if there was none. It tells the runs of
+   * a process apart.
+   */
+  incarnation: v.pipe(v.number(), v.safeInteger('a whole number')),
+  /** The release that last used the directory. */
+  version: v.string(),
+})
+
+/** A data directory whose identity has been checked, and which this process has locked. */
+export interface DataDirectory {
+  readonly environment: StorageEnvironment
+  readonly path: string
+  readonly dataId: string
+  readonly clusterId: string | null
+  /** The files of the write-ahead log, and the owner's name that is stored in that log. */
+  readonly wal: Required<
+    Pick<WalOptions, 'environment' | 'directory' | 'extentFile' | 'owner' | 'segmentBytesMax'>
+  >
+  /**
+   * Binds the data to this cluster durably, if it is not bound yet.
+   * @throws {Error} if the data belongs to another cluster, because the data of two clusters must never mix.
+   */
+  adoptCluster(clusterId: string): void
+  /** Binds the data to another cluster, durably. Only an operator's command may do this. */
+  moveToCluster(clusterId: string): void
+  /**
+   * Raises the format's number durably, if this protocol version needs that. Call it before the directory
+   * stores anything of that version.
+   */
+  raiseFormatFor(cluster: Pick<ClusterOptions, 'protocolVersion'>): void
+  /**
+   * Returns a number greater than every earlier one of this directory, and at least the wall clock. It is
+   * durable on return.
+   */
+  nextIncarnation(): Incarnation
+  /** Does what `nextIncarnation` does, but does not block the event loop. Calls must not overlap. */
+  nextIncarnationAside(): Promise<Incarnation>
+  /**
+   * Runs a function that opens the data, and then records durably that this release used it last.
+   *
+   * @throws any error of `read`. If another release used the data last, the message names that release.
+   */
+  read<Result>(read: () => Result): Result
+  /** Releases the lock. */
+  close(): void
+}
+
+export interface LockedDirectoryOptions extends Pick<Identity, 'kind' | 'id'> {
+  readonly environment: StorageEnvironment
+  readonly path: string
+  /** The release of this build. */
+  readonly version: string
+  /** The size of a segment of the log. */
+  readonly segmentBytesMax: number
+  /** Releases the lock. */
+  readonly release: () => void
+}
+
+/**
+ * Checks the identity of a directory that no other process uses. An empty directory gets one.
+ *
+ * @throws {Error} if the directory belongs to another server or kind of process, or is corrupt.
+ */
+export function openLockedDirectory(options: LockedDirectoryOptions): DataDirectory {
+  const { environment, path, kind, id, version } = options
+  const file = joinPath(path, IDENTITY_FILE)
+  let identity = readIdentity(environment.files, file)
+  if (identity === null) {
+    refuseForeignFiles(environment.files, path)
+    const format = READABLE_DIRECTORY_FORMATS[0] // until the process knows the version of its cluster
+    identity = { format, kind, id, clusterId: null, dataId: environment.randomId(), incarnation: 0, version }
+    writeFileAtomically(environment, file, identityText(identity))
+  }
+  if (identity.kind !== kind || identity.id !== id) {
+    throw new Error(
+      `data directory ${path} belongs to ${identity.kind} "${identity.id}", not to ${kind} "${id}". ` +
+        'Start it with that identity, or use another directory.',
+    )
+  }
+  return new LockedDataDirectory(options, identity)
+}
+
+class LockedDataDirectory implements DataDirectory {
+  readonly environment: StorageEnvironment
+  readonly path: string
+  readonly #file: string
+  readonly #options: LockedDirectoryOptions
+  #identity: Identity
+
+  constructor(options: LockedDirectoryOptions, identity: Identity) {
+    this.environment = options.environment
+    this.path = options.path
+    this.#file = joinPath(options.path, IDENTITY_FILE)
+    this.#options = options
+    this.#identity = identity
+  }
+
+  get dataId(): string {
+    return this.#identity.dataId
+  }
+
+  get clusterId(): string | null {
+    return this.#identity.clusterId
+  }
+
+  get wal(): DataDirectory['wal'] {
+    const { kind, id, dataId } = this.#identity
+    const directory = joinPath(this.path, 'wal')
+    const { environment, segmentBytesMax } = this.#options
+    const owner = `${kind} ${id} ${dataId}`
+    return { environment, directory, extentFile: `${directory}-extent`, owner, segmentBytesMax }
+  }
+
+  adoptCluster(clusterId: string): void {
+    const known = this.#identity.clusterId
+    if (known === clusterId) return
+    if (known !== null) {
+      throw new Error(
+        `data directory ${this.path} holds data of cluster "${known}", but the coordinator serves cluster "${clusterId}". Check the coordinator addresses. ` +
+          'If the coordinators have lost their disks, `catenary coordinator recover` gives them the old cluster back: keep this directory for it',
+      )
+    }
+    this.#update({ ...this.#identity, clusterId })
+  }
+
+  moveToCluster(clusterId: string): void {
+    this.#update({ ...this.#identity, clusterId })
+  }
+
+  raiseFormatFor(cluster: Pick<ClusterOptions, 'protocolVersion'>): void {
+    const format = directoryFormatFor(cluster, this.#identity.format)
+    if (format !== this.#identity.format) this.#update({ ...this.#identity, format })
+  }
+
+  nextIncarnation(): Incarnation {
+    this.#update(this.#nextIdentity())
+    return asIncarnation(this.#identity.incarnation)
+  }
+
+  async nextIncarnationAside(): Promise<Incarnation> {
+    this.#identity = this.#nextIdentity()
+    // If another change was written meanwhile, this write may have replaced it, and is repeated.
+    for (let written = null; written !== this.#identity; ) {
+      written = this.#identity
+      await writeFileAtomicallyAsync(this.environment, this.#file, identityText(written))
+    }
+    return asIncarnation(this.#identity.incarnation)
+  }
+
+  #nextIdentity(): Identity {
+    // Start from the clock, so that the incarnation number keeps increasing even if the directory was wiped
+    // and the last number is lost.
+    const incarnation = Math.max(this.environment.wallMs(), this.#identity.incarnation + 1)
+    return { ...this.#identity, incarnation }
+  }
+
+  read<Result>(read: () => Result): Result {
+    const { version } = this.#identity
+    const own = this.#options.version
+    try {
+      const result = read()
+      if (version !== own) this.#update({ ...this.#identity, version: own })
+      return result
+    } catch (error) {
+      if (error instanceof Error && version !== own)
+        error.message += ` ${this.path} was last used by version ${version}; this is version ${own}.`
+      throw error
+    }
+  }
+
+  close(): void {
+    this.#options.release()
+  }
+
+  #update(identity: Identity): void {
+    writeFileAtomically(this.environment, this.#file, identityText(identity))
+    this.#identity = identity
+  }
+}
+
+const identityText = (identity: Identity): string => `${JSON.stringify(withChecksum(identity), null, 2)}\n`
+
+function readIdentity(files: FileSystem, file: string): Identity | null {
+  if (files.size(file) === null) return null
+  const json = readTextFile(files, file)
+  const refuse = (problem: string) => new Error(`${file} is damaged: ${problem}. ${KEEP_DIRECTORY_ADVICE}`)
+  if (hasWrongChecksum(json)) throw refuse('its checksum does not match')
+  return parseJsonOrThrow(identitySchema, json, refuse)
+}
+
+/**
+ * Refuses a directory that has files but no `identity.json`. Either the files belong to another program, or
+ * that file was lost.
+ */
+function refuseForeignFiles(files: FileSystem, path: string): void {
+  const found = files.list(path).filter((name) => !/^(lock|identity\.json\..*\.tmp|lost\+found)$/.test(name))
+  if (found.length === 0) return
+  throw new Error(
+    `data directory ${path} is not empty (${found.slice(0, 3).join(', ')}) and has no identity.json. ` +
+      `If the files are another program's, name another directory. Otherwise that file is lost. ${KEEP_DIRECTORY_ADVICE}`,
+  )
+}

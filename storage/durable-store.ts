@@ -1,0 +1,104 @@
+import type { CleanStore, StoredItem } from '../chain/store/clean-store.ts'
+import type { Epoch, Key, LogPosition } from '../protocol/ids.ts'
+
+/** A store of clean versions that is written to the disk in the background. */
+export interface DurableStore extends CleanStore {
+  /** Makes everything applied so far survive a power cut. Resolves with its position. */
+  flush(): Promise<LogPosition>
+  close(): Promise<void>
+  /** The memory used by changes that are not on the disk yet. */
+  readonly overlayBytes: number
+  /** The disk space used by keys and values, if the store knows it. */
+  readonly storedBytes?: number
+  /** The file of the store, if it has one. */
+  readonly file?: CompactableFile | undefined
+  /** Opens a snapshot of the current state. Absent if the store does not support snapshots. */
+  snapshot?(): StoreSnapshot
+}
+
+/**
+ * The state of a store at one position. Later writes do not change it. It uses memory and disk space until it
+ * is closed.
+ */
+export interface StoreSnapshot {
+  readonly applied: LogPosition
+  readonly keyCount: number
+  /** Number of all items, also the parts of collections. Pages that hold another number show damage. */
+  readonly rowCount: number
+  /**
+   * Returns the items after `after` in byte order, until they have `bytesMax` bytes; none at the end. A page
+   * of very small items ends earlier.
+   *
+   * @param prefix - only keys that begin with it are returned. Default: all keys.
+   * @throws if the store was closed, or a `DamagedRowError`.
+   */
+  page(after: Key | null, bytesMax: number, prefix?: Key): StoredItem[]
+  /** Yields all items in byte order. @throws as `page` does, also at the end if they are not `rowCount`. */
+  items(): Generator<StoredItem, void>
+  /**
+   * Checks every row of the store's file, also the sessions, the expiry index and the position, and then their
+   * number. It pauses after each few hundred kilobytes, and yields how many bytes it has read.
+   *
+   * @throws as `page` does.
+   */
+  checkRows(): Generator<number, void>
+  close(): void
+}
+
+/** A file that keeps its size when data is deleted, until it is compacted. */
+export interface CompactableFile {
+  /** The size after the last batch. */
+  readonly size: StoreFileUsage
+  readonly compactions: {
+    /** Number of compactions since the store was opened. */
+    readonly count: number
+    /** How much the running compaction has copied, from 0 to 1. Null if none runs. */
+    readonly share: number | null
+    /** Why the last compaction was not finished, or null. */
+    readonly problem: string | null
+  }
+  /**
+   * Replaces the file by one without free pages. The store serves reads and writes meanwhile, and a crash at
+   * any point loses nothing. An open snapshot keeps the space of the old file until it is closed.
+   *
+   * @param beforeStep - called before each step of the copy. It may throw to abandon the compaction.
+   * @param stepBytes - the size of a step. Default: 2 MiB.
+   * @throws if the copy fails or is abandoned, or the store is closed. The store then keeps its file.
+   * A damaged row or a wrong number of rows gives a `DamagedRowError`.
+   */
+  compact(beforeStep: (step: CompactionProgress) => void, stepBytes?: number): Promise<void>
+}
+
+export interface StoreFileUsage {
+  readonly fileBytes: number
+  /** Size of the pages that hold data. The rest of the file is free. */
+  readonly usedBytes: number
+  /** The greatest `usedBytes` of this file. After a restart it is not known, and is the size of the file. */
+  readonly peakUsedBytes: number
+}
+
+export interface CompactionProgress {
+  /** The share of the data that is copied, from 0 to 1. */
+  readonly share: number
+  /** Size of the copy so far. */
+  readonly copiedBytes: number
+}
+
+export interface DurableStoreCallbacks {
+  /**
+   * Called when the store is on the disk up to the position `applied`, so that the write-ahead log before it
+   * is no longer needed. `memberEpoch` is the stored last epoch in which the replica was a member.
+   */
+  onFlushed(applied: LogPosition, memberEpoch: Epoch): void
+  onFailure(error: Error): void
+  /**
+   * Called whenever the open store meets damage in its file, also in the middle of a read or a write.
+   *
+   * @param key - the key that cannot be read, if that is known.
+   */
+  onDamage(reason: string, key?: Key | null): void
+  /**
+   * Called while the store applies or encodes writes, with the units of that work (see `WorkSigns`).
+   */
+  onWork?(units: number): void
+}

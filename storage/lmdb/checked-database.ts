@@ -1,0 +1,212 @@
+/**
+ * Reads one sub-database of a store's file, and trusts nothing that LMDB returns.
+ *
+ * A row's checksums show a damaged row that is found. But damage also hides rows:
+ * 1. A bit of the key `m` flips, so that it reads `e`. A search for `m` now finds nothing.
+ * 2. A binary search for the sound key `g` compares it with that row, turns right, and finds nothing either.
+ *
+ * Both searches end beside the damaged row. A damaged branch page sends a search to the edge of a wrong leaf.
+ * So "there is no row here" is believed only if the rows on both sides have sound keys, and are in order.
+ * LMDB also ends some ranges early without an error, so the end of a range is compared with the last row.
+ */
+import type { Database, RangeOptions, RootDatabase, RootDatabaseOptions } from 'lmdb'
+import { DamagedRowError } from '../../chain/store/clean-store.ts'
+import { asError } from '../../runtime/as-error.ts'
+import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
+import { SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
+import { hasSoundKey, hasSoundPayload } from './row-checksums.ts'
+
+/** The library does not export this type by name. */
+export type LmdbTransaction = ReturnType<RootDatabase['useReadTransaction']>
+
+/**
+ * A row whose key is checked. Its value begins with the checksums, and must pass `checkPayload` before it is
+ * used. The next read reuses the memory of the value.
+ */
+export interface StoredRow {
+  readonly key: string
+  readonly value: Buffer
+}
+
+/** What LMDB records about a sub-database. */
+export type DatabaseStats = Record<
+  'entryCount' | 'treeBranchPageCount' | 'treeLeafPageCount' | 'overflowPages',
+  number
+>
+
+/** Two neighbouring keys. Null stands for the edge of the sub-database. */
+interface Gap {
+  readonly before: PhysicalKey | null
+  readonly after: PhysicalKey | null
+}
+
+type Range = Omit<RangeOptions, 'start' | 'end' | 'transaction'> &
+  Record<'start' | 'end', PhysicalKey | undefined> & { transaction: LmdbTransaction | undefined }
+
+/**
+ * With this encoder, a cursor returns the library's own buffer. Otherwise it allocates a buffer for each
+ * value.
+ */
+const UNCOPIED = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
+
+/** Every method that reads throws a `DamagedRowError`, and no other error. */
+export class CheckedDatabase {
+  readonly #name: SubDatabaseName
+  readonly #number: number
+  readonly #database: Database<Buffer, PhysicalKey>
+  /** The last gap that was checked. New keys often arrive in order, and then all fall into one gap. */
+  #gap: Gap | null = null
+  /**
+   * The range with which `#firstKey` reads. Creating a range costs more than reading a row, and each absent key
+   * needs two. The library reads a range's options anew whenever an iteration begins, so one range serves all.
+   */
+  readonly #probe: Range = { start: undefined, end: undefined, reverse: false, transaction: undefined }
+  readonly #probedRows: Iterable<StoredRow>
+
+  /** @param create - whether a missing sub-database is created. Otherwise it counts as damage. */
+  constructor(root: RootDatabase, name: SubDatabaseName, create: boolean) {
+    this.#name = name
+    this.#number = SUB_DATABASE_NAMES.indexOf(name)
+    // The library documents `keyEncoder` and `create` for every database, but its types lack them.
+    const options: RootDatabaseOptions & { name: string; create: boolean } = {
+      name,
+      create,
+      encoding: 'binary',
+      encoder: UNCOPIED,
+      keyEncoder: PHYSICAL_KEY_ENCODER,
+    }
+    const database: Database<Buffer, PhysicalKey> | undefined = root.openDB(options)
+    if (database === undefined) throw new DamagedRowError(`the table "${name}" is missing`)
+    this.#database = database
+    this.#probedRows = this.#range(this.#probe)
+  }
+
+  get stats(): DatabaseStats {
+    return this.#database.getStats() as DatabaseStats
+  }
+
+  /** Must be called after each write to the file. */
+  onWritten(): void {
+    this.#gap = null
+  }
+
+  /** Returns the value of a `StoredRow`, or undefined if the key is certainly absent. */
+  get(key: PhysicalKey): Buffer | undefined {
+    const value = this.getUnchecked(key)
+    if (value === undefined) this.#checkAbsent(key)
+    else this.#checkKey(key, value)
+    return value
+  }
+
+  getUnchecked(key: PhysicalKey): Buffer | undefined {
+    try {
+      return this.#database.getBinaryFast(key)
+    } catch (error) {
+      throw this.#asDamage(error)
+    }
+  }
+
+  /** Yields all rows from `start` in byte order, as they are now or as a transaction sees them. */
+  *from(start: PhysicalKey, transaction?: LmdbTransaction): Generator<StoredRow, void> {
+    let previous = this.#keyAtOrBefore(start, transaction)
+    const first = previous === null ? this.#firstKey(undefined, false, transaction) : null
+    let rows: Iterator<StoredRow> | undefined
+    try {
+      rows = this.#range({ start, end: undefined, transaction })[Symbol.iterator]()
+      for (let next = rows.next(), isFirst = true; next.done !== true; next = rows.next(), isFirst = false) {
+        const { key, value } = next.value
+        this.#checkKey(key, value)
+        if (previous === null ? key !== first : key < start || (key <= previous && !isFirst))
+          throw this.#outOfOrder()
+        previous = key
+        yield next.value
+      }
+    } catch (error) {
+      throw this.#asDamage(error)
+    } finally {
+      rows?.return?.() // closes the cursor
+    }
+    this.#checkIsLast(previous, transaction)
+  }
+
+  #checkAbsent(key: PhysicalKey): void {
+    if (this.#gap !== null && isInGap(key, this.#gap)) return
+    const gap = { before: this.#firstKey(key, true), after: this.#firstKey(key, false) }
+    if (!isInGap(key, gap)) throw this.#outOfOrder()
+    if (gap.before === null && gap.after !== this.#firstKey(undefined, false)) throw this.#outOfOrder()
+    if (gap.after === null) this.#checkIsLast(gap.before)
+    this.#gap = gap
+  }
+
+  #keyAtOrBefore(start: PhysicalKey, transaction?: LmdbTransaction): PhysicalKey | null {
+    const key = this.#firstKey(start, true, transaction)
+    if (key !== null && key > start) throw this.#outOfOrder()
+    return key
+  }
+
+  /** @param key - null if the sub-database seems to be empty. */
+  #checkIsLast(key: PhysicalKey | null, transaction?: LmdbTransaction): void {
+    const isLast =
+      key === this.#firstKey(undefined, true, transaction) &&
+      (key !== null || transaction !== undefined || this.stats.entryCount === 0)
+    if (!isLast) throw new DamagedRowError(`some rows of the table "${this.#name}" cannot be reached`)
+  }
+
+  /** Returns the checked key of the first row of a range. Without `start`, it begins at the edge. */
+  #firstKey(
+    start: PhysicalKey | undefined,
+    reverse: boolean,
+    transaction?: LmdbTransaction,
+  ): PhysicalKey | null {
+    let rows: Iterator<StoredRow> | undefined
+    try {
+      const probe = this.#probe
+      probe.start = start
+      probe.reverse = reverse
+      probe.transaction = transaction
+      rows = this.#probedRows[Symbol.iterator]()
+      const next = rows.next()
+      if (next.done === true) return null
+      this.#checkKey(next.value.key, next.value.value)
+      return next.value.key
+    } catch (error) {
+      throw this.#asDamage(error)
+    } finally {
+      rows?.return?.()
+    }
+  }
+
+  /** An edge must be given as undefined. If it is left out, the library puts in a key of its own. */
+  #range(range: Range): Iterable<StoredRow> {
+    return this.#database.getRange(range as RangeOptions)
+  }
+
+  #checkKey(key: PhysicalKey, value: Buffer): void {
+    if (!hasSoundKey(this.#number, key, value))
+      throw new DamagedRowError(`a key in the table "${this.#name}" does not match its checksum`)
+  }
+
+  #outOfOrder(): DamagedRowError {
+    return new DamagedRowError(`the rows of the table "${this.#name}" are out of order`)
+  }
+
+  #asDamage(cause: unknown): DamagedRowError {
+    if (cause instanceof DamagedRowError) return cause
+    this.#database.resetReadTxn() // after an error, LMDB refuses all reads in the same transaction
+    const message = `the table "${this.#name}" cannot be read: ${asError(cause).message}`
+    return new DamagedRowError(message, null, { cause })
+  }
+}
+
+const isInGap = (key: PhysicalKey, { before, after }: Gap): boolean =>
+  (before === null || before < key) && (after === null || key < after)
+
+/** @throws {DamagedRowError} unless the value of a `StoredRow` matches its checksum. */
+export function checkPayload(
+  table: SubDatabaseName,
+  value: Buffer,
+  key: DamagedRowError['key'] = null,
+): void {
+  if (!hasSoundPayload(value))
+    throw new DamagedRowError(`a row in the table "${table}" does not match its checksum`, key)
+}

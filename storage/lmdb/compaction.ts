@@ -1,0 +1,134 @@
+/**
+ * Compacts a store's file: copies its rows into a new file (see `file-copy.ts`), and renames that over the
+ * old one. LMDB reuses free pages, but never returns them to the file system.
+ *
+ * The rename is the only step that changes what a restart finds. It happens between two batches, when both
+ * files are durable and have the same rows. The next batch waits until the rename is durable, too. So a crash
+ * may leave either file. The copy is made in a folder of its own, which every start deletes.
+ */
+
+import fs from 'node:fs'
+import type { FileHandle } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { asError } from '../../runtime/as-error.ts'
+import type { CompactionProgress } from '../durable-store.ts'
+import { syncPathAsync } from '../files/directories.ts'
+import { isDiskFull } from '../files/disk-space.ts'
+import { nodeFiles } from '../files/node-storage.ts'
+import {
+  buildLmdbOpenOptions,
+  DATA_FILE,
+  LOCK_FILE,
+  prepareStoreDirectory,
+  storeFileBytes,
+} from './file-options.ts'
+import { OpenFile } from './open-file.ts'
+import { runInWriterThread, type WriterJobRunner, withExclusiveWriter } from './writer-thread.ts'
+
+/** The store's side of a compaction. */
+export interface StoreCompactionHooks {
+  readonly path: string
+  /** About this many bytes are copied in one transaction. */
+  readonly stepBytes: number
+  /** Called before each step. It may throw to abandon the compaction. */
+  beforeStep(step: CompactionProgress): void
+  /**
+   * Makes the store read from the copy, which now has the name of its file.
+   *
+   * @param old - the replaced file. The store must pass it to `freeReplacedFileBlocks`, and close it.
+   */
+  adopt(copy: OpenFile, old: FileHandle): void
+  /** Called if the rename may not be durable. The store must write nothing more. */
+  onBroken(error: Error): void
+}
+
+/** After each step, the disk and the core rest for as long as the step took, but at most for this long. */
+const PAUSE_MS_MAX = 100
+/** A replaced file is cut by this many bytes at a time. */
+const CUT_BYTES = 16 * 1024 * 1024
+/** LMDB reads the first pages of a file when it closes it. */
+const KEPT_BYTES = 64 * 1024
+
+const copyPathOf = (path: string): string => join(path, 'compacting')
+
+/** Deletes the copy that a crash has left in a store's directory. */
+export const deleteUnfinishedCompactionCopy = (path: string): void =>
+  fs.rmSync(copyPathOf(path), { recursive: true, force: true })
+
+/**
+ * @throws if the compaction is abandoned or fails. The store then keeps its file, and the copy is deleted.
+ */
+export async function compactFile(store: StoreCompactionHooks): Promise<void> {
+  const { path, stepBytes } = store
+  const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
+  store.beforeStep({ share: 0, copiedBytes: 0 })
+  try {
+    await fs.promises.rm(copyPath, { recursive: true, force: true })
+    await runInWriterThread(async () => {
+      prepareStoreDirectory(copyPath)
+      return { type: 'begin-copy', file, target: buildLmdbOpenOptions(copyPath), stepBytes }
+    })
+    for (;;) {
+      const begunMs = performance.now()
+      const progress = await runInWriterThread(async () => ({ type: 'copy', file }))
+      store.beforeStep({ share: progress?.share ?? 0, copiedBytes: storeFileBytes(copyPath) })
+      if (progress?.isComplete) break
+      await sleep(Math.min(performance.now() - begunMs, PAUSE_MS_MAX))
+    }
+    await withExclusiveWriter((run) => replaceFile(store, run))
+  } catch (cause) {
+    // If the disk fills up in the middle of a write, LMDB reports only a general I/O error.
+    throw isDiskFull(path) ? new Error('the disk is full. Make room', { cause }) : cause
+  } finally {
+    await runInWriterThread(async () => ({ type: 'drop-copy', file }))
+    await fs.promises.rm(copyPath, { recursive: true, force: true })
+  }
+}
+
+/**
+ * Puts the complete copy in the place of the store's file. No batch is written meanwhile.
+ *
+ * The lock file is replaced, too. The library recognizes a file that this process has open by the inode of
+ * its lock file. With the old lock file, it would answer a later `open` with the old data.
+ */
+async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): Promise<void> {
+  const { path } = store
+  const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
+  await run({ type: 'copy', file }) // throws if the copy has missed a batch since the last step
+  const old = await fs.promises.open(join(path, DATA_FILE), 'r+')
+  let copy: OpenFile | null = null
+  try {
+    copy = new OpenFile(copyPath)
+    copy.checkCounts(copy.readMeta())
+    await fs.promises.rename(join(copyPath, DATA_FILE), join(path, DATA_FILE))
+  } catch (error) {
+    await Promise.all([copy?.close(), old.close()])
+    throw error
+  }
+  try {
+    await run({ type: 'adopt-copy', file })
+    await fs.promises.rename(join(copyPath, LOCK_FILE), join(path, LOCK_FILE))
+    await syncPathAsync(nodeFiles, path)
+  } catch (error) {
+    // A power cut may bring the old file back. So it stays whole, and no later batch may count as durable.
+    store.onBroken(asError(error))
+    await Promise.all([copy.close(), old.close()])
+    throw error
+  }
+  store.adopt(copy, old)
+}
+
+/**
+ * Frees the blocks of a replaced file that nobody reads any more, in the background and a few at a time.
+ * Otherwise closing the file would unmap and free all of them at once, on the event loop.
+ */
+export async function freeReplacedFileBlocks(old: FileHandle): Promise<void> {
+  const { size, nlink } = await old.stat()
+  if (nlink > 0) return // somebody has made a hard link to it
+  for (let left = size; left > KEPT_BYTES; ) {
+    left = Math.max(left - CUT_BYTES, KEPT_BYTES)
+    await old.truncate(left)
+  }
+  await old.datasync()
+}

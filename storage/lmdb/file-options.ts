@@ -1,0 +1,101 @@
+/** The files in a store's directory, and the options with which every thread opens them. */
+import fs from 'node:fs'
+import { dirname, join } from 'node:path'
+import { asError } from '../../runtime/as-error.ts'
+import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
+
+/** The file names that LMDB uses. */
+export const [DATA_FILE, LOCK_FILE] = ['data.mdb', 'lock.mdb']
+export const PAGE_BYTES = 4096
+/**
+ * The size of LMDB's memory map. It can be large, because it uses only address space and not memory. With a
+ * smaller size, the library would create larger maps as needed and keep the old ones. The process's resident
+ * size would then count the same pages several times.
+ */
+const MAP_BYTES = 64 * 1024 ** 3
+
+export const buildLmdbOpenOptions = (path: string) =>
+  ({
+    path,
+    noSubdir: false,
+    noReadAhead: true, // see read-ahead.ts
+    pageSize: PAGE_BYTES,
+    mapSize: MAP_BYTES,
+    maxDbs: SUB_DATABASE_NAMES.length,
+    encoding: 'binary',
+  }) as const
+
+/** Returns the size of a file in a store's directory, or 0 if it does not exist. */
+export const storeFileBytes = (path: string, name = DATA_FILE): number =>
+  fs.statSync(join(path, name), { throwIfNoEntry: false })?.size ?? 0
+
+/** The size of the lock file that LMDB creates itself. It also accepts a larger one. */
+const LOCK_BYTES_MIN = 8272
+/** LMDB begins a file with two pages of its own. */
+const HEADER_BYTES = 2 * PAGE_BYTES
+
+/**
+ * Prepares the directory of a store that is not open, so that a full disk cannot end the process.
+ *
+ * LMDB would create its lock file without blocks, and write to it through a memory map. On a full disk that
+ * raises a signal. So the file is written here. A data file whose creation broke off within its header holds no
+ * row, and is deleted.
+ *
+ * @throws `ENOSPC`, `EDQUOT` and other errors of the disk.
+ */
+export function prepareStoreDirectory(path: string): void {
+  createStoreDirectory(path)
+  if (storeFileBytes(path) < HEADER_BYTES) fs.rmSync(join(path, DATA_FILE), { force: true })
+  if (storeFileBytes(path, LOCK_FILE) >= LOCK_BYTES_MIN) return
+  try {
+    fs.writeFileSync(join(path, LOCK_FILE), Buffer.alloc(3 * PAGE_BYTES))
+  } catch (cause) {
+    throw new Error(`the store in ${path} cannot be created: ${asError(cause).message}`, { cause })
+  }
+}
+
+/** Returns the inode of a store's file, or null if it does not exist. */
+export const storeFileInode = (path: string): bigint | null =>
+  fs.statSync(join(path, DATA_FILE), { bigint: true, throwIfNoEntry: false })?.ino ?? null
+
+/** Where each of LMDB's two first pages has its magic number, and the number of the file's last page. */
+const META_PAGE = { magicAt: 24, magic: 0xbeefc0de, lastPageAt: 144 }
+
+/**
+ * Whether a store's file has a wrong header, or is shorter than the header says. LMDB may crash on such a file.
+ * This is no proof of damage, because LMDB does not write free pages at the end.
+ */
+export function seemsCutShort(path: string): boolean {
+  const fileBytes = storeFileBytes(path)
+  if (fileBytes < HEADER_BYTES) return false
+  const header = Buffer.alloc(HEADER_BYTES)
+  const file = fs.openSync(join(path, DATA_FILE), 'r')
+  try {
+    fs.readSync(file, header)
+  } finally {
+    fs.closeSync(file)
+  }
+  return [0, PAGE_BYTES].some(
+    (page) =>
+      header.readUInt32LE(page + META_PAGE.magicAt) !== META_PAGE.magic ||
+      (header.readUIntLE(page + META_PAGE.lastPageAt, 6) + 1) * PAGE_BYTES > fileBytes,
+  )
+}
+
+/**
+ * LMDB's errors for a file that makes no sense: PAGE_NOTFOUND, CORRUPTED, VERSION_MISMATCH, INVALID,
+ * CURSOR_FULL, PAGE_FULL, INCOMPATIBLE, BAD_TXN (an earlier error), BAD_VALSIZE and PROBLEM.
+ */
+const DAMAGE_CODES = [-30797, -30796, -30794, -30793, -30787, -30786, -30784, -30782, -30781, -30779]
+
+/** Whether the `code` of an error from LMDB blames the file, and not permissions, memory or disk space. */
+export const isDamageErrorCode = (code: unknown): boolean => DAMAGE_CODES.includes(code as number)
+
+/**
+ * Creates a store's directory and the folder of all stores, unless they exist.
+ *
+ * @throws `ENOENT` if the data directory is gone. It must not come back without its identity and its lock.
+ */
+export function createStoreDirectory(path: string): void {
+  for (const folder of [dirname(path), path]) if (!fs.existsSync(folder)) fs.mkdirSync(folder)
+}

@@ -1,0 +1,656 @@
+/**
+ * Stores the clean versions on disk, in LMDB. Writes go to an *overlay* in memory and are visible at once.
+ * Reads are synchronous: they check the overlay first, then LMDB's memory map. In the background, a batch of
+ * writes and its log position go to LMDB in one transaction. So the file always holds exactly the state at
+ * some position.
+ *
+ * A batch is on the disk before `onFlushed` reports its position. After a crash or a power cut, the file is
+ * consistent, but may be behind. So the write-ahead log must keep everything after the last reported
+ * position.
+ */
+import {
+  type ClientSessionRecord,
+  DamagedRowError,
+  type ExpiryIndexEntry,
+  type ScanOptions,
+  type SessionQuotaUsage,
+  type SessionWriteResults,
+  type StoredItem,
+  type StoreMeta,
+  withRowCounted,
+} from '../../chain/store/clean-store.ts'
+import {
+  EMPTY_LOG_POSITION,
+  EMPTY_STORE_META,
+  EXPIRY_INDEX_START,
+  expiresBefore,
+  SessionTable,
+  scanStartKey,
+  takeFirstMatching,
+} from '../../chain/store/memory-store.ts'
+import {
+  type BatchVisitor,
+  type EntryBatch,
+  inPlace,
+  type WriteInPlace,
+} from '../../protocol/codec/entry-batch.ts'
+import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
+import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
+import {
+  asKey,
+  asMillis,
+  asSeq,
+  type Epoch,
+  type Key,
+  type LogPosition,
+  type Millis,
+  NO_SEQ,
+  type Seq,
+  type SessionId,
+} from '../../protocol/ids.ts'
+import { asError } from '../../runtime/as-error.ts'
+import type { CompactableFile, DurableStore, StoreSnapshot } from '../durable-store.ts'
+import { isDiskFull } from '../files/disk-space.ts'
+import { WriteBatchMemoryQuota } from './batch-memory-quota.ts'
+import { PAGE_BYTES } from './file-options.ts'
+import { ItemReadCache } from './item-read-cache.ts'
+import { overlaysSinceLastClear, scanOverlaysAndLmdb } from './merged-items.ts'
+import { checkCount } from './open-file.ts'
+import { type SealedOverlay, type UnflushedItem, UnflushedWriteOverlay } from './overlay.ts'
+import { StoreFile } from './store-file.ts'
+
+const NEVER = asMillis(0)
+
+/** The version and expiry time of a stored item. */
+interface Stamp {
+  readonly version: Seq
+  readonly expiresAtWallMs: Millis | null
+}
+
+/** Stands in for a damaged row, which every write replaces. */
+const DAMAGED_ROW: Stamp = { version: NO_SEQ, expiresAtWallMs: null }
+/** Stands in for a key that was not found, but may be hidden by damage. */
+const HIDDEN_ROW: Stamp = { version: NO_SEQ, expiresAtWallMs: null }
+
+export interface LmdbStoreOptions {
+  /** A directory for this store alone, used by one process. It is created if absent. */
+  readonly path: string
+  /**
+   * Called when the store is on the disk up to the position `applied`, so that the write-ahead log before it
+   * is no longer needed. `memberEpoch` is the stored last epoch in which the replica was a member.
+   */
+  readonly onFlushed?: (applied: LogPosition, memberEpoch: Epoch) => void
+  /** Called once if a batch could not be written. Reads continue, but nothing more is written to the disk. */
+  readonly onFailure?: (error: Error) => void
+  /** Called whenever the open store meets damage in its file. `key` is the one that cannot be read, if known. */
+  readonly onDamage?: (reason: string, key?: Key | null) => void
+  /** Called for each write that is applied or encoded, with its units of work. */
+  readonly onWork?: (units: number) => void
+  /**
+   * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
+   * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `WriteBatchMemoryQuota`).
+   *
+   * Batches are rare on purpose. Each batch costs an fsync, which delays the write-ahead log's own sync, and
+   * rewrites a page for nearly every key. In a large batch, a key that changes often is also written only
+   * once. The limit on keys bounds the memory if items are small.
+   */
+  readonly batchBytes?: number
+  readonly batchKeys?: number
+  readonly batchDelayMs?: number
+}
+
+const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
+const batchShares = new Set<WriteBatchMemoryQuota>()
+/**
+ * Keys that are copied from another chain in a slot move are written in smaller batches of this many keys,
+ * which delay clients less. Small batches cost little here: the keys arrive in order, so few LMDB pages are
+ * written twice.
+ */
+const COPIED_KEYS = 2048
+const SNAPSHOT_PAGE_ITEMS_MAX = 2048
+const SNAPSHOT_PAGE_BYTES = 128 * 1024
+
+/** Keeps a {@link CleanStore} in LMDB. Use {@link openLmdbStore}. */
+export class LmdbStore implements DurableStore {
+  readonly #options: LmdbStoreOptions
+  #file: StoreFile
+  /** The overlays that are the first of a new file (see `startOver`). */
+  readonly #beginNewFile = new WeakSet<UnflushedWriteOverlay>()
+  readonly #sessions = new SessionTable()
+  /**
+   * A cache of items that were read from LMDB. A write removes its key from the cache, so the cache never
+   * hides a newer value that is still only in memory.
+   */
+  readonly #recent = new ItemReadCache()
+  readonly #batch: typeof BATCH
+  readonly #share: WriteBatchMemoryQuota
+  /** The metadata except `applied`, which is kept apart because it changes with every entry. */
+  #meta: Omit<StoreMeta, 'applied'> = EMPTY_STORE_META
+  #applied: LogPosition = EMPTY_LOG_POSITION
+  #keyCount = 0
+  #rowCount = 0
+  hasParts = false
+  storedBytes = 0
+  #active = new UnflushedWriteOverlay()
+  /** Batches that wait to be written, the newest first. */
+  #sealed: SealedOverlay[] = []
+  #writing: Promise<void> | null = null
+  #sealCount = 0
+  #writtenCount = 0
+  #flushed = EMPTY_LOG_POSITION
+  #timer: NodeJS.Timeout | null = null
+  #immediate: NodeJS.Immediate | null = null
+  #failure: Error | null = null
+  /**
+   * Set while damage keeps LMDB from writing to the file. The batches then wait in memory, and the log keeps
+   * their entries. Calling it lets the writing go on.
+   */
+  #resumeWriting: (() => void) | null = null
+  /** A function that closes each open snapshot. All must be called before the file is closed. */
+  readonly #snapshots = new Set<() => void>()
+  #closed = false
+
+  /** @throws {DamagedRowError} if LMDB cannot open the file, or its position or sessions are damaged. */
+  constructor(options: LmdbStoreOptions) {
+    this.#options = options
+    this.#batch = {
+      bytes: options.batchBytes ?? BATCH.bytes,
+      keys: options.batchKeys ?? BATCH.keys,
+      delayMs: options.batchDelayMs ?? BATCH.delayMs,
+    }
+    this.#file = new StoreFile(options.path, this.#onDamage)
+    // If there is no file yet, mark the in-memory changes (the overlay) as if the store had just been
+    // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
+    if (this.#file.exists) this.#load(this.#file.readSessions())
+    else this.#active.clear()
+    this.#share = new WriteBatchMemoryQuota(batchShares)
+  }
+
+  get(key: Key): VersionedValue | null {
+    const overlaid = this.#overlaid(key)
+    if (overlaid === undefined) return this.#recent.get(key) ?? this.#readItem(key)
+    const value = overlaid?.value ?? null
+    if (overlaid === null || value === null) return null
+    return { value, version: overlaid.version, expiresAtWallMs: overlaid.expiresAtWallMs }
+  }
+
+  #readItem(key: Key): VersionedValue | null {
+    try {
+      const item = this.#file.items.get(key)
+      if (item !== null) this.#recent.add(key, item)
+      return item
+    } catch (error) {
+      const isAboutKey = error instanceof DamagedRowError && error.key === null
+      throw this.#reported(isAboutKey ? new DamagedRowError(error.message, key, { cause: error }) : error)
+    }
+  }
+
+  readonly #onDamage = ({ message, key }: DamagedRowError): void => {
+    if (!this.#closed) this.#options.onDamage?.(message, key) // every read of a closed file fails
+  }
+
+  /** Reports an error if it is about damage, and returns it. */
+  #reported(error: unknown): unknown {
+    if (error instanceof DamagedRowError) this.#onDamage(error)
+    return error
+  }
+
+  #reporting<Result>(read: () => Result): Result {
+    try {
+      return read()
+    } catch (error) {
+      throw this.#reported(error)
+    }
+  }
+
+  scan(options: ScanOptions): StoredItem[] {
+    const layers = this.#layers()
+    const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStartKey(options))
+    const items = this.#reporting(() => scanOverlaysAndLmdb(layers, stored, options))
+    this.#file.readAhead.onScanned(items.length)
+    return items
+  }
+
+  apply(entry: Entry): void {
+    this.#applier.onRun(entry, 1)
+    let i = 0
+    for (const write of entry.writes) this.#applier.onWrite(inPlace(write), versionOfWrite(entry, i++))
+    this.#onApplied({ epoch: entry.epoch, seq: entry.seq })
+  }
+
+  applyBatch(entries: EntryBatch): void {
+    entries.visit(this.#applier)
+    this.#active.countBatchBytes(entries.bytes.length)
+    this.#onApplied(entries.lastPosition)
+  }
+
+  readonly #applier = {
+    onRun: (first, count) => {
+      this.#sessions.apply(first, count, this.#onSessionTouched)
+      if (first.copied !== undefined) this.#active.hasCopiedKeys = true
+    },
+    onWrite: (write, version) => {
+      if (!isChangefeedHintKey(write.key)) this.#write(write, version)
+      this.#options.onWork?.(2)
+    },
+  } satisfies BatchVisitor
+
+  #onApplied(position: LogPosition): void {
+    this.#applied = position
+    this.#active.touch()
+    this.#schedule()
+  }
+
+  readonly #onSessionTouched = (session: SessionId): void => void this.#active.sessions.add(session)
+
+  putSnapshotItem(item: StoredItem): void {
+    this.#write(inPlace(item), item.version)
+    this.#schedule()
+  }
+
+  putSnapshotSession(record: ClientSessionRecord): void {
+    this.#sessions.put(record)
+    this.#active.sessions.add(record.session)
+    this.setMeta({})
+  }
+
+  clear(): void {
+    this.#active.clear()
+    this.#recent.clear()
+    this.#sessions.clear()
+    this.#keyCount = 0
+    this.#rowCount = 0
+    this.#meta = { ...EMPTY_STORE_META, memberEpoch: this.#meta.memberEpoch }
+    this.setMeta({ applied: EMPTY_LOG_POSITION })
+  }
+
+  /**
+   * Empties the store like `clear`, but goes on in a new file. The old file still gets all earlier changes,
+   * and is then kept or deleted as `orderFileReplacement` has ordered. Open snapshots are closed.
+   */
+  startOver(): void {
+    for (const end of [...this.#snapshots]) end()
+    this.#seal()
+    this.#beginNewFile.add(this.#active)
+    this.clear()
+    this.#resumeWriting?.()
+  }
+
+  setMeta(meta: Partial<StoreMeta>): void {
+    const { applied, ...rest } = { ...this.meta, ...meta }
+    this.#meta = rest
+    this.#applied = applied
+    this.#active.touch()
+    this.#schedule()
+  }
+
+  get meta(): StoreMeta {
+    return { ...this.#meta, applied: this.#applied }
+  }
+
+  expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiryIndexEntry[] {
+    const above: UnflushedWriteOverlay[] = []
+    const isNewest = ({ key }: ExpiryIndexEntry) => !above.some((overlay) => overlay.items.has(key))
+    const found: ExpiryIndexEntry[][] = []
+    for (const overlay of this.#layers()) {
+      found.push(takeFirstMatching(overlay.due(wallMs, from), limit, isNewest))
+      above.push(overlay)
+    }
+    if (above.at(-1)?.cleared !== true && this.#file.meta?.expiryCount !== 0) {
+      const stored = this.#file.expiries.until(wallMs, from)
+      found.push(this.#reporting(() => takeFirstMatching(stored, limit, isNewest)))
+    }
+    const due = found.flat().sort((a, b) => (expiresBefore(a, b) ? -1 : 1))
+    return due.slice(0, limit)
+  }
+
+  session(session: SessionId): ClientSessionRecord | null {
+    return this.#sessions.copy(session)
+  }
+
+  results(session: SessionId): SessionWriteResults | null {
+    return this.#sessions.results(session)
+  }
+
+  sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[] {
+    return this.#sessions.after(after, limit)
+  }
+
+  checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
+    if (this.#layers().at(-1)?.cleared !== true) this.#reporting(() => this.#file.checkSessions(range))
+  }
+
+  get keyCount(): number {
+    return this.#keyCount
+  }
+
+  get rowCount(): number {
+    return this.#rowCount
+  }
+
+  get sessionCount(): number {
+    return this.#sessions.count
+  }
+
+  sessionUse(owner?: string): SessionQuotaUsage {
+    return this.#sessions.use(owner)
+  }
+
+  /** Memory held by changes that have not reached LMDB yet. It grows when the disk does not keep up. */
+  get overlayBytes(): number {
+    return this.#sealed.reduce((bytes, { overlay }) => bytes + overlay.bytes, this.#active.bytes)
+  }
+
+  get file(): CompactableFile {
+    return this.#file
+  }
+
+  /** The newest position that would survive a power cut. */
+  get flushedPosition(): LogPosition {
+    return this.#flushed
+  }
+
+  get failure(): Error | null {
+    return this.#failure
+  }
+
+  /**
+   * Writes everything applied so far to the disk. If damage prevents that, it waits for `startOver`.
+   * @returns the position that is now durable: the one at the time of the call, or a later one.
+   * @throws if a batch fails or has failed.
+   */
+  async flush(): Promise<LogPosition> {
+    this.#seal()
+    const upTo = this.#sealCount
+    while (this.#writtenCount < upTo && this.#failure === null) await this.#writeSealed()
+    if (this.#failure !== null) throw this.#failure
+    return this.#flushed
+  }
+
+  /** Flushes, unless the disk has failed, and closes the file. */
+  async close(): Promise<void> {
+    if (this.#closed) return
+    this.#closed = true
+    this.#resumeWriting?.()
+    this.#recent.close()
+    this.#share.close()
+    for (const end of [...this.#snapshots]) end()
+    try {
+      if (this.#failure === null) await this.flush()
+    } catch (error) {
+      if (!(asError(error).cause instanceof DamagedRowError)) throw error // the log has what the file lacks
+    } finally {
+      if (this.#timer !== null) clearTimeout(this.#timer)
+      if (this.#immediate !== null) clearImmediate(this.#immediate)
+      await this.#file.close()
+    }
+  }
+
+  /**
+   * Looks up a key in the overlays, which hold the changes that are not in LMDB yet. @returns `undefined` if
+   * the caller must read LMDB. Returns `null` if the key is absent because the store was cleared, although
+   * LMDB may still have the old data.
+   */
+  #overlaid(key: Key): UnflushedItem | null | undefined {
+    return this.#active.items.get(key) ?? this.#overlaidBelow(key)
+  }
+
+  /**
+   * Looks up a key only in the batches that wait to be written to LMDB (the sealed overlays), and not in the
+   * newest changes.
+   */
+  #overlaidBelow(key: Key): UnflushedItem | null | undefined {
+    if (this.#active.cleared) return null
+    for (const { overlay } of this.#sealed) {
+      const sealed = overlay.items.get(key)
+      if (sealed !== undefined) return sealed
+      if (overlay.cleared) return null
+    }
+    return undefined
+  }
+
+  /** Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. */
+  #layers(): readonly UnflushedWriteOverlay[] {
+    return overlaysSinceLastClear([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
+  }
+
+  #stampBelow(key: Key): Stamp | null {
+    const overlaid = this.#overlaidBelow(key)
+    if (overlaid === undefined) return this.#recent.get(key) ?? this.#readStamp(key)
+    return overlaid?.isDeleted ? null : overlaid
+  }
+
+  #readStamp(key: Key): Stamp | null {
+    try {
+      return this.#file.items.stamp(key)
+    } catch (error) {
+      if (!(error instanceof DamagedRowError)) throw error
+      this.#onDamage(error)
+      return this.#file.items.hasRow(key) ? DAMAGED_ROW : HIDDEN_ROW
+    }
+  }
+
+  /** Puts or deletes a key, unless the stored version is newer. */
+  #write(write: WriteInPlace, version: Seq): void {
+    const { key } = write
+    const isDeletion = write.bytes === null
+    const own = this.#active.items.get(key)
+    const stored = own === undefined ? this.#stampBelow(key) : own.isDeleted ? null : own
+    if (stored === null ? isDeletion : stored.version > version) return
+    const hadRow = stored !== null && stored !== HIDDEN_ROW
+    if (hadRow === isDeletion) this.#count(key, hadRow ? -1 : 1)
+    if (own === undefined) this.#recent.forget(key)
+    const item = own ?? this.#active.add(key, stored === null ? NEVER : stored.expiresAtWallMs)
+    this.#active.change(item, write, version)
+  }
+
+  #count(key: Key, by: 1 | -1): void {
+    this.#rowCount += by
+    this.#meta = withRowCounted(this.#meta, key, by)
+    if (isReservedKey(key)) this.hasParts = true
+    else this.#keyCount += by
+  }
+
+  /**
+   * Opens a snapshot of the current state. The changes in memory are frozen as a batch, and a read
+   * transaction preserves the state in LMDB. Until the snapshot is closed, the file cannot reuse freed pages,
+   * so it grows with every write.
+   */
+  snapshot(): StoreSnapshot {
+    const applied = this.#applied
+    const [keyCount, rowCount] = [this.#keyCount, this.#rowCount]
+    this.#seal()
+    void this.#writeSealed()
+    const layers = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))
+    const reading = layers.at(-1)?.cleared === true ? null : this.#file.beginReading()
+    let open = true
+    /** The running calls of `checkRows`. Their cursors must be closed before the transaction. */
+    const checks: Generator<number, void>[] = []
+    const close = () => {
+      if (!open) return
+      open = false
+      this.#snapshots.delete(close)
+      for (const check of checks) check.return()
+      reading?.done()
+    }
+    this.#snapshots.add(close)
+    const read = <Result>(work: () => Result): Result => {
+      if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
+      return this.#reporting(work)
+    }
+    const page: StoreSnapshot['page'] = (after, bytesMax, prefix = asKey('')) => {
+      const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
+      const found = read(() =>
+        scanOverlaysAndLmdb(layers, reading?.from(scanStartKey(options)) ?? null, options),
+      )
+      this.#file.readAhead.onScanned(found.length)
+      return found
+    }
+    function* items(): Generator<StoredItem, void> {
+      let count = 0
+      for (let after: Key | null = null; ; ) {
+        const found = page(after, SNAPSHOT_PAGE_BYTES)
+        const last = found.at(-1)
+        if (last === undefined) return read(() => checkCount('items', count, rowCount))
+        after = last.key
+        count += found.length
+        yield* found
+      }
+    }
+    function* checkRows(): Generator<number, void> {
+      if (reading === null) return
+      const check = reading.checkRows()
+      checks.push(check)
+      for (let step = read(() => check.next()); step.done !== true; step = read(() => check.next()))
+        yield step.value
+    }
+    return { applied, keyCount, rowCount, page, items, checkRows, close }
+  }
+
+  #schedule(): void {
+    if (this.#failure !== null || this.#closed) return
+    const { bytes, keys, delayMs } = this.#batch
+    const active = this.#active
+    const keysMax = active.hasCopiedKeys ? Math.min(keys, COPIED_KEYS) : keys
+    // Each key may change a page of its own, unless the store has fewer pages.
+    const pageBytes = Math.min(active.items.size * PAGE_BYTES, this.storedBytes)
+    const mayGrow = this.#share.mayGrow((active.bytes + pageBytes) / (bytes + keys * PAGE_BYTES))
+    if (!mayGrow || active.bytes >= bytes || active.items.size >= keysMax) {
+      this.#seal()
+      this.#immediate ??= setImmediate(() => {
+        this.#immediate = null
+        void this.#writeSealed()
+      })
+    } else {
+      this.#timer ??= setTimeout(() => {
+        this.#timer = null
+        this.#seal()
+        void this.#writeSealed()
+      }, delayMs)
+    }
+  }
+
+  /**
+   * Freezes the changes in memory (the active overlay) as a batch for LMDB, together with the current log
+   * position. Later changes go to a new overlay.
+   */
+  #seal(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer)
+    this.#timer = null
+    if (!this.#active.dirty) return
+    const overlay = this.#active
+    const sessions = new Map(Array.from(overlay.sessions, (id) => [id, this.#sessions.copy(id)] as const))
+    const { keyCount, rowCount, sessionCount } = this
+    const meta = { ...this.meta, keyCount, rowCount, sessionCount }
+    this.#sealed.unshift({ overlay, sessions, meta })
+    this.#sealCount++
+    this.#share.onSealed()
+    this.#active = new UnflushedWriteOverlay()
+  }
+
+  /** Writes the sealed batches one after another. It never rejects, and never runs twice at once. */
+  #writeSealed(): Promise<void> {
+    this.#writing ??= this.#writeBatches().finally(() => {
+      this.#writing = null
+    })
+    return this.#writing
+  }
+
+  async #writeBatches(): Promise<void> {
+    try {
+      for (;;) {
+        const oldest = this.#sealed.at(-1)
+        if (oldest === undefined || this.#failure !== null) return
+        if (this.#beginNewFile.has(oldest.overlay)) {
+          await this.#file.close()
+          this.#file = new StoreFile(this.#options.path, this.#onDamage)
+        }
+        try {
+          await this.#file.write(oldest, () => this.#sealed.length > 1, this.#options.onWork)
+        } catch (error) {
+          if (!(error instanceof DamagedRowError) || isDiskFull(this.#options.path)) throw error
+          await this.#skipToNewFile(error)
+          continue
+        }
+        this.#onWritten(oldest.meta)
+      }
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  /**
+   * Handles a file that is too damaged to be written. The disk is well, and so are the server's other stores.
+   * So this is no failure: it waits for `startOver`, and drops the batches of the old file.
+   */
+  async #skipToNewFile(damage: DamagedRowError): Promise<void> {
+    const reason = `the store cannot be written: ${damage.message}`
+    this.#options.onDamage?.(reason)
+    for (;;) {
+      if (this.#beginNewFile.has(this.#active)) this.#seal()
+      const newest = this.#sealed.findIndex(({ overlay }) => this.#beginNewFile.has(overlay))
+      if (newest !== -1 && newest < this.#sealed.length - 1) {
+        this.#writtenCount += this.#sealed.splice(newest + 1).length
+        return
+      }
+      if (this.#closed) {
+        this.#failure = new Error(reason, { cause: damage })
+        return
+      }
+      await new Promise<void>((resolve) => {
+        this.#resumeWriting = resolve
+      })
+      this.#resumeWriting = null
+    }
+  }
+
+  #onWritten({ applied, memberEpoch }: StoreMeta): void {
+    this.storedBytes = this.#file.items.bytes
+    this.#sealed.pop()
+    this.#writtenCount++
+    this.#flushed = applied
+    this.#options.onFlushed?.(applied, memberEpoch)
+  }
+
+  /**
+   * Reports that a write to the disk has failed. The unwritten changes stay in memory, so that reads stay
+   * correct. The server should leave its chains.
+   */
+  #fail(cause: unknown): void {
+    const { path } = this.#options
+    // If the disk fills up in the middle of a write, LMDB reports only a general I/O error. So check whether
+    // the disk is full.
+    const why = isDiskFull(path) ? 'ENOSPC: no space left on device' : asError(cause).message
+    this.#failure = new Error(`the store in ${path} cannot be written: ${why}`, { cause })
+    this.#options.onFailure?.(this.#failure)
+  }
+
+  #load(sessions: readonly ClientSessionRecord[]): void {
+    const { meta } = this.#file
+    if (meta === null) return
+    const { keyCount, rowCount, applied, memberEpoch, receivingSnapshot, scrub, countedRows } = meta
+    this.#rowCount = rowCount
+    this.#keyCount = keyCount
+    this.storedBytes = this.#file.items.bytes
+    this.hasParts = rowCount > keyCount
+    this.#applied = { epoch: applied.epoch, seq: asSeq(applied.seq) }
+    this.#meta = {
+      memberEpoch,
+      receivingSnapshot,
+      ...(scrub && { scrub }),
+      ...(countedRows && { countedRows }),
+    }
+    for (const session of sessions) this.#sessions.put(session)
+  }
+}
+
+/**
+ * Opens the store of one chain at one replica.
+ *
+ * @example
+ * const store = openLmdbStore({ path: 'data/n1/c0/store', onFlushed: (applied) => dropLogBefore(applied) })
+ * store.apply(entry)
+ * await store.flush()
+ */
+export const openLmdbStore = (options: LmdbStoreOptions): LmdbStore => new LmdbStore(options)

@@ -1,0 +1,91 @@
+import type { ScanOptions, StoredItem } from '../../chain/store/clean-store.ts'
+import { KEYS_ONLY_EMPTY_VALUE, scanStartKey } from '../../chain/store/memory-store.ts'
+import { asKey, type Key } from '../../protocol/ids.ts'
+import type { StoredRow } from './checked-database.ts'
+import type { UnflushedItem, UnflushedWriteOverlay } from './overlay.ts'
+import { decodeItemRow } from './stored-items.ts'
+
+/**
+ * Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. If
+ * the store was cleared in one overlay, all older ones are left out.
+ */
+export function overlaysSinceLastClear(
+  overlays: readonly UnflushedWriteOverlay[],
+): readonly UnflushedWriteOverlay[] {
+  const cleared = overlays.findIndex((overlay) => overlay.cleared)
+  return cleared === -1 ? overlays : overlays.slice(0, cleared + 1)
+}
+
+/**
+ * Scans the overlays and LMDB together. A newer version of a key hides an older one.
+ *
+ * @param layers - the overlays, newest first.
+ * @param stored - LMDB's rows from `scanStartKey` on, or null if a cleared overlay hides them.
+ */
+export function scanOverlaysAndLmdb(
+  layers: readonly UnflushedWriteOverlay[],
+  stored: Generator<StoredRow, void> | null,
+  options: ScanOptions,
+): StoredItem[] {
+  const { after, limit, bytesMax = Infinity, keysOnly = false } = options
+  const found: StoredItem[] = []
+  let bytes = 0
+  if (limit <= 0) return found
+  for (const [key, newest] of newestVersions(layers, stored, options)) {
+    const item = key === after ? null : itemOf(key, newest, keysOnly)
+    if (item === null) continue
+    found.push(item)
+    bytes += key.length + item.value.length
+    if (found.length >= limit || bytes >= bytesMax) break
+  }
+  return found
+}
+
+/**
+ * Yields the newest version of each key with the prefix, including deletions. It stops at the first key
+ * without the prefix, so that a scan does not walk through deleted keys after its range.
+ */
+function* newestVersions(
+  layers: readonly UnflushedWriteOverlay[],
+  stored: Generator<StoredRow, void> | null,
+  options: ScanOptions,
+): Generator<readonly [Key, UnflushedItem | StoredRow], void> {
+  const heads = layers.map((overlay) => {
+    const source = overlay.from(scanStartKey(options))
+    return { overlay, source, key: nextOf(source) }
+  })
+  try {
+    let below = stored === null ? null : nextOf(stored)
+    for (;;) {
+      let least = below === null ? null : asKey(below.key)
+      for (const { key } of heads) if (key !== null && (least === null || key < least)) least = key
+      if (least === null || !least.startsWith(options.prefix)) return
+      let overlaid: UnflushedItem | undefined
+      for (const head of heads) {
+        if (head.key !== least) continue
+        overlaid ??= head.overlay.items.get(least)
+        head.key = nextOf(head.source)
+      }
+      const newest = overlaid ?? below
+      if (newest !== null) yield [least, newest]
+      // Advance the cursor only now, because that overwrites the memory of the row's value.
+      if (stored !== null && below?.key === least) below = nextOf(stored)
+    }
+  } finally {
+    stored?.return() // closes the cursor
+  }
+}
+
+/** Returns null for a deleted key. */
+function itemOf(key: Key, newest: UnflushedItem | StoredRow, keysOnly: boolean): StoredItem | null {
+  if ('key' in newest) return decodeItemRow(newest, keysOnly)
+  const { value, version, expiresAtWallMs } = newest
+  return value === null
+    ? null
+    : { key, value: keysOnly ? KEYS_ONLY_EMPTY_VALUE : value, version, expiresAtWallMs }
+}
+
+function nextOf<Item>(source: Iterator<Item, void>): Item | null {
+  const next = source.next()
+  return next.done === true ? null : next.value
+}

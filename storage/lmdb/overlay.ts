@@ -1,0 +1,182 @@
+import type { ClientSessionRecord, ExpiryIndexEntry, StoreMeta } from '../../chain/store/clean-store.ts'
+import { ExpiryIndex, OrderedKeys } from '../../chain/store/memory-store.ts'
+import type { WriteInPlace } from '../../protocol/codec/entry-batch.ts'
+import { asMillis, type Key, type Millis, NO_SEQ, type Seq, type SessionId } from '../../protocol/ids.ts'
+
+const NEVER = asMillis(0)
+
+/**
+ * The newest version of a key that has not been written to LMDB yet. Later writes change this object in
+ * place, until its overlay is frozen as a batch for LMDB.
+ */
+export class UnflushedItem {
+  version: Seq = NO_SEQ
+  expiresAtWallMs = NEVER
+  /**
+   * The expiry time of the older version that this item replaces, or 0. It is needed to delete that version's
+   * row from the expiry index. It is null if that version is damaged.
+   */
+  readonly beneathExpiresAtWallMs: Millis | null
+  /** The length of the value; 0 if the key was deleted. */
+  length = 0
+  /** The value is left in the bytes of its batch, at `#from`. Most values are replaced or written unread. */
+  #bytes: Uint8Array | null = null
+  #from = 0
+
+  constructor(beneathExpiresAtWallMs: Millis | null) {
+    this.beneathExpiresAtWallMs = beneathExpiresAtWallMs
+  }
+
+  get isDeleted(): boolean {
+    return this.#bytes === null
+  }
+
+  /** The value, or null if the key was deleted. */
+  get value(): Uint8Array | null {
+    if (this.#bytes !== null && this.#bytes.length !== this.length) {
+      this.#bytes = this.#bytes.subarray(this.#from, this.#from + this.length)
+      this.#from = 0
+    }
+    return this.#bytes
+  }
+
+  set({ bytes, from, to, expiresAtWallMs }: WriteInPlace, version: Seq): void {
+    this.#bytes = bytes
+    this.#from = from
+    this.length = to - from
+    this.version = version
+    this.expiresAtWallMs = bytes === null ? NEVER : expiresAtWallMs
+  }
+
+  /** Copies the value into other bytes, and points to the copy. @returns its length. */
+  moveValue(to: Uint8Array, at: number): number {
+    if (this.#bytes === null) return 0
+    to.set(this.#bytes.subarray(this.#from, this.#from + this.length), at)
+    this.#bytes = to
+    this.#from = at
+    return this.length
+  }
+}
+
+/** The store's metadata after the overlay has been written. */
+export interface StoreMetaAfterOverlay extends StoreMeta {
+  readonly keyCount: number
+  readonly rowCount: number
+  readonly sessionCount: number
+}
+
+const ITEM_OVERHEAD_BYTES = 150
+/** An overlay may keep this many bytes of replaced values, besides twice its own size. */
+const GARBAGE_BYTES = 2 * 1024 * 1024
+
+/**
+ * An overlay is a set of changes in memory that have not reached LMDB yet. New changes go to the newest
+ * overlay. Older overlays are *sealed*: they no longer change, and wait to be written.
+ */
+export class UnflushedWriteOverlay {
+  readonly items = new Map<Key, UnflushedItem>()
+  /** Sessions that changed. */
+  readonly sessions = new Set<SessionId>()
+  /** Whether some item's `beneathExpiresAtWallMs` is null. */
+  replacesDamagedRow = false
+  /** Whether a slot move has copied keys into this overlay. */
+  hasCopiedKeys = false
+  readonly #keys = new OrderedKeys()
+  readonly #expiries = new ExpiryIndex()
+  #bytes = 0
+  /** The size of the batches that the items may point into. */
+  #batchBytes = 0
+  #cleared = false
+  #touched = false
+
+  /** Whether the store was cleared in this overlay, which hides all older overlays and LMDB. */
+  get cleared(): boolean {
+    return this.#cleared
+  }
+
+  /** Whether the overlay has changes that must be written. */
+  get dirty(): boolean {
+    return this.#touched
+  }
+
+  /** The approximate size of the items. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** Adds an item that is deleted so far. The caller then gives it its write with `change`. */
+  add(key: Key, beneathExpiresAtWallMs: Millis | null): UnflushedItem {
+    const item = new UnflushedItem(beneathExpiresAtWallMs)
+    this.#keys.add(key)
+    this.items.set(key, item)
+    if (beneathExpiresAtWallMs === null) this.replacesDamagedRow = true
+    this.#bytes += ITEM_OVERHEAD_BYTES + key.length
+    return item
+  }
+
+  /** Updates `own`, which is this overlay's item for the key of the write. */
+  change(own: UnflushedItem, write: WriteInPlace, version: Seq): void {
+    const { length, expiresAtWallMs } = own
+    own.set(write, version)
+    this.#bytes += own.length - length
+    if (own.expiresAtWallMs !== expiresAtWallMs) this.#expiries.set(write.key, own.expiresAtWallMs)
+    this.#touched = true
+  }
+
+  /**
+   * Notes that the items may point into so many more bytes. One item keeps its whole batch in memory, even if
+   * all other writes of that batch were replaced. So the values are copied out when the batches are mostly
+   * garbage.
+   */
+  countBatchBytes(bytes: number): void {
+    this.#batchBytes += bytes
+    if (this.#batchBytes <= 2 * this.#bytes + GARBAGE_BYTES) return
+    this.#batchBytes = 0
+    for (const { length } of this.items.values()) this.#batchBytes += length
+    const values = new Uint8Array(this.#batchBytes)
+    let at = 0
+    for (const item of this.items.values()) at += item.moveValue(values, at)
+  }
+
+  /**
+   * Marks this overlay as needing a write to LMDB although no key has changed, for example because the
+   * store's metadata has.
+   */
+  touch(): void {
+    this.#touched = true
+  }
+
+  clear(): void {
+    this.items.clear()
+    this.sessions.clear()
+    this.#keys.clear()
+    this.#expiries.clear()
+    this.replacesDamagedRow = false
+    this.#bytes = this.#batchBytes = 0
+    this.#cleared = true
+    this.#touched = true
+  }
+
+  /** Yields the keys from `start` in byte order, deleted ones included. */
+  from(start: Key): Generator<Key, void> {
+    return this.#keys.from(start)
+  }
+
+  due(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
+    return this.#expiries.until(wallMs, from)
+  }
+}
+
+/**
+ * A batch of changes that is frozen and waits to be written to LMDB. It also has the metadata and the client
+ * sessions that the same transaction writes.
+ */
+export interface SealedOverlay {
+  readonly overlay: UnflushedWriteOverlay
+  readonly meta: StoreMetaAfterOverlay
+  /**
+   * The client sessions that this batch changes, as they were when the batch was frozen. An expired session
+   * is null.
+   */
+  readonly sessions: ReadonlyMap<SessionId, ClientSessionRecord | null>
+}

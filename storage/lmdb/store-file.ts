@@ -1,0 +1,332 @@
+import type { FileHandle } from 'node:fs/promises'
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import { type ClientSessionRecord, DamagedRowError } from '../../chain/store/clean-store.ts'
+import { EXPIRY_INDEX_START } from '../../chain/store/memory-store.ts'
+import { asMillis, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
+import { asError } from '../../runtime/as-error.ts'
+import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
+import type { StoredRow } from './checked-database.ts'
+import { compactFile, deleteUnfinishedCompactionCopy, freeReplacedFileBlocks } from './compaction.ts'
+import {
+  buildLmdbOpenOptions,
+  createStoreDirectory,
+  prepareStoreDirectory,
+  storeFileBytes,
+  storeFileInode,
+} from './file-options.ts'
+import { replaceFileIfOrdered } from './file-replacement.ts'
+import { OpenFile, putMeta, type StoredMeta } from './open-file.ts'
+import type { SealedOverlay, UnflushedItem } from './overlay.ts'
+import { encodeOrderedNumber } from './physical-keys.ts'
+import { EncodedWriteBatch } from './prepared-writes.ts'
+import { FileReadAhead } from './read-ahead.ts'
+import { encodeClientSessionRecord } from './session-codec.ts'
+import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
+import { runInWriterThread } from './writer-thread.ts'
+
+/** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
+const ENCODED_AT_ONCE = { keys: 256, bytes: 256 * 1024 }
+const NEVER = asMillis(0)
+/** One step of a compaction copies this many bytes. The batches of all stores wait for it. */
+const STEP_BYTES = 2 * 1024 * 1024
+
+/** A view of the items that later batches and compactions do not change. The caller ends it with `done`. */
+interface Reading {
+  from(start: Key): Generator<StoredRow, void>
+  checkRows(): Generator<number, void>
+  done(): void
+}
+
+/** The LMDB file of one store: items, expiries, client sessions, and the log position of this state. */
+export class StoreFile implements CompactableFile {
+  readonly #path: string
+  readonly #onDamage: (error: DamagedRowError) => void
+  readonly readAhead: FileReadAhead
+  #opened: OpenFile | null = null
+  #meta: StoredMeta | null = null
+  size: StoreFileUsage = { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0 }
+  compactions: CompactableFile['compactions'] = { count: 0, share: null, problem: null }
+  /** The running compaction, and the replaced files that are not closed yet. These promises never reject. */
+  readonly #background = new Set<Promise<unknown>>()
+  /** Set if a compaction has failed after its rename, so that nothing more may be written. */
+  #broken: Error | null = null
+  #isClosed = false
+
+  /**
+   * Opens the file if it exists. Otherwise the first `write` creates it, in the writer thread. Creating it
+   * takes several syncs, which would delay the clients of the server's other chains.
+   *
+   * @param path - a directory for this store alone.
+   * @param onDamage - gets the damage that writes and compactions meet. Reads only throw it.
+   * @throws as `OpenFile` does.
+   */
+  constructor(path: string, onDamage: (error: DamagedRowError) => void) {
+    this.#path = path
+    this.#onDamage = onDamage
+    createStoreDirectory(path)
+    deleteUnfinishedCompactionCopy(path)
+    replaceFileIfOrdered(path)
+    prepareStoreDirectory(path)
+    const fileBytes = storeFileBytes(path)
+    if (fileBytes > 0) {
+      this.#opened = new OpenFile(path)
+      this.#meta = this.#opened.readMeta()
+      this.#checkCounts()
+      this.#measure(fileBytes)
+    }
+    this.readAhead = new FileReadAhead(path, () => this.size.fileBytes)
+  }
+
+  /** Whether the file exists. Nothing may be read until it does. */
+  get exists(): boolean {
+    return this.#opened !== null
+  }
+
+  get items(): LmdbItemTable {
+    return this.#file.items
+  }
+
+  get expiries(): LmdbExpiryIndex {
+    return this.#file.expiries
+  }
+
+  get #file(): OpenFile {
+    if (this.#opened === null) throw new Error(`the store in ${this.#path} is read before it has a file`)
+    return this.#opened
+  }
+
+  /** The metadata of the last batch, or null if nothing has been written to the file yet. */
+  get meta(): StoredMeta | null {
+    return this.#meta
+  }
+
+  /** @throws {DamagedRowError} after it has closed the file. */
+  readSessions(): ClientSessionRecord[] {
+    try {
+      return [...this.#file.readSessions()]
+    } catch (error) {
+      void this.readAhead.close()
+      void this.#file.close()
+      throw error
+    }
+  }
+
+  checkSessions(range: { after: SessionId; upTo: SessionId | null }): void {
+    this.#file.checkSessions(range)
+  }
+
+  /** Begins a read transaction, which sees the items as they are now. */
+  beginReading(): Reading {
+    const file = this.#file
+    const { root, items, readings } = file
+    const transaction = root.useReadTransaction()
+    let onEnded = () => {}
+    const ended = new Promise<void>((resolve) => {
+      onEnded = resolve
+    })
+    readings.add(ended)
+    return {
+      from: (start) => items.from(start, transaction),
+      checkRows: () => file.checkRows(transaction),
+      done: () => {
+        transaction.done()
+        readings.delete(ended)
+        onEnded()
+      },
+    }
+  }
+
+  /**
+   * Writes a batch in one transaction. When this resolves, the batch is durable and visible to reads.
+   *
+   * @param isUrgent - whether further batches are waiting. If not, the batch is encoded over several
+   * iterations, so that requests are answered meanwhile.
+   */
+  async write(
+    batch: SealedOverlay,
+    isUrgent: () => boolean,
+    onWork?: (units: number) => void,
+  ): Promise<void> {
+    let meta = this.#meta
+    await runInWriterThread(async () => {
+      if (this.#broken !== null) throw this.#broken
+      this.#checkIsOwnFile()
+      const writes = new EncodedWriteBatch()
+      const clears = batch.overlay.cleared
+      const added = await prepare(batch, await this.#findLostExpiryTimes(batch), writes, { isUrgent, onWork })
+      meta = { ...batch.meta, expiryCount: (clears ? 0 : (meta?.expiryCount ?? 0)) + added }
+      putMeta(meta, writes)
+      return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
+    })
+    this.#opened ??= new OpenFile(this.#path)
+    this.#opened.onWritten()
+    this.#meta = meta
+    this.#checkCounts() // a write that damage has led astray adds a second row, or removes none
+    this.#measure(this.size.peakUsedBytes)
+  }
+
+  /**
+   * Looks up the expiry times of the damaged rows that a batch overwrites, so that their rows in the expiry
+   * index are removed. That index is ordered by time, so all of it is read.
+   */
+  async #findLostExpiryTimes({ overlay }: SealedOverlay): Promise<Map<Key, Millis>> {
+    const found = new Map<Key, Millis>()
+    if (!overlay.replacesDamagedRow) return found
+    try {
+      let count = 0
+      for (const { key, at } of this.expiries.until(asMillis(Infinity), EXPIRY_INDEX_START)) {
+        if (overlay.items.get(key)?.beneathExpiresAtWallMs === null) found.set(key, at)
+        if (++count % ENCODED_AT_ONCE.keys === 0) await nextIteration()
+      }
+    } catch (error) {
+      this.#report(error)
+    }
+    return found
+  }
+
+  /**
+   * Reports a file that was deleted, replaced or set back while it was open. Its rows have sound checksums, and
+   * LMDB goes on with a file that has lost its name. The next batch would also hide that the file was set back,
+   * because it writes a new position. No batch may be running.
+   */
+  #checkIsOwnFile(): void {
+    if (this.#opened === null) return
+    try {
+      if (storeFileInode(this.#path) !== this.#opened.inode)
+        throw new DamagedRowError('the file of the store was deleted or replaced')
+      this.#opened.root.resetReadTxn() // an older transaction would not see the file as it is now
+      const [found, written] = [this.#opened.readMeta()?.applied.seq ?? 0, this.#meta?.applied.seq ?? 0]
+      if (found !== written)
+        throw new DamagedRowError(`the file of the store was rolled back from seq ${written} to ${found}`)
+    } catch (error) {
+      this.#report(error)
+    }
+  }
+
+  #checkCounts(): void {
+    try {
+      this.#file.checkCounts(this.#meta)
+    } catch (error) {
+      this.#report(error)
+    }
+  }
+
+  /** Reports damage, and throws any other error. */
+  #report(error: unknown): void {
+    if (!(error instanceof DamagedRowError)) throw error
+    this.#onDamage(error)
+  }
+
+  #measure(peakUsedBytes: number): void {
+    const fileBytes = storeFileBytes(this.#path)
+    const usedBytes = Math.min(this.#file.usedBytes, fileBytes)
+    this.size = { fileBytes, usedBytes, peakUsedBytes: Math.max(peakUsedBytes, usedBytes) }
+  }
+
+  async compact(beforeStep: (step: CompactionProgress) => void, stepBytes = STEP_BYTES): Promise<void> {
+    const { count, share } = this.compactions
+    if (share !== null) throw new Error('the store is being compacted already')
+    if (!this.exists) return
+    this.readAhead.begin()
+    /** The release of the replaced file, unless it has to wait for a reader. */
+    let released: Promise<unknown> | null = null
+    const compaction = compactFile({
+      path: this.#path,
+      stepBytes,
+      beforeStep: (step) => {
+        if (this.#isClosed) throw new Error('the store was closed')
+        if (this.#broken !== null) throw this.#broken
+        this.compactions = { count, share: step.share, problem: null }
+        beforeStep(step)
+      },
+      adopt: (copy, handle) => {
+        const old = this.#file
+        this.#opened = copy
+        const retired = this.#inBackground(retire(old, handle))
+        if (old.readings.size === 0) released = retired
+        this.#measure(0)
+      },
+      onBroken: (error) => {
+        this.#broken = error
+      },
+    })
+    void this.#inBackground(compaction)
+    try {
+      await compaction
+      await released
+      this.compactions = { count: count + 1, share: null, problem: null }
+    } catch (error) {
+      this.compactions = { count, share: null, problem: asError(error).message }
+      if (error instanceof DamagedRowError) this.#onDamage(error)
+      throw error
+    }
+  }
+
+  /** Makes `close` wait for `work`. @returns a promise that resolves when `work` has ended in any way. */
+  #inBackground(work: Promise<void>): Promise<unknown> {
+    const forget = () => this.#background.delete(ended)
+    const ended: Promise<unknown> = work.then(forget, forget)
+    this.#background.add(ended)
+    return ended
+  }
+
+  /** Abandons a running compaction, and closes the file. Every `Reading` must have ended. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.readAhead.close()
+    while (this.#background.size > 0) await Promise.all(this.#background)
+    await runInWriterThread(async () => ({ type: 'close', file: buildLmdbOpenOptions(this.#path) }))
+    await this.#opened?.close()
+  }
+}
+
+/** Closes a file that a compaction has replaced, once its last reader has ended. That frees its space. */
+async function retire(old: OpenFile, handle: FileHandle): Promise<void> {
+  await Promise.all(old.readings)
+  try {
+    await freeReplacedFileBlocks(handle)
+  } finally {
+    await old.close()
+    await handle.close()
+  }
+}
+
+/**
+ * Encodes the items and sessions of a batch.
+ *
+ * @param lostTimes - the expiry times of the damaged rows that it replaces.
+ * @returns by how many rows the expiry index grows.
+ */
+async function prepare(
+  { overlay, sessions }: SealedOverlay,
+  lostTimes: ReadonlyMap<Key, Millis>,
+  writes: EncodedWriteBatch,
+  { isUrgent, onWork }: { isUrgent(): boolean; readonly onWork: ((units: number) => void) | undefined },
+): Promise<number> {
+  let [keys, bytes, added] = [0, 0, 0]
+  for (const [key, item] of overlay.items) {
+    added += prepareItem(key, item, item.beneathExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER, writes)
+    onWork?.(1)
+    bytes += key.length + item.length
+    if ((++keys < ENCODED_AT_ONCE.keys && bytes < ENCODED_AT_ONCE.bytes) || isUrgent()) continue
+    keys = bytes = 0
+    await nextIteration()
+  }
+  for (const [session, record] of sessions) {
+    if (record === null) writes.remove('sessions', encodeOrderedNumber(session))
+    else writes.put('sessions', encodeOrderedNumber(session), encodeClientSessionRecord(record))
+  }
+  return added
+}
+
+/** @returns by how many rows the expiry index grows. */
+function prepareItem(key: Key, item: UnflushedItem, beneath: Millis, writes: EncodedWriteBatch): number {
+  const { value, version, expiresAtWallMs } = item
+  const at = value === null ? NEVER : expiresAtWallMs
+  if (value === null) LmdbItemTable.remove(key, writes)
+  else LmdbItemTable.put(key, { value, version, expiresAtWallMs }, writes)
+  if (at === beneath) return 0
+  if (beneath !== NEVER) LmdbExpiryIndex.remove(key, beneath, writes)
+  if (at !== NEVER) LmdbExpiryIndex.put(key, at, writes)
+  return Number(at !== NEVER) - Number(beneath !== NEVER)
+}

@@ -1,0 +1,120 @@
+import type { ExpiryIndexEntry, StoredItem } from '../../chain/store/clean-store.ts'
+import { KEYS_ONLY_EMPTY_VALUE } from '../../chain/store/memory-store.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
+import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
+import { SlabAllocator } from '../../protocol/slab.ts'
+import { checkPayload, type LmdbTransaction, type StoredRow } from './checked-database.ts'
+import { OrderedTable } from './ordered-table.ts'
+import { decodeOrderedNumber, encodeOrderedNumber, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
+import type { EncodedWriteBatch } from './prepared-writes.ts'
+import { isLargeRow, PAYLOAD_OFFSET, type ROW_LAYOUT } from './row-checksums.ts'
+
+/** The size of the version and the expiry time, which precede the value in a row. */
+const STAMP_BYTES: typeof ROW_LAYOUT.headBytes = 16
+
+/**
+ * The clean versions in LMDB. Reads are synchronous, and copy the value, because the next read reuses LMDB's
+ * memory. Writes are only prepared here, and are applied with their transaction. Every read throws a
+ * `DamagedRowError` rather than return or skip a damaged row.
+ */
+export class LmdbItemTable {
+  readonly #table: OrderedTable
+
+  constructor(table: OrderedTable) {
+    this.#table = table
+  }
+
+  get(key: Key): VersionedValue | null {
+    const bytes = this.#table.get(key)
+    if (bytes === undefined) return null
+    checkPayload('items', bytes, key)
+    return { value: valueIn(bytes), version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
+  }
+
+  /** Size of the pages in use. */
+  get bytes(): number {
+    return this.#table.bytes
+  }
+
+  /** Reads only version and expiry. */
+  stamp(key: Key): { version: Seq; expiresAtWallMs: Millis } | null {
+    const bytes = this.#table.get(key)
+    if (bytes === undefined) return null
+    if (!isLargeRow(bytes)) checkPayload('items', bytes, key)
+    return { version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
+  }
+
+  /** Whether a write to this key would replace a row, sound or not. It never throws. */
+  hasRow(key: Key): boolean {
+    return this.#table.hasRow(key)
+  }
+
+  /** Yields all rows in byte order, beginning at the key `start`. `decodeItemRow` decodes a row. */
+  from(start: Key, transaction?: LmdbTransaction): Generator<StoredRow, void> {
+    return this.#table.from(start, transaction)
+  }
+
+  static put(key: Key, item: VersionedValue, writes: EncodedWriteBatch): void {
+    const bytes = OrderedTable.reserve('items', key, STAMP_BYTES + item.value.length, writes)
+    bytes.writeDoubleLE(item.version, 0)
+    bytes.writeDoubleLE(item.expiresAtWallMs, 8)
+    bytes.set(item.value, STAMP_BYTES)
+  }
+
+  static remove(key: Key, writes: EncodedWriteBatch): void {
+    OrderedTable.remove('items', key, writes)
+  }
+}
+
+/** An index of the keys that expire: eight bytes of time, then the key. */
+export class LmdbExpiryIndex {
+  readonly #table: OrderedTable
+
+  constructor(table: OrderedTable) {
+    this.#table = table
+  }
+
+  static put(key: Key, at: Millis, writes: EncodedWriteBatch): void {
+    OrderedTable.reserve('expiries', encodeOrderedNumber(at) + key, 0, writes)
+  }
+
+  static remove(key: Key, at: Millis, writes: EncodedWriteBatch): void {
+    OrderedTable.remove('expiries', encodeOrderedNumber(at) + key, writes)
+  }
+
+  /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
+  *until(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
+    for (const { key, value } of this.#table.from(encodeOrderedNumber(from.at) + from.key)) {
+      checkPayload('expiries', value)
+      const at = asMillis(decodeOrderedNumber(key))
+      if (at > wallMs) return
+      yield { key: asKey(key.slice(ORDERED_NUMBER_BYTES)), at }
+    }
+  }
+}
+
+/** Checks a row, and copies its item. The key checksum of a large row covers all but the value. */
+export function decodeItemRow({ key, value }: StoredRow, keysOnly: boolean): StoredItem {
+  if (!keysOnly || !isLargeRow(value)) checkPayload('items', value, asKey(key))
+  return {
+    key: asKey(key),
+    value: keysOnly ? KEYS_ONLY_EMPTY_VALUE : valueIn(value),
+    version: versionIn(value),
+    expiresAtWallMs: expiryIn(value),
+  }
+}
+
+const versionIn = (bytes: Buffer) => asSeq(bytes.readDoubleLE(PAYLOAD_OFFSET))
+const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(PAYLOAD_OFFSET + 8))
+const valueIn = (bytes: Buffer) => copyOf(bytes, PAYLOAD_OFFSET + STAMP_BYTES)
+
+const SHORT_BYTES = 32
+const slab = new SlabAllocator()
+
+function copyOf(bytes: Buffer, from: number): Uint8Array {
+  const copy = slab.allocate(bytes.length - from)
+  // For a short value, a loop is faster than the native `copy`.
+  if (copy.length <= SHORT_BYTES) for (let i = 0; i < copy.length; i++) copy[i] = bytes[from + i] ?? 0
+  else bytes.copy(copy, 0, from, bytes.length)
+  return copy
+}

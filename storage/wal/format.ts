@@ -1,0 +1,162 @@
+// The bytes of a log segment: one header, then records, then zeros that were written in advance.
+//
+// - header: magic(8) version(u32) salt(u32) firstPosition(f64) ownerBytes(u16) owner crc(u32)
+// - record: isSyncMark(1 bit) length(31 bits), the same four bytes ^ salt(u32), crc(u32) type(u8)
+//   payload(length)
+//
+// A *sync mark* is a record of the log itself, and has no position. Its payload is a position (f64) up to
+// which the log had been synced before the mark was written. The first write after each sync begins with one.
+// So a replay can tell lost records that were synced, which is damage, from a torn write (see replay.ts).
+//
+// Numbers are little-endian. The salt is random for each log and is part of every checksum, so a payload that
+// contains log bytes (a client may store anything) is never mistaken for a record. The length has a check of
+// its own, so that a scan for the next valid record costs a comparison for each byte, not a checksum.
+import { type Crc32, crc32 } from '../files/crc32.ts'
+import { FormatError } from '../files/format-error.ts'
+import { WalCorruptError, WalForeignError } from './errors.ts'
+
+const MAGIC = new TextEncoder().encode('CATENWAL')
+/**
+ * The format of a segment. Raise it whenever an older release would misread a new record, even if only the
+ * payload has changed.
+ */
+const FORMAT_VERSION = 5
+const FIXED_HEADER_BYTES = 26
+const OWNER_BYTES_MAX = 512
+
+export const RECORD_HEADER_BYTES = 13
+/** A record that claims a longer payload is corrupt. */
+export const RECORD_PAYLOAD_BYTES_MAX = 512 * 1024 * 1024
+
+export const SYNC_MARK_BYTES = RECORD_HEADER_BYTES + 8
+
+const SYNC_MARK_BIT = 0x8000_0000
+const LENGTH = 0x7fff_ffff
+
+interface SegmentHeader {
+  readonly owner: string
+  readonly salt: number
+  /** Position of the segment's first record. */
+  readonly firstPosition: number
+}
+
+/** How the records of one log are checked. */
+export interface RecordChecksum {
+  readonly salt: number
+  readonly crc32: Crc32
+}
+
+export const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+
+export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
+  const owner = new TextEncoder().encode(header.owner)
+  if (owner.length > OWNER_BYTES_MAX)
+    throw new RangeError(`the owner of a log has at most ${OWNER_BYTES_MAX} bytes`)
+  const end = FIXED_HEADER_BYTES + owner.length
+  const bytes = new Uint8Array(end + 4)
+  const view = viewOf(bytes)
+  bytes.set(MAGIC)
+  view.setUint32(8, FORMAT_VERSION, true)
+  view.setUint32(12, header.salt, true)
+  view.setFloat64(16, header.firstPosition, true)
+  view.setUint16(24, owner.length, true)
+  bytes.set(owner, FIXED_HEADER_BYTES)
+  view.setUint32(end, crc32(bytes.subarray(0, end)), true)
+  return bytes
+}
+
+/**
+ * Reads and checks the header of a segment (one file of the log). A crash cannot leave a half-written header,
+ * because the file gets its final name only when the header is durable.
+ */
+export function decodeSegmentHeader(
+  file: string,
+  bytes: Uint8Array,
+  owner: string,
+): { header: SegmentHeader; headerBytes: number } {
+  if (bytes.length < FIXED_HEADER_BYTES + 4) throw new WalCorruptError(file, 0, 'the header is incomplete')
+  const view = viewOf(bytes)
+  const end = FIXED_HEADER_BYTES + view.getUint16(24, true)
+  if (bytes.length < end + 4) throw new WalCorruptError(file, 0, 'the header is incomplete')
+  if (MAGIC.some((byte, i) => bytes[i] !== byte) || crc32(bytes.subarray(0, end)) !== readUint32(bytes, end))
+    throw new WalCorruptError(file, 0, 'the checksum of the header does not match')
+  const version = readUint32(bytes, 8)
+  if (version !== FORMAT_VERSION) throw new FormatError(`log segment ${file}`, version, FORMAT_VERSION)
+  const header = {
+    owner: new TextDecoder().decode(bytes.subarray(FIXED_HEADER_BYTES, end)),
+    salt: readUint32(bytes, 12),
+    firstPosition: view.getFloat64(16, true),
+  }
+  if (header.owner !== owner)
+    throw new WalForeignError(file, `it belongs to "${header.owner}", not to "${owner}"`)
+  return { header, headerBytes: end + 4 }
+}
+
+/** Writes one record at `offset` and returns the offset after it. The caller has made room. */
+export function encodeRecord(
+  target: Uint8Array,
+  offset: number,
+  record: { type: number; prefix: Uint8Array; payload: Uint8Array },
+  { salt, crc32 }: RecordChecksum,
+): number {
+  const { type, prefix, payload } = record
+  const length = prefix.length + payload.length
+  const end = offset + RECORD_HEADER_BYTES + length
+  encodeLength(target, offset, length, salt)
+  target[offset + 12] = type
+  target.set(prefix, offset + RECORD_HEADER_BYTES)
+  target.set(payload, offset + RECORD_HEADER_BYTES + prefix.length)
+  writeUint32(target, offset + 8, crc32(target.subarray(offset + 12, end), salt))
+  return end
+}
+
+function encodeLength(target: Uint8Array, offset: number, length: number, salt: number): void {
+  writeUint32(target, offset, length)
+  writeUint32(target, offset + 4, length ^ salt)
+}
+
+/** Fills `target`, which has `SYNC_MARK_BYTES`, with a mark that says how far the log is synced. */
+export function encodeSyncMark(
+  target: Uint8Array,
+  syncedPosition: number,
+  { salt, crc32 }: RecordChecksum,
+): void {
+  encodeLength(target, 0, SYNC_MARK_BIT + SYNC_MARK_BYTES - RECORD_HEADER_BYTES, salt)
+  target[12] = 0
+  viewOf(target).setFloat64(RECORD_HEADER_BYTES, syncedPosition, true)
+  writeUint32(target, 8, crc32(target.subarray(12), salt))
+}
+
+/** Whether the valid record at `offset` is a sync mark. */
+export const isSyncMark = (bytes: Uint8Array, offset: number): boolean =>
+  readUint32(bytes, offset) >= SYNC_MARK_BIT
+
+export const syncedPositionOfMark = (bytes: Uint8Array, offset: number): number =>
+  viewOf(bytes).getFloat64(offset + RECORD_HEADER_BYTES, true)
+
+/** Returns the offset after the record at `offset`, or -1 if no valid record begins there. */
+export function findValidRecordEnd(
+  bytes: Uint8Array,
+  offset: number,
+  { salt, crc32 }: RecordChecksum,
+): number {
+  if (offset + RECORD_HEADER_BYTES > bytes.length) return -1
+  const guarded = readUint32(bytes, offset)
+  if ((guarded ^ salt) >>> 0 !== readUint32(bytes, offset + 4)) return -1
+  const length = guarded & LENGTH
+  const end = offset + RECORD_HEADER_BYTES + length
+  if (length > RECORD_PAYLOAD_BYTES_MAX || end > bytes.length) return -1
+  return crc32(bytes.subarray(offset + 12, end), salt) === readUint32(bytes, offset + 8) ? end : -1
+}
+
+// Records are too many for a `DataView` each.
+
+function readUint32(bytes: Uint8Array, offset: number): number {
+  let value = 0
+  for (let i = 0; i < 4; i++) value |= (bytes[offset + i] ?? 0) << (8 * i)
+  return value >>> 0
+}
+
+function writeUint32(target: Uint8Array, offset: number, value: number): void {
+  for (let i = 0; i < 4; i++) target[offset + i] = value >>> (8 * i)
+}

@@ -1,0 +1,61 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { WriteBatchMemoryQuota } from '../../storage/lmdb/batch-memory-quota.ts'
+
+const STEP = 1 / 1024
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
+afterEach(() => void vi.useRealTimers())
+
+function sharesOf(count: number): WriteBatchMemoryQuota[] {
+  const all = new Set<WriteBatchMemoryQuota>()
+  return Array.from({ length: count }, () => new WriteBatchMemoryQuota(all))
+}
+
+/** Lets these stores write equally fast. @returns the sizes of the batches that they complete. */
+function batchesOf(busy: readonly WriteBatchMemoryQuota[], count: number): number[] {
+  const stores = busy.map((share) => ({ share, size: 0 }))
+  const batches: number[] = []
+  while (batches.length < count)
+    for (const store of stores) {
+      store.size += STEP
+      if (store.share.mayGrow(store.size)) continue
+      store.share.onSealed()
+      batches.push(store.size)
+      store.size = 0
+    }
+  return batches
+}
+
+test.each([1, 8, 256])('one busy store of %i has full batches', (count) => {
+  expect(batchesOf(sharesOf(count).slice(0, 1), 3)).toEqual([1, 1, 1])
+})
+
+test.each([
+  [2, 2, 1 / 5],
+  [2, 8, 1 / 5],
+  [8, 8, 1 / 29],
+  [64, 64, 1 / 48],
+])('%i busy stores of %i have batches of %f', (busy, count, size) => {
+  for (const batch of batchesOf(sharesOf(count).slice(0, busy), 3 * busy)) {
+    expect(batch).toBeGreaterThanOrEqual(size)
+    expect(batch).toBeLessThan(size + 1 / 48) // a store looks at the others in steps of this size
+  }
+})
+
+test('a store gets the memory back when the others rest or are closed', () => {
+  const shares = sharesOf(8)
+  batchesOf(shares, 8)
+  vi.advanceTimersByTime(6000)
+  expect(batchesOf(shares.slice(0, 1), 1)[0]).toBeGreaterThan(0.9)
+  for (const share of shares.slice(0, -1)) share.close()
+  expect(batchesOf(shares.slice(-1), 1)).toEqual([1])
+})
+
+test('stores that are busy one after another do not all get the page buffers of a full batch', () => {
+  const largest = sharesOf(8).flatMap((share) => {
+    vi.advanceTimersByTime(6000)
+    return batchesOf([share], 1)
+  })
+  expect(largest.slice(0, 2)).toEqual([1, 1])
+  expect(largest.reduce((sum, size) => sum + size)).toBeCloseTo(2 + 8 / 29, 1)
+})

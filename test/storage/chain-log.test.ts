@@ -1,0 +1,150 @@
+import { expect, test } from 'vitest'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
+import { emptyEntry } from '../../protocol/entry.ts'
+import { asChainId, asEpoch, asSeq, type ChainId } from '../../protocol/ids.ts'
+import type { ServerWal } from '../../storage/chain-log/chain-log.ts'
+import { ChainWalManager } from '../../storage/chain-log/chain-log.ts'
+import type { ChainWalRecord } from '../../storage/chain-log/chain-records.ts'
+
+/** A log in memory that records up to where it was truncated. */
+class CountingWal implements ServerWal {
+  lastPosition = 0
+  durablePosition = 0
+  /** All records before this position are deleted. */
+  cut = 1
+  readonly records: ChainWalRecord[] = []
+
+  get syncedPosition(): number {
+    return this.durablePosition
+  }
+  append(chain: ChainId, record: WriteAheadLogRecord): number {
+    this.appendHint(chain, record)
+    this.durablePosition = this.lastPosition
+    return this.lastPosition
+  }
+  appendHint(chain: ChainId, record: ChainWalRecord['record']): void {
+    this.records.push({ chain, record, walPosition: ++this.lastPosition })
+  }
+  write(): void {}
+  writeHints(): void {}
+  dropBefore(position: number): void {
+    this.cut = Math.max(this.cut, position)
+  }
+  close(): Promise<void> {
+    return Promise.resolve()
+  }
+}
+
+const [A, B] = [asChainId('a'), asChainId('b')]
+const entry = (seq: number) =>
+  ({
+    type: 'entries',
+    entries: EntryBatch.of([emptyEntry(asEpoch(1), asSeq(seq))]),
+  }) as const
+
+function written(...records: readonly [ChainId, Parameters<ChainWalManager['append']>[1]][]) {
+  const wal = new CountingWal()
+  const log = new ChainWalManager(wal, wal)
+  for (const [chain, record] of records) log.append(chain, record)
+  log.write()
+  return { wal, log }
+}
+
+/**
+ * The simulator found this bug with seed 64: the last serving member restarted, and had no record that it had
+ * ever been a member.
+ */
+test('that a replica is a member stays in the log until its store says so, whatever other chains have stored', () => {
+  const { wal, log } = written([A, entry(1)], [B, { type: 'member', epoch: asEpoch(4) }], [A, entry(2)])
+
+  log.onStoreFlushed(A, 2, 1)
+  expect(wal.cut, 'the record of b is the second').toBeLessThanOrEqual(2)
+
+  // This flush covers membership only up to epoch 3, so the log must keep the record of epoch 4.
+  log.onStoreFlushed(B, 0, 3)
+  expect(wal.cut).toBeLessThanOrEqual(2)
+
+  log.onStoreFlushed(B, 0, 4)
+  expect(wal.cut).toBe(3)
+})
+
+test('a restart remembers which records a store may lack', () => {
+  const wal = new CountingWal()
+  wal.lastPosition = 7
+  const log = new ChainWalManager(wal, wal)
+  log.collect([
+    { chain: A, record: entry(1), walPosition: 5 },
+    { chain: B, record: { type: 'member', epoch: asEpoch(2) }, walPosition: 6 },
+    { chain: A, record: entry(2), walPosition: 7 },
+  ])
+  log.onStoreFlushed(A, 2, 1)
+  expect(wal.cut).toBeLessThanOrEqual(6)
+})
+
+test('a snapshot cancels the record that a replica was a member, because its store will never have it', () => {
+  const reset = { type: 'reset', to: entry(5).entries.lastPosition } as const
+  const { wal, log } = written([B, { type: 'member', epoch: asEpoch(4) }], [B, reset], [A, entry(1)])
+  log.onStoreFlushed(B, 5, 0)
+  log.onStoreFlushed(A, 1, 1)
+  expect(wal.cut).toBe(3)
+})
+
+test('records of a removed chain that were held back do not stay in the log', () => {
+  const { wal, log } = written()
+  log.hold(B)
+  log.append(B, entry(1))
+  log.forget(B)
+  for (const seq of [1, 2]) log.append(A, entry(seq))
+  log.write()
+  log.onStoreFlushed(A, 2, 1)
+  expect(wal.cut).toBe(wal.lastPosition)
+})
+
+/** Chain b has flushed its entry 1, and is stuck with the entries 2 and 3. Chain a writes on. */
+function copied() {
+  const wal = new CountingWal()
+  const asked: ChainId[] = []
+  const log = new ChainWalManager(wal, wal, { lagBytes: 100, askFlush: (chain) => asked.push(chain) })
+  for (const seq of [1, 2, 3]) log.append(B, entry(seq))
+  for (let seq = 1; seq <= 50; seq++) log.append(A, entry(seq))
+  log.write()
+  log.takeDurable(() => true)
+  log.onStoreFlushed(A, 50, 1)
+  expect(asked).toEqual([B])
+  log.onStoreFlushed(B, 1, 1)
+  log.copyForward(B, () => [entry(2), entry(3)])
+  return { wal, log }
+}
+
+test('the records of a stuck chain are dropped only when their copy is synced', () => {
+  const { wal, log } = copied()
+  log.onStoreFlushed(A, 50, 1)
+  expect(wal.cut, 'the first record of entry 2').toBe(2)
+  log.append(A, entry(51))
+  log.write()
+  log.onStoreFlushed(A, 51, 1)
+  expect(wal.records[wal.cut - 1]).toMatchObject({ chain: B, record: entry(2) })
+  expect(log.takeDurable(() => true).map(([chain]) => chain)).toEqual([A])
+})
+
+test.each([0, 1, 2, 3, 4])('a power cut that takes the last %i records of a copy loses nothing', (lost) => {
+  const restart = (records: readonly ChainWalRecord[]) => {
+    const wal = new CountingWal()
+    wal.records.push(...records)
+    wal.lastPosition = records.at(-1)?.walPosition ?? 0
+    const log = new ChainWalManager(wal, wal)
+    return { wal, log, found: log.collect(records).get(B) }
+  }
+  const { records } = copied().wal
+  const kept = (lost === 0 ? [2, 3] : [1, 2, 3]).map(entry)
+  const { wal, log, found } = restart(records.slice(0, records.length - lost))
+  expect(found).toEqual(kept)
+
+  const next = wal.lastPosition
+  log.append(B, entry(4))
+  log.write()
+  expect(restart(wal.records).found).toEqual([...kept, entry(4)])
+  // The log may later be trimmed in the middle of the copy. No gap may appear.
+  expect(restart(wal.records.slice(next - 2)).found).toEqual(lost === 0 ? [entry(3), entry(4)] : [entry(4)])
+})

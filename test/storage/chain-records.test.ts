@@ -1,0 +1,86 @@
+/**
+ * The log of a data server on a real disk: appended entries come back, however they were combined into
+ * records.
+ */
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, describe, expect, test } from 'vitest'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { ChainWalManager } from '../../storage/chain-log/chain-log.ts'
+import type { WalCopyForwardMarker } from '../../storage/chain-log/chain-records.ts'
+import { createChainRecordWriter, decodeWalRecord } from '../../storage/chain-log/chain-records.ts'
+import { nodeStorage } from '../../storage/files/node-storage.ts'
+import { openWal } from '../../storage/wal/wal.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'catenary-chain-records-'))
+afterEach(() => rmSync(directory, { recursive: true, force: true }))
+const [c0, c1] = [asChainId('c0'), asChainId('c1')]
+
+const packers = { c0: new EntryPacker(), c1: new EntryPacker() }
+
+function entry(seq: number, bytes = 10, packer = packers.c0): WriteAheadLogRecord {
+  const write = {
+    key: asKey(`k${seq}`),
+    value: new Uint8Array(bytes).fill(seq),
+    expiresAtWallMs: asMillis(0),
+  }
+  const made: Entry = { epoch: asEpoch(1), seq: asSeq(seq), origin: null, writes: [write], sessions: null }
+  return { type: 'entries', entries: packer.encode(made) }
+}
+
+function open() {
+  const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1' })
+  const records = [...replay()]
+  return { wal, records }
+}
+
+describe('records', () => {
+  test('entries of one chain in an iteration are one record; all of them come back, in order', async () => {
+    const { wal } = open()
+    const truncate: WriteAheadLogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(2) } }
+    const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
+    const appended: [typeof c0, WriteAheadLogRecord][] = [
+      [c0, entry(1)],
+      [c0, entry(2)],
+      [c0, entry(3)],
+      [c1, entry(1, 10, packers.c1)],
+      [c0, truncate],
+      [c0, entry(3, 200_000)],
+      [c0, entry(4, 200_000)],
+      [c0, entry(5, 200_000)],
+    ]
+    const positions = [1, 2, 3, 4, 5, 6]
+    const log = new ChainWalManager(wal, createChainRecordWriter(wal))
+    for (const [chain, record] of appended) log.append(chain, record)
+    log.append(c0, commit)
+    log.write()
+    await wal.close()
+
+    const again = open()
+    const stored = again.records.flatMap((record) => [...decodeWalRecord(record)])
+    const shown = (chain: string, record: WriteAheadLogRecord | WalCopyForwardMarker): unknown[] =>
+      record.type === 'entries' ? [...record.entries].map((one) => [chain, one]) : [[chain, record]]
+    expect(stored.flatMap(({ chain, record }) => shown(chain, record))).toEqual(
+      [...appended, [c0, commit] as const].flatMap(([chain, record]) => shown(chain, record)),
+    )
+    expect(stored.map(({ walPosition }) => walPosition)).toEqual([...positions, 7])
+    await again.wal.close()
+  })
+
+  test('the end of an iteration ends a record', async () => {
+    const { wal } = open()
+    const log = new ChainWalManager(wal, createChainRecordWriter(wal))
+    for (const seq of [1, 2]) {
+      log.append(c0, entry(seq))
+      log.write()
+      expect(wal.lastPosition).toBe(seq)
+    }
+    await wal.close()
+    expect(wal.durablePosition).toBe(2)
+  })
+})

@@ -1,0 +1,165 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+
+const STEP_BYTES = 64 * 1024
+const KEYS = 1500
+
+let directory: string
+let stores: LmdbStore[]
+let model: MemoryStore
+let seq: number
+
+beforeEach(() => {
+  directory = fs.mkdtempSync(join(os.tmpdir(), 'catenary-compaction-'))
+  stores = []
+  model = new MemoryStore()
+  seq = 0
+})
+
+afterEach(async () => {
+  vi.restoreAllMocks()
+  for (const store of stores) await store.close().catch(() => {})
+  fs.rmSync(directory, { recursive: true, force: true })
+})
+
+function start(name = 'store'): LmdbStore {
+  const store = openLmdbStore({ path: join(directory, name) })
+  stores.push(store)
+  return store
+}
+
+/** Every seventh key is too long for LMDB, so that all databases of the file have rows. */
+const keyOf = (i: number) => asKey(`${i % 7 === 0 ? `${i % 3}`.repeat(2000) : 'k'}${i}`)
+
+function write(store: LmdbStore, i: number, valueBytes: number | null): void {
+  const value = valueBytes === null ? null : new Uint8Array(valueBytes).fill(seq)
+  const expiresAtWallMs = asMillis(value !== null && seq % 3 === 0 ? 1000 + seq : 0)
+  const writes = [{ key: keyOf(i), value, expiresAtWallMs }]
+  const entry: Entry = { epoch: asEpoch(1), seq: asSeq(++seq), origin: null, writes, sessions: null }
+  store.apply(entry)
+  model.apply(entry)
+}
+
+/** Returns a store from which two thirds of the keys were deleted. */
+async function thinned(): Promise<LmdbStore> {
+  const store = start()
+  for (let i = 0; i < KEYS; i++) write(store, i, i % 50 === 0 ? 20_000 : 500)
+  await store.flush()
+  for (let i = 0; i < KEYS; i++) if (i % 3 !== 0) write(store, i, null)
+  await store.flush()
+  return store
+}
+
+const EVERYTHING = { prefix: asKey(''), after: null, limit: 1e6 }
+const rowsOf = (items: ReturnType<LmdbStore['scan']>) =>
+  items.map(({ key, value, version }) => `${key.slice(-8)} ${version} ${value.length} ${value[0]}`)
+const contentOf = (store: LmdbStore | MemoryStore) => ({
+  items: rowsOf(store.scan(EVERYTHING)),
+  due: store.expired(asMillis(1e9), 1e6).map(({ key, at }) => `${key.slice(-8)} ${at}`),
+  keyCount: store.keyCount,
+  applied: store.meta.applied,
+})
+const filesOf = (name = 'store') => fs.readdirSync(join(directory, name)).sort()
+const ONLY_THE_STORE = ['data.mdb', 'lock.mdb']
+
+test('the file shrinks, and the store has the same content, also after a restart', async () => {
+  const store = await thinned()
+  const before = store.file.size
+  expect(before.fileBytes).toBe(fs.statSync(join(directory, 'store', 'data.mdb')).size)
+  expect(before.usedBytes).toBeLessThan(before.fileBytes / 2)
+  await store.file.compact(() => {})
+  expect(store.file.size.fileBytes).toBeLessThan(before.fileBytes / 2)
+  expect(store.file.compactions).toEqual({ count: 1, share: null, problem: null })
+  expect(filesOf()).toEqual(ONLY_THE_STORE)
+  expect(contentOf(store)).toEqual(contentOf(model))
+  write(store, 1, 10)
+  await store.close()
+  expect(contentOf(start())).toEqual(contentOf(model))
+})
+
+test.for(['writes', 'a clear'])('%s during the copy reach the new file', async (what) => {
+  const store = await thinned()
+  let steps = 0
+  await store.file.compact(() => {
+    if (++steps === 4 && what === 'a clear') for (const one of [store, model]) one.clear()
+    for (let n = 0; n < 40; n++) write(store, (seq * 7919) % (KEYS + 200), n % 3 === 0 ? null : 100)
+    void store.flush()
+  }, STEP_BYTES)
+  expect(steps).toBeGreaterThan(3)
+  await store.close()
+  expect(contentOf(start())).toEqual(contentOf(model))
+})
+
+test('a snapshot keeps its state through two compactions', async () => {
+  const store = await thinned()
+  const [snapshot, expected] = [store.snapshot(), contentOf(model).items]
+  for (const i of [0, 3]) {
+    write(store, i, null)
+    await store.flush()
+    await store.file.compact(() => {})
+  }
+  expect(rowsOf(snapshot.page(null, 1e9))).toEqual(expected)
+  expect(contentOf(store)).toEqual(contentOf(model))
+})
+
+test('a crash at any step leaves a whole store, and the next start deletes the copy', async () => {
+  const store = await thinned()
+  const images: string[] = []
+  const crash = () => {
+    images.push(`crash-${images.length}`)
+    fs.cpSync(join(directory, 'store'), join(directory, images.at(-1) ?? ''), { recursive: true })
+  }
+  const { rename } = fs.promises
+  vi.spyOn(fs.promises, 'rename').mockImplementation((from, to) => rename(from, to).then(crash))
+  await store.file.compact(crash, 8 * STEP_BYTES)
+  expect(filesOf(images.at(-2))).toEqual(['compacting', ...ONLY_THE_STORE])
+  for (const image of images) {
+    expect(contentOf(start(image))).toEqual(contentOf(model))
+    expect(filesOf(image)).toEqual(ONLY_THE_STORE)
+  }
+})
+
+test('an abandoned compaction leaves no copy, and the next one works', async () => {
+  const store = await thinned()
+  const refuse = ({ share }: { share: number }) => {
+    if (share > 0) throw new Error('no room')
+  }
+  await expect(store.file.compact(refuse, STEP_BYTES)).rejects.toThrow('no room')
+  expect(store.file.compactions).toEqual({ count: 0, share: null, problem: 'no room' })
+  expect(filesOf()).toEqual(ONLY_THE_STORE)
+  write(store, 0, 10)
+  await store.file.compact(() => {})
+  expect(contentOf(store)).toEqual(contentOf(model))
+})
+
+test('closing the store ends a compaction, and deletes the copy', async () => {
+  const store = await thinned()
+  const ended = expect(store.file.compact(() => {}, 1)).rejects.toThrow('the store was closed')
+  write(store, 0, 10)
+  await store.close()
+  expect(filesOf()).toEqual(ONLY_THE_STORE)
+  await ended
+  expect(contentOf(start())).toEqual(contentOf(model))
+})
+
+test.for([
+  { failing: 'data.mdb', isWritable: true },
+  { failing: 'lock.mdb', isWritable: false },
+])('if $failing cannot be renamed, later writes work: $isWritable', async ({ failing, isWritable }) => {
+  const store = await thinned()
+  const { rename } = fs.promises
+  vi.spyOn(fs.promises, 'rename').mockImplementation((from, to) =>
+    String(to).endsWith(failing) ? Promise.reject(new Error('EIO')) : rename(from, to),
+  )
+  await expect(store.file.compact(() => {})).rejects.toThrow('EIO')
+  write(store, 0, 10)
+  await store.flush().catch(() => {})
+  expect(store.failure === null).toBe(isWritable)
+  expect(contentOf(store)).toEqual(contentOf(model))
+})

@@ -1,0 +1,105 @@
+/** Tests damage marks and stores that are set aside, on real files. */
+
+import fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { emptyEntry } from '../../protocol/entry.ts'
+import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { createAsideFolder, DamageFiles } from '../../storage/damage-files.ts'
+import { nodeStorage } from '../../storage/files/node-storage.ts'
+import { lmdbStoreFiles } from '../../storage/lmdb/file-replacement.ts'
+import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+
+const [C0, C1] = [asChainId('c0'), asChainId('c1')]
+
+const entry = (seq: number, key: string) => ({
+  ...emptyEntry(asEpoch(1), asSeq(seq)),
+  writes: [{ key: asKey(key), value: Uint8Array.of(seq), expiresAtWallMs: asMillis(0) }],
+})
+
+const keysOf = (store: LmdbStore) =>
+  store.scan({ prefix: asKey(''), after: null, limit: 10 }).map(({ key }) => key)
+
+async function keysIn(path: string | null): Promise<string[]> {
+  const store = openLmdbStore({ path: path ?? '' })
+  const keys = keysOf(store)
+  await store.close()
+  return keys
+}
+
+/** Makes a data directory whose store has the key `old` in its file. */
+async function directory({ freeBytes = 2 ** 40, isOpen = true } = {}) {
+  const path = fs.mkdtempSync(join(tmpdir(), 'catenary-damage-'))
+  const storePath = join(path, 'chains', C0)
+  const store = openLmdbStore({ path: storePath })
+  onTestFinished(() => store.close().then(() => fs.rmSync(path, { recursive: true })))
+  store.apply(entry(1, 'old'))
+  await (isOpen ? store.flush() : store.close())
+  const files = new DamageFiles({
+    path,
+    environment: nodeStorage,
+    stores: lmdbStoreFiles(
+      () => storePath,
+      () => isOpen && store.startOver(),
+    ),
+    disk: () => ({ freeBytes, reserveBytes: 0 }),
+  })
+  return { path, storePath, store, files }
+}
+
+test('an open store goes on empty in a new file, and the old one has everything from before', async () => {
+  const { store, storePath, files } = await directory()
+  store.apply(entry(2, 'unflushed'))
+  const aside = files.setAside(C0, 'diverged', [entry(2, 'unflushed')])
+  store.apply(entry(1, 'new'))
+  expect(keysOf(store)).toEqual(['new'])
+  await store.close()
+  expect([await keysIn(storePath), await keysIn(aside)]).toEqual([['new'], ['old', 'unflushed']])
+  expect(JSON.parse(fs.readFileSync(join(aside ?? '', 'entries.ndjson'), 'utf8'))).toMatchObject({ seq: 2 })
+})
+
+test('the next start sets the store aside if the process has died before it could', async () => {
+  const { storePath, files } = await directory({ isOpen: false })
+  const aside = files.setAside(C0, 'damaged', [])
+  expect([await keysIn(storePath), await keysIn(aside)]).toEqual([[], ['old']])
+})
+
+test('without room, a damaged store is deleted, an unopenable one is kept, and a diverged one stays', async () => {
+  const outcomes = []
+  for (const cause of ['damaged', 'unopenable', 'diverged'] as const) {
+    const { storePath, files } = await directory({ freeBytes: 100, isOpen: false })
+    outcomes.push([files.setAside(C0, cause, []) !== null, await keysIn(storePath)])
+  }
+  expect(outcomes).toEqual([
+    [false, []],
+    [true, []],
+    [false, ['old']],
+  ])
+})
+
+test('a rebuild that begins again keeps the first store aside, and no part of a snapshot', async () => {
+  const { store, files } = await directory()
+  const aside = files.setAside(C0, 'damaged', [])
+  store.apply(entry(1, 'part'))
+  await store.flush()
+  files.setAside(C0, 'damaged', [])
+  await store.flush()
+  expect(files.listAside().map(({ path }) => path)).toEqual([aside])
+  expect([keysOf(store), await keysIn(aside)]).toEqual([[], ['old']])
+})
+
+test('clearing a mark deletes its store, the last one also the log, and none a diverged store', async () => {
+  const { path, files } = await directory({ isOpen: false })
+  for (const chain of [C0, C1]) files.mark(chain, `${chain} is damaged`)
+  for (const what of ['log', 'damaged.c0', 'diverged.c0']) createAsideFolder(nodeStorage, path, what)
+  const causes = () =>
+    files
+      .listAside()
+      .map(({ cause }) => cause)
+      .sort()
+  files.clear(C0)
+  expect([[...files.marks()], causes()]).toEqual([[[C1, 'c1 is damaged']], ['diverged', 'log']])
+  files.clear(C1)
+  expect([[...files.marks()], causes()]).toEqual([[], ['diverged']])
+})

@@ -1,0 +1,185 @@
+/** Damages the bytes of rows in real files. LMDB writes each damaged row, so its own structure stays whole. */
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import fc from 'fast-check'
+import { open } from 'lmdb'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { readScrubRange } from '../../chain/extensions/scrub/read-range.ts'
+import { newScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { DamagedRowError } from '../../chain/store/clean-store.ts'
+import { emptyEntry } from '../../protocol/entry.ts'
+import { asEpoch, asKey, asMillis, asSeq, asServerId, asSessionId } from '../../protocol/ids.ts'
+import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+
+const directory = fs.mkdtempSync(join(os.tmpdir(), 'catenary-damaged-rows-'))
+const original = join(directory, 'original')
+const WRITES = Array.from({ length: 60 }, (_, i) => ({
+  key: asKey(`${i % 10 === 0 ? 'k'.repeat(2500) : 'key'} ${i}`),
+  value: new Uint8Array([0, 10, 300, 9000][i % 4] ?? 0).fill(i),
+  expiresAtWallMs: asMillis(i % 3 === 0 ? 1000 + i : 0),
+}))
+
+const READS: readonly ((store: LmdbStore) => unknown)[] = [
+  ...WRITES.map(
+    ({ key }) =>
+      (store: LmdbStore) =>
+        asText(store.get(key)),
+  ),
+  (store) => store.scan({ prefix: asKey(''), after: null, limit: 100 }).map(asText),
+  (store) => store.scan({ prefix: asKey('key 3'), after: null, limit: 100, keysOnly: true }).map(asText),
+  (store) => store.expired(asMillis(5000), 100),
+  (store) => Array.from(store.snapshot().items(), asText),
+  (store) => [store.meta, store.rowCount, store.sessionsAfter(asSessionId(0), 100)],
+]
+const asText = (item: { value: Uint8Array } | null) =>
+  item && { ...item, value: Buffer.from(item.value).toString('latin1') }
+let expected: unknown[]
+
+beforeAll(async () => {
+  const store = openLmdbStore({ path: original })
+  store.apply({ ...emptyEntry(asEpoch(1), asSeq(1)), writes: WRITES })
+  for (const id of [1, 2, 3])
+    store.putSnapshotSession({
+      session: asSessionId(id),
+      owner: `owner ${id}`,
+      lastSeq: asSeq(1),
+      origins: [],
+    })
+  await store.flush()
+  expected = READS.map((read) => read(store))
+  await store.close()
+})
+afterAll(() => fs.rmSync(directory, { recursive: true }))
+
+function copyOfOriginal(): string {
+  const path = fs.mkdtempSync(join(directory, 'copy-'))
+  fs.copyFileSync(join(original, 'data.mdb'), join(path, 'data.mdb'))
+  return path
+}
+
+const damages = fc.record({
+  table: fc.constantFrom('items', 'items', 'items', 'tails', 'expiries', 'sessions', 'state'),
+  kind: fc.constantFrom('flip-value', 'flip-value', 'flip-key', 'cut', 'remove'),
+  row: fc.nat(),
+  bit: fc.nat(),
+})
+
+async function damage(path: string, how: { table: string; kind: string; row: number; bit: number }) {
+  const root = open({ path, noSubdir: false })
+  const table = root.openDB<Buffer, Buffer>({ name: how.table, encoding: 'binary', keyEncoding: 'binary' })
+  const keys = Array.from(table.getKeys(), (key) => Buffer.from(key))
+  const key = keys[how.row % keys.length] as Buffer
+  const value = Buffer.from(table.get(key) as Buffer)
+  const flip = (bytes: Buffer) => {
+    const at = (how.bit >> 3) % bytes.length
+    bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << (how.bit & 7)), at)
+  }
+  root.transactionSync(() => {
+    table.removeSync(key)
+    if (how.kind === 'flip-value') flip(value)
+    if (how.kind === 'flip-key') flip(key)
+    if (how.kind !== 'remove') table.putSync(key, how.kind === 'cut' ? value.subarray(0, -1) : value)
+  })
+  await root.close()
+}
+
+function orDamage<Result>(read: () => Result): Result | DamagedRowError {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof DamagedRowError) return error
+    throw error
+  }
+}
+
+test('100 random damaged rows are all found, and none is served or copied', {
+  timeout: 120_000,
+}, async () => {
+  for (const how of fc.sample(fc.noBias(damages), { seed: 47, numRuns: 100 })) {
+    const [path, name] = [copyOfOriginal(), JSON.stringify(how)]
+    await damage(path, how)
+    const reports: string[] = []
+    const store = orDamage(() => openLmdbStore({ path, onDamage: (reason) => reports.push(reason) }))
+    if (store instanceof DamagedRowError) continue
+    // A single read cannot see that a row has left its place, as one does here if its key changes. The next
+    // test flips keys where they are.
+    if (how.kind === 'remove') expect(reports, name).not.toEqual([])
+    else if (how.kind !== 'flip-key') expectRightOrRefused(store, name)
+    const backup = orDamage(() => Array.from(store.snapshot().items(), asText))
+    if (!(backup instanceof DamagedRowError)) expect(backup, name).toEqual(expected.at(-2))
+    expect(() => [...store.snapshot().checkRows()], name).toThrow(DamagedRowError)
+    await expect(
+      store.file.compact(() => {}),
+      name,
+    ).rejects.toThrow(DamagedRowError)
+    expect(reports, name).not.toEqual([])
+    await store.close()
+  }
+})
+
+/** Flips a bit of a text in place, as a bad disk would. A page that was split may have stale copies of it. */
+function flipText(path: string, text: string, offset = 0): void {
+  const file = join(path, 'data.mdb')
+  const [bytes, handle] = [fs.readFileSync(file), fs.openSync(file, 'r+')]
+  for (let at = bytes.indexOf(text); at !== -1; at = bytes.indexOf(text, at + 1))
+    fs.writeSync(handle, Buffer.of(text.charCodeAt(offset) ^ 1), 0, 1, at + offset)
+  fs.closeSync(handle)
+}
+
+function expectRightOrRefused(store: LmdbStore, name: string): void {
+  for (const [i, read] of READS.entries()) {
+    const result = orDamage(() => read(store))
+    if (!(result instanceof DamagedRowError)) expect(result, name).toEqual(expected[i])
+  }
+}
+
+test.each([0, 1, 2, 5, 6])('a flip in byte %i of a key hides no row', async (offset) => {
+  for (const key of ['key 11', 'key 31', 'key 45', 'key 59']) {
+    const path = copyOfOriginal()
+    flipText(path, `\x01${key}`, offset)
+    const store = openLmdbStore({ path })
+    expect(() => store.get(asKey(key)), key).toThrow(DamagedRowError)
+    expectRightOrRefused(store, key)
+    await store.close()
+  }
+})
+
+test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open store', async (text) => {
+  const path = copyOfOriginal()
+  const store = openLmdbStore({ path })
+  const [scrub, nowMs] = [newScrubState(), asMillis(0)]
+  const member = { self: asServerId('n1'), store, limits: CHAIN_LIMITS, nowMs, wallMs: nowMs, scrub }
+  const scrubSessions = () => {
+    for (const after of [null, { number: 3, key: asKey('') }])
+      readScrubRange(member, { type: 'rows', table: 'sessions', after, limit: 10 })
+    return scrub.damage
+  }
+  expect(scrubSessions()).toBeNull()
+  flipText(path, text)
+  expect(scrubSessions()).toMatch(/does not match its checksum/)
+  await store.close()
+})
+
+test.each([
+  ['deleted', (file: string) => fs.rmSync(file)],
+  ['rolled back', (file: string, old: Buffer) => fs.writeFileSync(file, old, { flag: 'r+' })],
+])('the next batch finds that the file of an open store was %s', async (what, harm) => {
+  const [path, reports] = [copyOfOriginal(), [] as string[]]
+  const store = openLmdbStore({ path, onDamage: (reason) => reports.push(reason) })
+  const writeBatch = (seq: number) => {
+    store.apply(emptyEntry(asEpoch(1), asSeq(seq)))
+    return store.flush()
+  }
+  await store.file.compact(() => {}) // it replaces the file, which is no damage
+  await writeBatch(2)
+  const file = join(path, 'data.mdb')
+  const old = fs.readFileSync(file)
+  for (const seq of [3, 4]) await writeBatch(seq)
+  expect(reports).toEqual([])
+  harm(file, old)
+  await writeBatch(5)
+  expect(reports).toEqual([expect.stringContaining(`the file of the store was ${what}`)])
+  await store.close()
+})

@@ -1,0 +1,205 @@
+import { once } from 'node:events'
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { startDevStore } from '../../launcher/dev-store.ts'
+import { NodeDirectory } from '../../launcher/node/node-directory.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
+import { openDataDirectory } from '../../storage/directory/data-directory.ts'
+import { READABLE_DIRECTORY_FORMATS } from '../../storage/directory/directory-format.ts'
+import { FormatError } from '../../storage/files/format-error.ts'
+import { startLockHolder } from './lock-holder.ts'
+
+let path: string
+
+beforeEach(() => {
+  path = fs.mkdtempSync(join(os.tmpdir(), 'catenary-data-'))
+})
+
+afterEach(() => fs.rmSync(path, { recursive: true, force: true }))
+
+const n1 = () => openDataDirectory({ path, kind: 'server', id: 'n1' })
+/** Returns the identity without its checksum, as an operator would write it. */
+const identity = (): Record<string, unknown> => ({
+  ...JSON.parse(fs.readFileSync(join(path, 'identity.json'), 'utf8')),
+  checksum: undefined,
+})
+
+describe('identity', () => {
+  test('is created once and kept', () => {
+    const first = n1()
+    const { dataId } = first
+    first.close()
+    const second = n1()
+    expect(second.dataId).toBe(dataId)
+    expect(second.clusterId).toBeNull()
+    second.close()
+  })
+
+  test('another server’s or another kind’s directory is refused, and stays free', () => {
+    n1().close()
+    expect(() => openDataDirectory({ path, kind: 'server', id: 'n2' })).toThrow(
+      'belongs to server "n1", not to server "n2"',
+    )
+    expect(() => openDataDirectory({ path, kind: 'coordinator', id: 'n1' })).toThrow('belongs to server "n1"')
+    n1().close()
+  })
+
+  test('a log of a newer version is not blamed on the operator: that version is named', () => {
+    const first = n1()
+    expect(first.read(() => 'read')).toBe('read')
+    first.close()
+    const { version } = identity()
+    expect(version).toBe(packageVersion())
+    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...identity(), version: '9.8.7' }))
+    const later = n1()
+    const refuse = () => {
+      throw new FormatError('log segment 00000001.wal', 99, 4)
+    }
+    expect(() => later.read(refuse)).toThrow(
+      new RegExp(`start that one.*last used by version 9.8.7; this is version ${version}`),
+    )
+    later.close()
+    expect(identity()['version']).toBe('9.8.7')
+  })
+
+  test('a cluster is adopted once; another is refused, also after a restart', () => {
+    const first = n1()
+    first.adoptCluster('blue')
+    first.adoptCluster('blue')
+    expect(() => first.adoptCluster('green')).toThrow('holds data of cluster "blue"')
+    first.close()
+    const second = n1()
+    expect(second.clusterId).toBe('blue')
+    expect(() => second.adoptCluster('green')).toThrow('cluster "green"')
+    second.close()
+  })
+
+  test('incarnations only grow, are at least the clock, and survive a clock that went back', () => {
+    const first = n1()
+    const before = Date.now()
+    const one = first.nextIncarnation()
+    expect(one).toBeGreaterThanOrEqual(before)
+    expect(first.nextIncarnation()).toBeGreaterThan(one)
+    first.close()
+    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...identity(), incarnation: 9e15 }))
+    const second = n1()
+    expect(second.nextIncarnation()).toBe(9e15 + 1)
+    expect(identity()['incarnation']).toBe(9e15 + 1)
+    second.close()
+  })
+
+  test('damage, another format, or files without an identity are refused', () => {
+    fs.writeFileSync(join(path, 'data.mdb'), '')
+    expect(() => n1()).toThrow('is not empty (data.mdb)')
+    fs.rmSync(join(path, 'data.mdb'))
+    n1().close()
+    const sound = identity()
+    fs.writeFileSync(join(path, 'identity.json'), '{"format": 1, "ki')
+    expect(() => n1()).toThrow('is damaged')
+    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...sound, format: 99 }))
+    expect(() => n1()).toThrow(/format 99 .* Start the newer version/)
+  })
+
+  test('a changed digit that leaves valid JSON is found, and the advice is to keep the directory', () => {
+    n1().close()
+    const file = join(path, 'identity.json')
+    fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace('"incarnation": 0', '"incarnation": 1'))
+    expect(() => n1()).toThrow(/checksum does not match. Keep the directory/)
+    fs.renameSync(file, join(path, 'wal-extent'))
+    expect(() => n1()).toThrow(/that file is lost. Keep the directory/)
+  })
+
+  test('the format rises with the version of the cluster, also beside another write, and never falls', async () => {
+    const stored = () => JSON.parse(fs.readFileSync(join(path, 'identity.json'), 'utf8'))
+    const data = n1()
+    data.raiseFormatFor({})
+    expect(stored().format).toBe(6)
+    const next = data.nextIncarnationAside()
+    data.raiseFormatFor({ protocolVersion: 10 })
+    const incarnation = await next
+    data.raiseFormatFor({})
+    data.close()
+    expect(stored()).toMatchObject({ format: 7, incarnation })
+    n1().close()
+  })
+
+  const openers = {
+    server: ['identity.json', n1],
+    coordinator: ['identity.json', () => openDataDirectory({ path, kind: 'coordinator', id: 'n1' })],
+    node: ['node.json', () => new NodeDirectory(path)],
+  } as const
+
+  test.each(['server', 'coordinator', 'node'] as const)(
+    'a %s refuses every older format by its number, and does not even replace a stale lock',
+    (kind) => {
+      const [name, open] = openers[kind]
+      fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: 999_999_999, started: 'another-boot:1' }))
+      fs.chmodSync(path, 0o755)
+      const state = () => [
+        fs.statSync(path).mode,
+        fs.readdirSync(path).map((file) => [file, fs.readFileSync(join(path, file), 'utf8')]),
+      ]
+      for (let format = 1; format < READABLE_DIRECTORY_FORMATS[0]; format++) {
+        fs.writeFileSync(join(path, name), JSON.stringify({ format }))
+        const before = state()
+        expect(open).toThrow(new RegExp(`has format ${format},.*catenary backup.*catenary restore`))
+        expect(state()).toEqual(before)
+      }
+    },
+  )
+})
+
+describe('lock', () => {
+  test('a second user is refused, by name, until the first closes', () => {
+    const first = n1()
+    expect(() => n1()).toThrow(`in use by process ${process.pid}`)
+    first.close()
+    n1().close()
+    expect(fs.readdirSync(path)).toEqual(['identity.json'])
+  })
+
+  test('a frozen holder keeps it, even without the file that names it; its death frees it', async () => {
+    const holder = await startLockHolder(path)
+    try {
+      holder.kill('SIGSTOP')
+      expect(() => n1()).toThrow(`in use by process ${holder.pid}`)
+      fs.rmSync(join(path, 'lock'))
+      expect(() => n1()).toThrow('in use by another process')
+      expect(() => new NodeDirectory(path).lock()).toThrow('in use')
+      await expect(startDevStore({ directory: path, logger: pino({ level: 'silent' }) })).rejects.toThrow(
+        'in use',
+      )
+      expect(fs.readdirSync(path)).toEqual([])
+      holder.kill('SIGKILL')
+      await once(holder, 'exit')
+      n1().close()
+    } finally {
+      holder.kill('SIGKILL')
+    }
+  })
+
+  test('a file that names a running process is no lock', () => {
+    fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, host: os.hostname() }))
+    n1().close()
+  })
+})
+
+test('a directory that other accounts could read is closed to them, with all that is in it', () => {
+  n1().close()
+  fs.mkdirSync(join(path, 'wal'))
+  fs.writeFileSync(join(path, 'wal', '1.wal'), 'x')
+  const elsewhere = `${path}-elsewhere`
+  fs.writeFileSync(elsewhere, 'x')
+  fs.symlinkSync(elsewhere, join(path, 'link'))
+  for (const name of ['', 'wal']) fs.chmodSync(join(path, name), 0o755)
+  for (const name of ['wal/1.wal', 'identity.json', 'link']) fs.chmodSync(join(path, name), 0o644)
+  const data = n1()
+  const modeOf = (name: string) => (fs.statSync(join(path, name)).mode & 0o777).toString(8)
+  expect(['', 'wal', 'wal/1.wal', 'identity.json'].map(modeOf)).toEqual(['700', '700', '600', '600'])
+  expect(modeOf('link')).toBe('644') // not changed: an attacker may have created the link
+  data.close()
+  fs.rmSync(elsewhere)
+})

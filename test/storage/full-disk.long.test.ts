@@ -1,0 +1,94 @@
+/** Tests the store on file systems that are really full. Mounting them needs root. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, type TestContext, test, vi } from 'vitest'
+import type { Entry } from '../../protocol/entry.ts'
+import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { seemsCutShort } from '../../storage/lmdb/file-options.ts'
+import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+import { builtEntry } from '../support/cluster.ts'
+
+/** Mounts a file system of this size until the test ends, or skips the test if that is not allowed. */
+function mountSmallDisk(size: string, { skip, onTestFinished }: TestContext): string {
+  const path = mkdtempSync(join(tmpdir(), 'catenary-disk-'))
+  onTestFinished(() => rmSync(path, { recursive: true, force: true }))
+  if (spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs', path]).status !== 0)
+    skip('this user may not mount a file system')
+  // This fails if a store has left its file open.
+  onTestFinished(() => void execFileSync('umount', [path]))
+  return path
+}
+
+const entry = (seq: number): Entry => ({
+  epoch: asEpoch(1),
+  seq: asSeq(seq),
+  origin: null,
+  writes: [{ key: asKey(`k${seq}`), value: new Uint8Array(5000).fill(seq), expiresAtWallMs: asMillis(0) }],
+  sessions: null,
+})
+
+test('a full disk is reported once; reads stay right; what was flushed comes back as one state', async (context) => {
+  const options = { path: join(mountSmallDisk('2m', context), 'store'), batchKeys: 10 }
+  const quiet = vi.spyOn(console, 'error').mockImplementation(() => {}) // hides errors of the library
+  context.onTestFinished(() => quiet.mockRestore())
+  const failures: Error[] = []
+  const flushed: number[] = []
+  const store = openLmdbStore({
+    ...options,
+    onFailure: (error) => failures.push(error),
+    onFlushed: ({ seq }) => flushed.push(seq),
+  })
+  let seq = 0
+  while (failures.length === 0 && seq < 2000) {
+    store.apply(entry(++seq))
+    if (seq % 10 === 0) await store.flush().catch(() => {})
+  }
+  expect(failures.length).toBe(1)
+  expect(failures[0]?.message).toContain('cannot be written: ENOSPC')
+  await expect(store.flush()).rejects.toThrow('cannot be written')
+  for (let i = 1; i <= seq; i++) expect(store.get(asKey(`k${i}`))?.value[0]).toBe(i & 0xff)
+  expect(store.keyCount).toBe(seq)
+  await store.close()
+  expect(failures.length).toBe(1)
+
+  const again = openLmdbStore(options)
+  const applied = again.meta.applied.seq
+  expect(applied).toBeGreaterThanOrEqual(flushed.at(-1) ?? 1)
+  expect(again.keyCount).toBe(applied)
+  for (let i = 1; i <= seq; i++)
+    expect(again.get(asKey(`k${i}`))?.value[0]).toBe(i <= applied ? i & 0xff : undefined)
+  await again.close()
+})
+
+test('a store is not created on a disk that is full: LMDB would end the process by a signal', (context) => {
+  const store = new URL('../storage/lmdb/lmdb-store.js', `file://${builtEntry()}`).href
+  const path = mountSmallDisk('1m', context)
+  expect(() => writeFileSync(join(path, 'filler'), Buffer.alloc(2 * 1024 * 1024))).toThrow('ENOSPC')
+  const script = `import { openLmdbStore } from '${store}'; openLmdbStore({ path: '${path}/c0' })`
+  const { status, signal, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', script])
+  expect([status, signal]).toEqual([1, null])
+  expect(String(stderr)).toContain('cannot be created: ENOSPC')
+})
+
+test.for([0, 1, 2, 3])(
+  'the first batch finds %i free pages; with room, the store opens',
+  async (pages, context) => {
+    const disk = mountSmallDisk('1m', context)
+    const [path, filler, gap] = [join(disk, 'c0'), join(disk, 'filler'), join(disk, 'gap')]
+    const store = openLmdbStore({ path })
+    writeFileSync(gap, Buffer.alloc(pages * 4096))
+    expect(() => writeFileSync(filler, Buffer.alloc(2 * 1024 * 1024))).toThrow('ENOSPC')
+    rmSync(gap)
+    store.apply(entry(1))
+    await expect(store.flush()).rejects.toThrow('cannot be written: ENOSPC')
+    await store.close()
+    rmSync(filler)
+    expect(seemsCutShort(path)).toBe(false)
+    const again = openLmdbStore({ path })
+    again.apply(entry(1))
+    await again.flush()
+    await again.close()
+  },
+)

@@ -1,0 +1,183 @@
+import { spawnSync } from 'node:child_process'
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
+import { FieldReader } from '../../protocol/codec/fields.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { type LmdbStore, type LmdbStoreOptions, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+import { builtEntry } from '../support/cluster.ts'
+
+let path: string
+let open: LmdbStore[]
+
+beforeEach(() => {
+  path = fs.mkdtempSync(join(os.tmpdir(), 'catenary-lmdb-'))
+  open = []
+})
+
+afterEach(async () => {
+  for (const store of open) await store.close().catch(() => {})
+  fs.rmSync(path, { recursive: true, force: true })
+})
+
+function start(options: Partial<LmdbStoreOptions> = {}): LmdbStore {
+  const store = openLmdbStore({ path: join(path, 'store'), ...options })
+  open.push(store)
+  return store
+}
+
+const entry = (seq: number, name: string, value: Uint8Array): Entry => ({
+  epoch: asEpoch(1),
+  seq: asSeq(seq),
+  origin: null,
+  writes: [{ key: asKey(name), value, expiresAtWallMs: asMillis(0) }],
+  sessions: null,
+})
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
+
+test('a value that was read from the file shares no buffer with the values of requests', async () => {
+  const store = start()
+  store.apply(entry(1, 'k', Uint8Array.of(1)))
+  await store.flush()
+  const requested = () => new FieldReader(Uint8Array.of(1, 7)).bytes().buffer
+  const [before, cached, after] = [requested(), store.get(asKey('k'))?.value.buffer, requested()]
+  expect([cached?.byteLength, cached === before, cached === after]).toEqual([8192, false, false])
+})
+
+test('a value in the overlay does not keep its batch in memory while other keys are rewritten', async () => {
+  const store = start()
+  const encoder = new EntryPacker()
+  const first = encoder.encode(entry(1, 'cold', Uint8Array.of(1, 2, 3)))
+  store.applyBatch(first)
+  const batch = first.bytes.buffer
+  expect(store.get(asKey('cold'))?.value.buffer).toBe(batch)
+  for (let seq = 2; seq <= 3000; seq++)
+    store.applyBatch(encoder.encode(entry(seq, 'hot', new Uint8Array(1000).fill(seq))))
+  expect(store.get(asKey('cold'))?.value.buffer === batch).toBe(false)
+  const values = () => ['cold', 'hot'].map((key) => store.get(asKey(key))?.value)
+  const expected = [Uint8Array.of(1, 2, 3), new Uint8Array(1000).fill(3000)]
+  expect(values()).toEqual(expected)
+  await store.flush()
+  expect(values()).toEqual(expected)
+})
+
+describe('reaching the disk', () => {
+  test('flush names a position that covers the call, and onFlushed only goes on', async () => {
+    const flushed: number[] = []
+    const store = start({ batchKeys: 50, onFlushed: ({ seq }) => flushed.push(seq) })
+    for (let seq = 1; seq <= 1000; seq++) {
+      store.apply(entry(seq, `k${seq % 300}`, new Uint8Array(100)))
+      if (seq % 200 === 0) expect((await store.flush()).seq).toBe(seq)
+      if (seq % 30 === 0) await nextIteration()
+    }
+    expect(flushed).toEqual(flushed.toSorted((a, b) => a - b))
+    expect(flushed.at(-1)).toBe(1000)
+    expect(flushed.length).toBeGreaterThan(10)
+    expect(store.flushedPosition).toEqual({ epoch: 1, seq: 1000 })
+    expect(store.overlayBytes).toBe(0)
+  })
+
+  test('what nobody flushes reaches the disk by itself, by time or by size', async () => {
+    const byTime = await new Promise<number>((resolve) => {
+      const store = start({ batchDelayMs: 5, onFlushed: ({ seq }) => resolve(seq) })
+      store.apply(entry(1, 'a', new Uint8Array(1)))
+    })
+    expect(byTime).toBe(1)
+    const bySize = await new Promise<number>((resolve) => {
+      const options = { path: join(path, 'other'), batchDelayMs: 3_600_000, batchBytes: 10_000 }
+      const store = start({ ...options, onFlushed: ({ seq }) => resolve(seq) })
+      store.apply(entry(1, 'a', new Uint8Array(1)))
+      store.apply(entry(2, 'b', new Uint8Array(20_000)))
+    })
+    expect(bySize).toBe(2)
+  })
+
+  test('flushes that overlap all resolve', async () => {
+    const store = start()
+    const positions = Array.from({ length: 20 }, (_, i) => {
+      store.apply(entry(i + 1, `k${i}`, new Uint8Array(10)))
+      return store.flush()
+    })
+    for (const [i, position] of (await Promise.all(positions)).entries()) {
+      expect(position.seq).toBeGreaterThanOrEqual(i + 1)
+    }
+    expect((await store.flush()).seq).toBe(20)
+  })
+
+  test('a copy of the file after a flush is the whole state: nothing is kept elsewhere', async () => {
+    const store = start()
+    for (let seq = 1; seq <= 5000; seq++) store.apply(entry(seq, `k${seq % 700}`, Buffer.from(String(seq))))
+    await store.flush()
+    fs.mkdirSync(join(path, 'copy'))
+    fs.copyFileSync(join(path, 'store', 'data.mdb'), join(path, 'copy', 'data.mdb'))
+    const copy = start({ path: join(path, 'copy') })
+    expect([copy.meta.applied.seq, copy.keyCount]).toEqual([5000, 700])
+    const everything = { prefix: asKey(''), after: null, limit: 1000 }
+    expect(copy.scan(everything)).toEqual(store.scan(everything))
+  })
+
+  test('a new store answers before it has a file, and its first batch creates one', async () => {
+    const store = start()
+    store.apply(entry(1, 'a', new Uint8Array(1)))
+    const everything = { prefix: asKey(''), after: null, limit: 10 }
+    const seen = () => [store.get(asKey('b')), store.scan(everything).length, store.expired(asMillis(1), 1)]
+    expect(seen()).toEqual([null, 1, []])
+    expect(fs.readdirSync(join(path, 'store'))).not.toContain('data.mdb')
+    const snapshot = store.snapshot()
+    await store.flush()
+    expect(snapshot.page(null, 1000)).toHaveLength(1)
+    expect(fs.readdirSync(join(path, 'store'))).toContain('data.mdb')
+    expect(seen()).toEqual([null, 1, []])
+  })
+
+  test('a file whose keys are written again and again reuses its pages', async () => {
+    const store = start()
+    const sizes: number[] = []
+    for (let seq = 1; seq <= 10_000; seq++) {
+      store.apply(entry(seq, `k${seq % 500}`, new Uint8Array(100)))
+      if (seq % 500 !== 0) continue
+      await store.flush()
+      sizes.push(fs.statSync(join(path, 'store', 'data.mdb')).size)
+    }
+    expect(sizes.at(-1)).toBeLessThan(1.5 * (sizes[4] ?? 0))
+  })
+
+  test('a process that exits ends the batch that it has begun, and keeps its status', () => {
+    const module = pathToFileURL(join(builtEntry(), '../../storage/lmdb/lmdb-store.js'))
+    const program = `
+      const store = (await import('${module}')).openLmdbStore({ path: process.argv[1] })
+      await store.flush()
+      const value = new Uint8Array(20_000)
+      const writes = Array.from({ length: 1000 }, (_, i) => ({ key: 'k' + i, value, expiresAtWallMs: 0 }))
+      store.apply({ epoch: 1, seq: 1, origin: null, writes, sessions: null })
+      store.flush()
+      // A second batch makes the first one urgent, so that it is encoded and handed over at once.
+      store.setMeta({})
+      store.flush()
+      setImmediate(() => process.exit(3))`
+    const words = ['--input-type=module', '--eval', program, join(path, 'store')]
+    expect(spawnSync(process.execPath, words, { timeout: 30_000, killSignal: 'SIGKILL' }).status).toBe(3)
+    expect(start().keyCount).toBe(1000)
+  })
+
+  test('a large store keeps its count', async () => {
+    const store = start()
+    for (let seq = 1; seq <= 30_000; seq++) {
+      store.apply(entry(seq, `key:${seq}`, new Uint8Array(100)))
+      if (seq % 1000 === 0) await nextIteration()
+    }
+    await store.close()
+    const again = start()
+    expect(again.keyCount).toBe(30_000)
+  })
+})
+
+test('a new store does not bring a deleted data directory back', () => {
+  const data = join(path, 'deleted')
+  expect(() => start({ path: join(data, 'chains', 'c0') })).toThrow(/ENOENT/)
+  expect(fs.existsSync(data)).toBe(false)
+})

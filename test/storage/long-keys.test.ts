@@ -1,0 +1,85 @@
+/** Tests the cost of keys that are too long for LMDB, and that a file of another format is refused. */
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import * as lmdb from 'lmdb'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { emptyEntry } from '../../protocol/entry.ts'
+import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { FormatError } from '../../storage/files/format-error.ts'
+import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+
+let path: string
+let opened: LmdbStore | null = null
+
+beforeEach(() => {
+  path = fs.mkdtempSync(join(os.tmpdir(), 'catenary-lmdb-'))
+})
+
+afterEach(async () => {
+  await opened?.close()
+  fs.rmSync(path, { recursive: true, force: true })
+})
+
+function start(): LmdbStore {
+  opened = openLmdbStore({ path })
+  return opened
+}
+
+function write(store: LmdbStore, keys: readonly string[], value: Uint8Array | null): void {
+  const writes = keys.map((key) => ({ key: asKey(key), value, expiresAtWallMs: asMillis(7) }))
+  store.apply({ ...emptyEntry(asEpoch(1), asSeq(store.meta.applied.seq + 1)), writes })
+}
+
+/** Counts the rows that cursors read. It uses the library's list of open databases, which its types omit. */
+function rowsReadBy(read: () => readonly { key: string }[], expected: readonly string[]): number {
+  let rows = 0
+  const databases: Map<string, lmdb.Database> = Reflect.get(lmdb, 'allDbs')
+  const spies = Array.from(databases.values(), (database) => {
+    const getRange = database.getRange.bind(database)
+    return vi
+      .spyOn(database, 'getRange')
+      .mockImplementation((range) => getRange(range).filter(() => ++rows > 0))
+  })
+  const keys = read().map(({ key }) => key)
+  for (const spy of spies) spy.mockRestore()
+  expect(keys).toEqual(expected)
+  return rows
+}
+
+const scan = (store: LmdbStore, prefix: string, after: string | null, limit: number) =>
+  store.scan({ prefix: asKey(prefix), after: after === null ? null : asKey(after), limit })
+
+describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', (length) => {
+  const prefix = 'k'.repeat(length)
+  const keys = Array.from({ length: 1000 }, (_, i) => prefix + String(i).padStart(3, '0'))
+  const middle = keys[500] as string
+
+  test('cost a scan no more than the rows that it returns, and leave no row behind', async () => {
+    const store = start()
+    write(store, [...keys, 'a', 'z'], new Uint8Array(1))
+    await store.flush()
+    expect(rowsReadBy(() => scan(store, prefix, middle, 2), keys.slice(501, 503))).toBeLessThanOrEqual(5)
+    expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(3)
+    const from = { at: asMillis(7), key: asKey(middle) }
+    expect(rowsReadBy(() => store.expired(asMillis(7), 2, from), keys.slice(500, 502))).toBeLessThanOrEqual(4)
+
+    // Delete all long keys. A scan with another prefix must still read only a few rows, and not walk through
+    // these deletions.
+    write(store, keys, null)
+    expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(3)
+    await store.flush()
+    expect(rowsReadBy(() => scan(store, '', null, 10), ['a', 'z'])).toBe(2)
+    expect(rowsReadBy(() => store.expired(asMillis(7), 10), ['a', 'z'])).toBe(2)
+  })
+})
+
+test.each([2, 99])('a file of format %i is refused, and left as it is', async (format) => {
+  const root = lmdb.open({ path, noSubdir: false, pageSize: 4096, maxDbs: 4 })
+  const state = root.openDB<Buffer, Buffer>({ name: 'state', keyEncoding: 'binary', encoding: 'binary' })
+  state.putSync(Buffer.from('\x01meta'), Buffer.from(JSON.stringify({ format })))
+  await root.close()
+  const before = fs.readFileSync(join(path, 'data.mdb'))
+  expect(start).toThrow(FormatError)
+  expect(fs.readFileSync(join(path, 'data.mdb')).equals(before)).toBe(true)
+})

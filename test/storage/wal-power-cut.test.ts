@@ -1,0 +1,166 @@
+/**
+ * Cuts the power of a write-ahead log at random moments: during writes, changes of policy, new and deleted
+ * segments, a close, and the start after the last cut.
+ */
+
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { Rng } from '../../sim/kernel/rng.ts'
+import { nodeStorage } from '../../storage/files/node-storage.ts'
+import { WalCorruptError } from '../../storage/wal/errors.ts'
+import { openWal, type Wal } from '../../storage/wal/wal.ts'
+import { type DirectoryImage, PowerCutModel } from './power-cut-model.ts'
+
+const OWNER = 'n1/c0'
+const POLICIES = ['sync', 'interval', 'never'] as const
+const SEEDS = Number(process.env['CATENARY_TEST_SEEDS'] ?? 12)
+
+let root: string
+
+beforeEach(() => {
+  root = fs.mkdtempSync(join(os.tmpdir(), 'catenary-wal-cut-'))
+})
+
+afterEach(() => fs.rmSync(root, { recursive: true, force: true }))
+
+/** What a power cut has left, and what the log had promised by then. */
+interface Cut {
+  readonly image: DirectoryImage
+  /** The payloads of all records, from position 1 on. */
+  readonly appended: readonly Uint8Array[]
+  /** The records up to this position must survive. */
+  readonly promised: number
+  /** The calls of `dropBefore`, each with the position of the newest record at that time. */
+  readonly drops: readonly { readonly before: number; readonly last: number }[]
+}
+
+/** Generates random bytes or zeros, so that missing and written data look alike. */
+function randomPayload(rng: Rng): Uint8Array {
+  const bytes = Buffer.alloc(rng.below(rng.chance(0.25) ? 5000 : 200))
+  return rng.chance(0.3) ? bytes : bytes.fill(String(rng.below(1e9)))
+}
+
+function directoryWith(image: DirectoryImage): string {
+  const directory = fs.mkdtempSync(join(root, 'log-'))
+  for (const [name, bytes] of image) fs.writeFileSync(join(directory, name), bytes)
+  return directory
+}
+
+/** Starts a log from what a cut has left, checks it, and uses it. Returns a cut at a random moment of that. */
+async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boolean }> {
+  const directory = directoryWith(cut.image)
+  const state = { appended: [...cut.appended], promised: cut.promised, drops: [...cut.drops] }
+  let next = cut
+  let moments = 0
+  const mayCut = () => {
+    if (rng.below(++moments) !== 0) return
+    next = { ...state, appended: [...state.appended], drops: [...state.drops], image: model.cut(rng) }
+  }
+  const model = new PowerCutModel(directory, rng, mayCut)
+  try {
+    const promise = (position: number) => {
+      state.promised = Math.max(state.promised, position)
+    }
+    let required = 0
+    const { wal, replay } = openWal({
+      environment: nodeStorage,
+      directory,
+      owner: OWNER,
+      fsync: rng.pick(POLICIES),
+      intervalMs: 3_600_000,
+      segmentBytesMax: rng.pick([2000, 20_000, 1e6]),
+      onDurable: (position) => promise(wal.policy === 'sync' ? position : Math.min(position, required)),
+    })
+    const records = [...replay()]
+    const first = records[0]?.position ?? wal.lastPosition + 1
+    expect(wal.lastPosition).toBeGreaterThanOrEqual(cut.promised)
+    expect(records.map(({ payload }) => Buffer.from(payload))).toEqual(
+      cut.appended.slice(first - 1, wal.lastPosition),
+    )
+    // Records are gone only where a `dropBefore` allowed it, and then all that came before that call is there.
+    if (first > 1)
+      expect(cut.drops.some(({ before, last }) => first <= before && last <= wal.lastPosition)).toBe(true)
+    state.appended.length = wal.lastPosition
+    promise(wal.lastPosition)
+
+    for (let steps = rng.pick([0, 10, 40]); steps > 0; steps--) {
+      appendSome(wal, state.appended, rng)
+      const last = wal.lastPosition
+      if (rng.chance(0.1)) wal.usePolicy(rng.pick(POLICIES))
+      if (rng.chance(0.2)) wal.syncSoon()
+      if (rng.chance(0.05)) void wal.flush().then(() => promise(last))
+      if (rng.chance(0.05)) {
+        wal.requireSync()
+        required = last
+      }
+      if (rng.chance(0.15)) {
+        const before = last - rng.below(10)
+        state.drops.push({ before, last })
+        wal.dropBefore(before)
+      }
+      if (rng.chance(0.5)) wal.writeHints()
+      for (let i = rng.below(3); i > 0; i--) await nextIteration()
+      mayCut()
+    }
+    await wal.close()
+    promise(wal.lastPosition)
+    mayCut()
+    return { next, wasTorn: wal.tornTail !== null }
+  } finally {
+    model.close()
+  }
+}
+
+function appendSome(wal: Wal, appended: Uint8Array[], rng: Rng): void {
+  for (let i = rng.below(5); i > 0; i--) {
+    const payload = randomPayload(rng)
+    appended.push(payload)
+    if (rng.chance(0.25)) wal.appendHint(2, payload)
+    else wal.append(1, payload)
+  }
+}
+
+test('a power cut is never damage, loses nothing that was promised, and keeps a prefix of the rest', async () => {
+  let tornCount = 0
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const rng = new Rng(seed)
+    let cut: Cut = { image: new Map(), appended: [], promised: 0, drops: [] }
+    for (let starts = 0; starts < 10; starts++) {
+      const { next, wasTorn } = await runAfter(cut, rng)
+      cut = next
+      if (wasTorn) tornCount++
+    }
+  }
+  expect(tornCount).toBeGreaterThan(SEEDS / 2)
+})
+
+test.each(POLICIES)('%s: a flipped bit in synced records is found without a clean close', async (fsync) => {
+  const directory = directoryWith(new Map())
+  const { wal, replay } = openWal({
+    environment: nodeStorage,
+    directory,
+    owner: OWNER,
+    fsync,
+    intervalMs: 3_600_000,
+  })
+  expect([...replay()]).toEqual([])
+  wal.append(1, Buffer.from('synced'))
+  const flushed = wal.flush()
+  await nextIteration()
+  wal.append(1, Buffer.from('written during that sync'))
+  await flushed
+  wal.append(1, Buffer.from('written after it'))
+  await wal.flush()
+  const image = new Map(
+    fs.readdirSync(directory).map((name) => [name, fs.readFileSync(join(directory, name))]),
+  )
+  await wal.close()
+  const segment = image.get('00000001.wal') ?? Buffer.alloc(0)
+  segment.write('r', segment.indexOf('synced'))
+  expect(() => [
+    ...openWal({ environment: nodeStorage, directory: directoryWith(image), owner: OWNER }).replay(),
+  ]).toThrow(WalCorruptError)
+})

@@ -1,0 +1,668 @@
+import { execFileSync } from 'node:child_process'
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { nodeStorage } from '../../storage/files/node-storage.ts'
+import { WalCorruptError, WalFailedError, WalForeignError } from '../../storage/wal/errors.ts'
+import { openWal, type Wal, type WalOptions } from '../../storage/wal/wal.ts'
+
+let directory: string
+let open: Wal[]
+
+beforeEach(() => {
+  directory = fs.mkdtempSync(join(os.tmpdir(), 'catenary-wal-'))
+  open = []
+})
+
+afterEach(async () => {
+  for (const wal of open) await wal.close().catch(() => {})
+  fs.rmSync(directory, { recursive: true, force: true })
+})
+
+function start(options: Partial<WalOptions> = {}) {
+  const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0', ...options })
+  open.push(wal)
+  return { wal, records: [...replay()] }
+}
+
+const text = (payload: Uint8Array) => Buffer.from(payload).toString()
+const bytes = (content: string) => Buffer.from(content)
+const segmentFiles = () =>
+  fs
+    .readdirSync(directory)
+    .filter((name) => name !== 'extent')
+    .sort()
+const segment = (number: number) => join(directory, `${String(number).padStart(8, '0')}.wal`)
+
+/** Writes a log with these payloads, and closes it. */
+async function written(...payloads: (string | Uint8Array)[]) {
+  const { wal } = start()
+  for (const payload of payloads) wal.append(7, typeof payload === 'string' ? bytes(payload) : payload)
+  await wal.close()
+}
+
+/** Removes the mark of the clean close, so that the log looks like that of a killed process. */
+const forgetClose = () => fs.rmSync(join(directory, 'extent'))
+
+describe('appending and replaying', () => {
+  test('what was flushed comes back in order, with types and positions', async () => {
+    const { wal, records } = start()
+    expect(records).toEqual([])
+    expect(wal.append(1, bytes('one'))).toBe(1)
+    expect(wal.append(255, bytes(''))).toBe(2)
+    await wal.flush()
+    expect(wal.durablePosition).toBe(2)
+    wal.append(3, Buffer.alloc(3_000_000, 5))
+    await wal.close()
+
+    const again = start()
+    expect(again.records.map(({ type, position, payload }) => [type, position, payload.length])).toEqual([
+      [1, 1, 3],
+      [255, 2, 0],
+      [3, 3, 3_000_000],
+    ])
+    expect(text(again.records[0]?.payload ?? bytes(''))).toBe('one')
+    expect(again.wal.durablePosition).toBe(3)
+    expect(again.wal.append(1, bytes('four'))).toBe(4)
+    await again.wal.close()
+    expect(start().records.length).toBe(4)
+  })
+
+  test('appending before the replay has ended is refused', () => {
+    const { wal } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
+    expect(() => wal.append(1, bytes('x'))).toThrow('not open')
+  })
+
+  test('the payload is copied: the caller may reuse its buffer', async () => {
+    const { wal } = start()
+    const buffer = bytes('before')
+    wal.append(1, buffer)
+    buffer.fill(0)
+    await wal.close()
+    expect(start().records.map((r) => text(r.payload))).toEqual(['before'])
+  })
+})
+
+describe('durability', () => {
+  test('sync: one fdatasync for an iteration, and one for all that came while it ran', async () => {
+    const writes = vi.spyOn(fs, 'writevSync')
+    const syncs = vi.spyOn(fs, 'fdatasync')
+    const durable: number[] = []
+    const { wal } = start({ onDurable: (position) => durable.push(position) })
+    writes.mockClear()
+    for (let i = 0; i < 1000; i++) wal.append(1, bytes(`record ${i}`))
+    expect(wal.durablePosition).toBe(0)
+    await new Promise((resolve) => setImmediate(resolve))
+    for (let i = 0; i < 500; i++) wal.append(1, bytes(`later ${i}`))
+    await wal.flush()
+    expect(durable).toEqual([1000, 1500])
+    expect(writes).toHaveBeenCalledTimes(2)
+    expect(syncs).toHaveBeenCalledTimes(2)
+    writes.mockRestore()
+    syncs.mockRestore()
+  })
+
+  test('no sync blocks this thread, not even that of a new or a dropped segment', async () => {
+    let running = 0
+    const beginSync = () => {
+      running++
+      return () => void running--
+    }
+    const { wal } = start({ segmentBytesMax: 100, beginSync })
+    const blocking = [vi.spyOn(fs, 'fdatasyncSync'), vi.spyOn(fs, 'fsyncSync')]
+    onTestFinished(() => {
+      for (const spy of blocking) spy.mockRestore()
+    })
+    for (let i = 0; i < 12; i++) {
+      wal.append(1, Buffer.alloc(60))
+      wal.write()
+      if (i === 0) expect(running).toBe(1)
+      await wal.flush()
+    }
+    wal.dropBefore(wal.lastPosition)
+    await wal.close()
+    expect(running).toBe(0)
+    for (const spy of blocking) expect(spy).not.toHaveBeenCalled()
+  })
+
+  test('durable positions only grow, and reach what was appended', async () => {
+    const durable: number[] = []
+    const { wal } = start({ segmentBytesMax: 4096, onDurable: (position) => durable.push(position) })
+    for (let round = 0; round < 50; round++) {
+      for (let i = 0; i < 20; i++) wal.append(1, Buffer.alloc(round * 10, i))
+      if (round % 3 === 0) await wal.flush()
+      else await new Promise((resolve) => setImmediate(resolve))
+    }
+    await wal.flush()
+    expect(durable).toEqual([...new Set(durable)].sort((a, b) => a - b))
+    expect(durable.at(-1)).toBe(1000)
+  })
+
+  test('interval: reported once written, synced by the timer, and flush syncs at once', async () => {
+    const syncs = vi.spyOn(fs, 'fdatasync')
+    try {
+      const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
+      wal.append(1, bytes('x'))
+      wal.write()
+      expect([wal.durablePosition, syncs.mock.calls.length]).toEqual([1, 0])
+      await wal.flush()
+      expect(syncs).toHaveBeenCalledTimes(1)
+      await wal.close()
+      const timed = start({ fsync: 'interval', intervalMs: 5 }).wal
+      timed.append(1, bytes('x'))
+      await expect.poll(() => timed.syncs).toBe(1)
+    } finally {
+      vi.restoreAllMocks()
+    }
+  })
+
+  test('interval: no write waits for a running fdatasync, and who asks while it runs gets one of his own', async () => {
+    const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
+    const finish: (() => void)[] = []
+    const slow = vi.spyOn(fs, 'fdatasync').mockImplementation(((
+      _fd: number,
+      done: (error: Error | null) => void,
+    ) => {
+      finish.push(() => done(null))
+    }) as typeof fs.fdatasync)
+    try {
+      wal.append(1, bytes('x'))
+      const first = wal.flush()
+      await expect.poll(() => finish.length === 1).toBe(true)
+      wal.append(1, bytes('y'))
+      wal.write()
+      expect(wal.durablePosition).toBe(2)
+      const second = wal.flush()
+      finish[0]?.()
+      await first
+      await expect.poll(() => finish.length === 2).toBe(true)
+      finish[1]?.()
+      await second
+      expect(slow).toHaveBeenCalledTimes(2)
+    } finally {
+      vi.restoreAllMocks()
+    }
+  })
+
+  test('interval: a sync that is requested during another one is left out, if that one covers everything', async () => {
+    const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
+    const finish: (() => void)[] = []
+    const slow = vi.spyOn(fs, 'fdatasync').mockImplementation(((
+      _fd: number,
+      done: (error: Error | null) => void,
+    ) => {
+      finish.push(() => done(null))
+    }) as typeof fs.fdatasync)
+    onTestFinished(() => slow.mockRestore())
+    wal.append(1, bytes('x'))
+    const first = wal.flush()
+    await expect.poll(() => finish.length).toBe(1)
+    const second = wal.flush()
+    finish[0]?.()
+    await Promise.all([first, second])
+    await new Promise((resolve) => setImmediate(resolve))
+    for (const end of finish.slice(1)) end()
+    slow.mockRestore() // the close syncs the extent file
+    expect(wal.syncs).toBe(1)
+  })
+
+  test('never: reported as soon as it is written', async () => {
+    const reported = new Promise<number>((resolve) => {
+      start({ fsync: 'never', onDurable: resolve }).wal.append(1, bytes('x'))
+    })
+    expect(await reported).toBe(1)
+  })
+
+  test('never: write reports before it returns', () => {
+    const durable: number[] = []
+    const { wal } = start({ fsync: 'never', onDurable: (position) => durable.push(position) })
+    wal.append(1, bytes('x'))
+    expect(durable).toEqual([])
+    wal.write()
+    expect(durable).toEqual([1])
+  })
+
+  test.each(['interval', 'never'] as const)('%s: a required sync holds back the report', async (fsync) => {
+    const { wal } = start({ fsync, intervalMs: 3_600_000 })
+    wal.append(1, bytes('vote'))
+    wal.requireSync()
+    wal.write()
+    expect(wal.durablePosition).toBe(0)
+    await expect.poll(() => wal.durablePosition).toBe(1)
+    expect(wal.syncs).toBe(1)
+    wal.append(1, bytes('entry'))
+    wal.write()
+    expect([wal.durablePosition, wal.syncs]).toEqual([2, 1])
+  })
+
+  test('another policy applies once everything before it is synced', async () => {
+    const { wal } = start({ fsync: 'never' })
+    wal.append(1, bytes('a'))
+    wal.write()
+    expect([wal.durablePosition, wal.syncs]).toEqual([1, 0])
+    wal.usePolicy('sync')
+    wal.append(1, bytes('b'))
+    await expect.poll(() => wal.policy).toBe('sync')
+    await expect.poll(() => wal.durablePosition).toBe(2)
+    expect(wal.syncs).toBeGreaterThan(0)
+    wal.append(1, bytes('c'))
+    wal.write()
+    expect(wal.durablePosition).toBe(2)
+    await wal.flush()
+    expect(wal.durablePosition).toBe(3)
+    wal.usePolicy('never')
+    await expect.poll(() => wal.policy).toBe('never')
+    wal.append(1, bytes('d'))
+    await wal.flush()
+    wal.append(1, bytes('e'))
+    wal.write()
+    expect(wal.durablePosition).toBe(5)
+    await wal.close()
+    expect(start().records.map(({ payload }) => text(payload))).toEqual(['a', 'b', 'c', 'd', 'e'])
+  })
+
+  test('policies that change while records come lose none, and leave whole segments', async () => {
+    const durable: number[] = []
+    const policies = ['interval', 'sync', 'never', 'sync', 'interval', 'never'] as const
+    const { wal } = start({ segmentBytesMax: 4096, onDurable: (position) => durable.push(position) })
+    for (let round = 0; round < 120; round++) {
+      for (let i = 0; i < 5; i++) wal.append(1, Buffer.alloc(round * 3, i))
+      if (round % 3 === 0) wal.usePolicy(policies[(round / 3) % policies.length] ?? 'sync')
+      if (round % 4 === 0) wal.write()
+      if (round % 7 === 0) await wal.flush()
+      else await new Promise((resolve) => setImmediate(resolve))
+    }
+    await wal.close()
+    expect(durable).toEqual([...new Set(durable)].sort((a, b) => a - b))
+    expect(durable.at(-1)).toBe(600)
+    const { records } = start()
+    expect(records.map(({ payload }) => payload.length)).toEqual(
+      Array.from({ length: 600 }, (_, i) => Math.floor(i / 5) * 3),
+    )
+  })
+
+  test('a hint causes no write and no fdatasync of its own, and goes with what follows', async () => {
+    const writes = vi.spyOn(fs, 'writevSync')
+    const syncs = vi.spyOn(fs, 'fdatasync')
+    try {
+      const { wal } = start()
+      writes.mockClear()
+      wal.appendHint(2, bytes('payload'), bytes('prefix '))
+      wal.write()
+      await new Promise((resolve) => setImmediate(() => setImmediate(resolve)))
+      expect(writes).toHaveBeenCalledTimes(0)
+      wal.append(1, bytes('record'))
+      await wal.flush()
+      expect([writes.mock.calls.length, syncs.mock.calls.length, wal.durablePosition]).toEqual([1, 1, 2])
+      await new Promise((resolve) => setImmediate(resolve))
+      wal.appendHint(2, bytes('written alone'))
+      wal.writeHints()
+      // Expect a second write but no second sync, because a hint record needs no sync. Poll, because the
+      // write may have to wait until a background thread has extended the file with zeros.
+      await expect.poll(() => [writes.mock.calls.length, syncs.mock.calls.length]).toEqual([2, 1])
+      await wal.close()
+      expect(start().records.map(({ payload }) => text(payload))).toEqual([
+        'prefix payload',
+        'record',
+        'written alone',
+      ])
+    } finally {
+      writes.mockRestore()
+      syncs.mockRestore()
+    }
+  })
+
+  test('what a killed process left in the page cache is synced before anything counts as durable', async () => {
+    await written('in the page cache')
+    const synced: number[] = []
+    const sync = vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void synced.push(fs.fstatSync(fd).ino))
+    try {
+      const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
+      open.push(wal)
+      for (const _ of replay()) expect([wal.durablePosition, synced]).toEqual([0, []])
+      expect(wal.durablePosition).toBe(1)
+      expect(synced.slice(0, 2)).toEqual([fs.statSync(segment(1)).ino, fs.statSync(directory).ino])
+    } finally {
+      sync.mockRestore()
+    }
+  })
+})
+
+describe('a torn tail', () => {
+  test('is cut wherever in the last record the write stopped', async () => {
+    await written('first', 'second', 'the last record, torn')
+    const whole = fs.readFileSync(segment(1))
+    const lastRecordAt = whole.length - 'the last record, torn'.length - 13
+    for (let length = lastRecordAt; length < whole.length; length++) {
+      fs.writeFileSync(segment(1), whole.subarray(0, length))
+      forgetClose()
+      const { wal, records } = start()
+      expect(records.map((r) => text(r.payload))).toEqual(['first', 'second'])
+      const torn =
+        length === lastRecordAt
+          ? null
+          : { file: segment(1), offset: lastRecordAt, bytes: length - lastRecordAt }
+      expect(wal.tornTail).toEqual(torn)
+      expect(wal.append(1, bytes('third'))).toBe(3)
+      await wal.close()
+      expect(start().records.map((r) => text(r.payload))).toEqual(['first', 'second', 'third'])
+    }
+  })
+
+  test('a last record whose bytes did not all arrive is cut, also if zeros did', async () => {
+    await written('first', 'second')
+    const whole = fs.readFileSync(segment(1))
+    whole.fill(0, whole.length - 3)
+    fs.writeFileSync(segment(1), Buffer.concat([whole, Buffer.alloc(5000)]))
+    forgetClose()
+    expect(start().records.map((r) => text(r.payload))).toEqual(['first'])
+  })
+
+  test('bytes of another log inside a torn record are not taken for a record of this one', async () => {
+    await written('someone else’s record')
+    const foreign = fs.readFileSync(segment(1))
+    fs.rmSync(segment(1))
+    forgetClose()
+    await written('first', Buffer.concat([foreign, bytes('tail')]))
+    const whole = fs.readFileSync(segment(1))
+    fs.writeFileSync(segment(1), whole.subarray(0, whole.length - 1))
+    forgetClose()
+    expect(start().records.map((r) => text(r.payload))).toEqual(['first'])
+  })
+})
+
+describe('zeros behind the records', () => {
+  /**
+   * Waits until the log has reserved space by extending this segment file with zeros. That happens in the
+   * background, so a flush does not wait for it.
+   */
+  const untilReserved = (number: number, bytes = 110_000) =>
+    expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(bytes)
+
+  /** Writes a log without closing it, as after a kill. */
+  async function unclosed(...writes: (readonly Uint8Array[])[]) {
+    const { wal } = start()
+    for (const payloads of writes) {
+      for (const payload of payloads) wal.append(7, payload)
+      await wal.flush()
+    }
+    await untilReserved(1)
+    const whole = fs.readFileSync(segment(1))
+    await wal.close()
+    forgetClose()
+    return { whole, closedBytes: fs.statSync(segment(1)).size }
+  }
+
+  test('are room for more: a replay ends at them, and a closed log has none', async () => {
+    const { whole, closedBytes } = await unclosed([bytes('first')], [bytes('second')])
+    expect(whole.length).toBeGreaterThan(closedBytes + 100_000)
+    fs.writeFileSync(segment(1), whole)
+    const { wal, records } = start()
+    expect([records.map((r) => text(r.payload)), wal.tornTail]).toEqual([['first', 'second'], null])
+  })
+
+  test('are cut from a full segment before the next one begins', async () => {
+    const { wal } = start({ segmentBytesMax: 1000 })
+    for (const size of [500, 600, 100]) {
+      wal.append(1, Buffer.alloc(size, 1))
+      await wal.flush()
+    }
+    const first = fs.readFileSync(segment(1))
+    expect([first.length < 1300, first.at(-1)]).toEqual([true, 1])
+    await untilReserved(2, 250) // a quarter of a segment
+  })
+
+  test('of records that were written together, one whose sector is missing is cut with those behind it', async () => {
+    const random = Buffer.alloc(3000, 'x')
+    const { whole } = await unclosed([bytes('durable')], [random, random, bytes('last')])
+    const secondAt = whole.indexOf('xxx') - 13
+    const missing = Buffer.from(whole)
+    missing.fill(0, 512, 1024)
+    fs.writeFileSync(segment(1), missing)
+    const { wal, records } = start()
+    expect([records.map((r) => text(r.payload)), wal.tornTail?.offset]).toEqual([['durable'], secondAt])
+  })
+
+  test('do not excuse a record that was synced before the next was written', async () => {
+    const random = Buffer.alloc(3000, 'x')
+    const { whole } = await unclosed([random, random], [random, bytes('last')])
+    for (const [from, to] of [
+      [700, 701],
+      [3700, 3701],
+      [512, 1024],
+    ]) {
+      fs.writeFileSync(segment(1), Buffer.from(whole).fill(0, from, to))
+      expect(() => start()).toThrow('but the log was synced up to 2')
+    }
+  })
+})
+
+describe('corruption', () => {
+  test('after a clean close, any changed byte and any lost end is refused, with file and offset', async () => {
+    await written('first', 'second', 'third')
+    const whole = fs.readFileSync(segment(1))
+    const first = whole.length - (13 * 3 + 'firstsecondthird'.length)
+    const starts = [0, first, first + 13 + 5, first + 26 + 11]
+    for (let offset = 0; offset < whole.length; offset++) {
+      const flipped = Buffer.from(whole)
+      flipped[offset] = (flipped[offset] ?? 0) ^ 0x40
+      const at = starts.findLast((one) => one <= offset)
+      for (const damaged of [flipped, whole.subarray(0, offset)]) {
+        fs.writeFileSync(segment(1), damaged)
+        expect(() => start()).toThrow(
+          new RegExp(`00000001.wal is corrupt at byte ${at}:.*Keep its directory`),
+        )
+      }
+    }
+  })
+
+  /** Writes four segments with two records each, and closes the log. */
+  async function fourSegments() {
+    const { wal } = start({ segmentBytesMax: 100 })
+    for (let i = 1; i <= 8; i++) {
+      wal.append(1, Buffer.alloc(100, i))
+      if (i % 2 === 0) await wal.flush()
+    }
+    await wal.close()
+    expect(segmentFiles().length).toBe(4)
+  }
+
+  const zero = (number: number, from: number, to?: number) => () =>
+    fs.writeFileSync(segment(number), fs.readFileSync(segment(number)).fill(0, from, to))
+  const remove =
+    (...numbers: number[]) =>
+    () => {
+      for (const number of numbers) fs.rmSync(segment(number))
+    }
+
+  test.each([
+    ['a zeroed header', zero(2, 0, 20), 2, 'checksum of the header'],
+    ['a zeroed first header', zero(1, 0, 20), 0, 'checksum of the header'],
+    ['a bad end of an earlier segment', zero(2, 200), 3, 'record 4 is next'],
+    ['a bad end of the last segment', zero(4, 200), 7, 'synced up to 8'],
+    ['a gap', remove(2), 2, '00000002.wal is corrupt at byte 0: this segment is missing'],
+    ['no first segment', remove(1), 0, 'missing'],
+    ['no last segment', remove(4), 6, 'missing'],
+    ['no segment', remove(1, 2, 3, 4), 0, 'missing'],
+  ])('%s is refused, or kept aside while the records before it go on', async (_, damage, kept, words) => {
+    await fourSegments()
+    damage()
+    const contents = (folder: string, names: string[]) =>
+      names.map((name) => fs.readFileSync(join(folder, name)))
+    const names = segmentFiles()
+    const before = contents(directory, names)
+    expect(() => start()).toThrow(WalCorruptError)
+    expect(() => start()).toThrow(words)
+
+    const aside = fs.mkdtempSync(join(directory, 'aside'))
+    const { wal, records } = start({ onDamage: () => aside })
+    const prefix = [1, 2, 3, 4, 5, 6, 7].slice(0, kept)
+    expect(records.map(({ payload }) => payload[0])).toEqual(prefix)
+    wal.append(1, Uint8Array.of(99))
+    await wal.close()
+    expect(start().records.map(({ payload }) => payload[0])).toEqual([...prefix, 99])
+    expect(contents(aside, names)).toEqual(before)
+  })
+
+  test('an extent file outside the directory shows that the whole directory is lost', async () => {
+    const options = { directory: join(directory, 'wal'), extentFile: join(directory, 'wal-extent') }
+    await start(options).wal.close()
+    fs.rmSync(options.directory, { recursive: true })
+    expect(() => start(options)).toThrow('this segment is missing')
+  })
+
+  test('a segment of another owner or of another format', async () => {
+    await written('first')
+    expect(() => start({ owner: 'n2/c0' })).toThrow(WalForeignError)
+    expect(() => start({ owner: 'n2/c0' })).toThrow('belongs to "n1/c0", not to "n2/c0"')
+    const whole = fs.readFileSync(segment(1))
+    whole.writeUInt32LE(3, 8)
+    const checksumAt = 26 + 'n1/c0'.length
+    whole.writeUInt32LE(crc32(whole.subarray(0, checksumAt)), checksumAt)
+    fs.writeFileSync(segment(1), whole)
+    expect(() => start()).toThrow('has format 3')
+  })
+})
+
+describe('segments', () => {
+  test('a full segment is followed by another, and a replay reads them all', async () => {
+    const { wal } = start({ segmentBytesMax: 1000 })
+    for (let i = 0; i < 30; i++) {
+      wal.append(1, Buffer.alloc(100, i))
+      if (i % 2 === 0) await wal.flush()
+    }
+    await wal.close()
+    expect(segmentFiles().length).toBeGreaterThan(2)
+    expect(start().records.map((r) => r.payload[0])).toEqual(Array.from({ length: 30 }, (_, i) => i))
+  })
+
+  test('dropBefore deletes whole segments below the position, and what is left replays with its positions', async () => {
+    const { wal } = start({ segmentBytesMax: 100 })
+    for (let i = 1; i <= 6; i++) {
+      wal.append(1, Buffer.alloc(200, i))
+      await wal.flush()
+    }
+    wal.dropBefore(4)
+    await expect.poll(segmentFiles).toEqual(['00000004.wal', '00000005.wal', '00000006.wal'])
+    wal.dropBefore(1_000)
+    await expect.poll(segmentFiles).toEqual(['00000006.wal'])
+    await wal.close()
+    const again = start({ segmentBytesMax: 100 })
+    expect(again.records.map((r) => [r.position, r.payload[0]])).toEqual([[6, 6]])
+    expect(again.wal.append(1, bytes('seven'))).toBe(7)
+  })
+
+  test('a log whose directory is deleted goes on, and counts as damaged until it has dropped the loss', async () => {
+    const options = { directory: join(directory, 'wal'), extentFile: join(directory, 'extent') }
+    const { wal } = start({ ...options, segmentBytesMax: 100 })
+    for (let i = 1; i <= 4; i++) {
+      if (i === 3) fs.rmSync(options.directory, { recursive: true })
+      wal.append(1, Buffer.alloc(200, i))
+      await wal.flush()
+    }
+    expect(() => start(options)).toThrow(WalCorruptError)
+    wal.dropBefore(3)
+    await expect.poll(() => wal.failure ?? fs.readFileSync(options.extentFile).readDoubleLE(0)).toBe(3)
+    await wal.close()
+    expect(wal.failure).toBeNull()
+    expect(start(options).records.map(({ position }) => position)).toEqual([3, 4])
+  })
+
+  test('a log does not bring back a data directory that was deleted', async () => {
+    const data = join(directory, 'data')
+    fs.mkdirSync(data)
+    const { wal } = start({ directory: join(data, 'wal'), segmentBytesMax: 100 })
+    wal.append(1, Buffer.alloc(200))
+    await wal.flush()
+    fs.rmSync(data, { recursive: true })
+    wal.append(1, Buffer.alloc(200))
+    await expect(wal.flush()).rejects.toThrow(WalFailedError)
+    expect(fs.existsSync(data)).toBe(false)
+  })
+
+  test('a segment whose creation was interrupted is forgotten', async () => {
+    await written('first')
+    fs.writeFileSync(`${segment(2)}.tmp`, 'half a head')
+    expect(start().records.length).toBe(1)
+    expect(segmentFiles()).toEqual(['00000001.wal'])
+  })
+})
+
+describe('a failing disk', () => {
+  /** Mounts a file system of 1 MiB, so that the disk really gets full. */
+  function smallDisk(): string | null {
+    const path = join(directory, 'small')
+    fs.mkdirSync(path)
+    try {
+      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', path], { stdio: 'ignore' })
+      return path
+    } catch {
+      return null
+    }
+  }
+
+  test('full: reported once, nothing durable afterwards, and what was durable comes back', async () => {
+    const disk = smallDisk()
+    const path = disk ?? join(directory, 'limited')
+    const failures: WalFailedError[] = []
+    const durable: number[] = []
+    // Without permission to mount, mock the system call so that it fails as on a full disk.
+    const refused = disk === null ? vi.spyOn(fs, 'writevSync') : null
+    try {
+      const { wal } = start({
+        directory: path,
+        onFailure: (error) => failures.push(error),
+        onDurable: (position) => durable.push(position),
+      })
+      for (let i = 0; i < 40 && failures.length === 0; i++) {
+        if (i === 10)
+          refused?.mockImplementation(() => {
+            throw new Error('ENOSPC: no space left on device')
+          })
+        wal.append(1, Buffer.alloc(100_000, i))
+        await wal.flush().catch((error: unknown) => expect(error).toBeInstanceOf(WalFailedError))
+      }
+      const durableAtFailure = wal.durablePosition
+      expect(failures.length).toBe(1)
+      expect(failures[0]?.message).toContain('ENOSPC')
+      wal.append(1, bytes('x'))
+      await expect(wal.flush()).rejects.toThrow(WalFailedError)
+      expect(failures.length).toBe(1)
+      expect(durable.at(-1)).toBe(durableAtFailure)
+      await wal.close()
+      refused?.mockRestore()
+      const { wal: again, replay } = openWal({ environment: nodeStorage, directory: path, owner: 'n1/c0' })
+      let count = 0
+      for (const record of replay()) expect(record.payload[0]).toBe(count++)
+      expect(count).toBe(durableAtFailure)
+      await again.close()
+    } finally {
+      refused?.mockRestore()
+      if (disk !== null) execFileSync('umount', [disk])
+    }
+  })
+
+  test('a failed fdatasync is never tried again: the kernel may have dropped the pages and would report success', async () => {
+    const failures: WalFailedError[] = []
+    const durable: number[] = []
+    const { wal } = start({ onFailure: (e) => failures.push(e), onDurable: (p) => durable.push(p) })
+    wal.append(1, bytes('durable'))
+    await wal.flush()
+    const sync = vi
+      .spyOn(fs, 'fdatasync')
+      .mockImplementation((_fd, done) => done(new Error('EIO: i/o error')))
+    try {
+      wal.append(1, bytes('lost'))
+      await expect(wal.flush()).rejects.toThrow('EIO')
+      wal.append(1, bytes('lost, too'))
+      await expect(wal.flush()).rejects.toThrow('EIO')
+      await wal.close()
+      expect(sync).toHaveBeenCalledTimes(1)
+      expect([failures.length, durable]).toEqual([1, [1]])
+    } finally {
+      sync.mockRestore()
+    }
+  })
+})
