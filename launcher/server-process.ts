@@ -43,7 +43,7 @@ import type { ClusterSecret } from '../runtime/security/secret.ts'
 import { openProcessTls, type ProcessTlsCertificates, type TlsFilePaths } from '../runtime/security/tls.ts'
 import { Compactor } from '../server/compaction/compactor.ts'
 import type { DataServer } from '../server/data-server.ts'
-import type { ReplicationProtocol } from '../server/hosting/replica-host.ts'
+import type { ReplicationProtocol } from '../server/hosting/host-options.ts'
 import {
   COORDINATOR_ACCESS_DENIED_MESSAGE,
   INITIAL_SESSION_TIMEOUT_MS,

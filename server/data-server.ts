@@ -19,15 +19,19 @@ import { collectLatenciesAndFailures } from './clients/listener-times.ts'
 import { InProcessRequests } from './clients/local-calls.ts'
 import { NativeProtocolListener } from './clients/native-listener.ts'
 import { ClusterView } from './cluster-view.ts'
-import type { DataServerComponents, DataServerOptions } from './context.ts'
+import type { ServerContext, ServerSettings } from './context.ts'
+import { CurrentIteration } from './current-iteration.ts'
 import type { DataServerEnvironment, MessageSender } from './environment.ts'
+import { WallClockSensor } from './health/clock-sensor.ts'
 import { HealthMonitor } from './health/health-monitor.ts'
 import { WorkSigns } from './health/work-signs.ts'
 import { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
 import { ChainConfigReceiver } from './hosting/config-receiver.ts'
 import { DamageTracker } from './hosting/damage-tracker.ts'
+import type { ReplicationProtocol } from './hosting/host-options.ts'
 import { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
+import { ReplicaLifecycle } from './hosting/replica-lifecycle.ts'
 import { ScrubDriver } from './hosting/scrub-driver.ts'
 import { ServerIterationDriver } from './iteration.ts'
 import type { RegistrationState } from './membership/membership-ports.ts'
@@ -39,29 +43,62 @@ import { SpaceMonitor } from './space/space-monitor.ts'
 
 const DONE = Promise.resolve()
 
-export class DataServer implements DataServerComponents {
+export interface DataServerOptions extends ServerSettings {
+  readonly protocol: ReplicationProtocol
+}
+
+/** Each part uses only parts that are listed above it. It reaches the others through callbacks. */
+export class DataServer {
   readonly id: ServerId
   readonly options: DataServerOptions
   readonly ports: DataServerEnvironment
+  /** The configurations and addresses that this server knows. */
   readonly view: ClusterView
-  readonly iteration: ServerIterationDriver
+  /** Collects the work for the end of this event loop iteration. */
+  readonly iteration: CurrentIteration
+  /** Shares the event loop between all clients. */
   readonly scheduler: ClientWorkScheduler
-  readonly replicas: HostedReplicas
-  readonly damage: DamageTracker
-  readonly scrubs: ScrubDriver
-  readonly configs: ChainConfigReceiver
-  readonly health: HealthMonitor
-  readonly work: WorkSigns
-  readonly space: SpaceMonitor
-  readonly shares: ChainSendQuotas
-  readonly incoming: IncomingMessageDispatcher
+  /** Collects the messages of one event loop iteration, and sends them as one batch to each receiver. */
   readonly outgoing: OutgoingMessageBatcher
+  /** Limits the bytes that all chains together have in flight to another server. */
+  readonly shares: ChainSendQuotas
+  /** The replicas here, by chain. */
+  readonly replicas: HostedReplicas
+  /** Knows which replicas here are damaged. Whoever finds damage reports it there. */
+  readonly damage: DamageTracker
+  /** Watches the room on the disk, so that the chains stop growing before it is full. */
+  readonly space: SpaceMonitor
+  /** Stores each configuration before a replica obeys it. */
+  readonly configs: ChainConfigReceiver
+  /** Sends signs of life during long work. */
+  readonly work: WorkSigns
+  /** Measures the disk, the event loop and the links to other servers, for the manager. */
+  readonly health: HealthMonitor
+  /** Routes the messages between servers. */
   readonly peers: PeerRouter
-  readonly native: NativeProtocolListener
-  readonly local: InProcessRequests
+  /** Decides which clients may answer reads from their caches. */
   readonly delegations: CacheDelegationRelay
+  /**
+   * Handles requests from inside this process, such as those of the Redis listener. Their request ids are
+   * negative.
+   */
+  readonly local: InProcessRequests
+  /**
+   * Handles the requests of clients that use Catenary's own (native) protocol. Their request ids are
+   * positive.
+   */
+  readonly native: NativeProtocolListener
+  /** Decodes what servers and native clients send. */
+  readonly incoming: IncomingMessageDispatcher
+  /** Sets the pace of scrubs, and holds the operator's order to scrub now. */
+  readonly scrubs: ScrubDriver
+  /** The write-ahead log that all replicas share. */
   readonly log: ChainWalManager
   readonly durability: WalDurabilitySetting
+  /** Opens and removes the replicas. */
+  readonly lifecycle: ReplicaLifecycle
+  /** Sends the messages and writes the log at the end of each iteration. It also runs the replicas' timer. */
+  readonly driver: ServerIterationDriver
   /** The manager's notes on the chains, and the zxid of their last change. Null until they have been read. */
   managerNotes: { readonly zxid: number; readonly notes: readonly ChainStatusNote[] } | null = null
   /** Port of this server's http listener, which status pages show. 0: it has none. */
@@ -82,40 +119,152 @@ export class DataServer implements DataServerComponents {
     this.id = options.id
     this.options = options
     this.ports = ports
-    this.view = new ClusterView(options.protocol, options.clusterId, ports.memory)
-    this.iteration = new ServerIterationDriver(this)
-    this.scheduler = new ClientWorkScheduler({
+    const context: ServerContext = {
+      id: options.id,
+      options,
+      ports,
+      hasStorageFailed: () => this.#storageError !== null,
+      failStorage: (error) => this.failStorage(error),
+    }
+    const view = new ClusterView(options.protocol, options.clusterId, ports.memory)
+    const iteration = new CurrentIteration(ports, () => this.driver.end())
+    const scheduler = new ClientWorkScheduler({
       nowMs: ports.stopwatchMs ?? (() => ports.clock.nowMs()),
-      needsEnd: () => this.iteration.schedule(),
+      needsEnd: () => iteration.schedule(),
       beforeWork: () => this.tellTime(),
     })
-    this.replicas = new HostedReplicas(this)
-    this.damage = new DamageTracker(this)
-    this.scrubs = new ScrubDriver(this)
-    this.configs = new ChainConfigReceiver(this)
-    this.health = new HealthMonitor(this)
-    this.work = new WorkSigns(this)
-    this.space = new SpaceMonitor(this)
-    this.shares = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
-    this.incoming = new IncomingMessageDispatcher(this)
-    this.outgoing = new OutgoingMessageBatcher((bytes) => this.scheduler.spendBytes(bytes))
-    this.peers = new PeerRouter(this)
-    this.native = new NativeProtocolListener(this)
-    this.local = new InProcessRequests(this)
-    this.delegations = new CacheDelegationRelay(this)
-    const { wal, writer, records } = ports.openWal({
-      onDurable: () => this.replicas.confirmDurable(),
-      beginSync: () => this.health.beginSync(),
-      onDamage: (chain, reason) => this.damage.report(chain, reason),
-      onFailure: (error) => this.failStorage(error),
+    const outgoing = new OutgoingMessageBatcher((bytes) => scheduler.spendBytes(bytes))
+    const shares = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
+    const wallClock = new WallClockSensor(() => this.health.clockSamples)
+    const replicas = new HostedReplicas(context, wallClock)
+    const damage = new DamageTracker({
+      ...context,
+      iteration,
+      replicas,
+      tellDamaged: (chain, reason) => this.lifecycle.tellDamaged(chain, reason),
     })
-    this.#wal = wal
-    this.log = new ChainWalManager(wal, writer, {
-      askFlush: (chain) => this.replicas.get(chain)?.store.setMeta({}),
+    const space = new SpaceMonitor({
+      ...context,
+      replicas,
+      onPauseEnded: () => this.lifecycle.confirmDurable(),
+    })
+    const configs = new ChainConfigReceiver({ ...context, replicas, space })
+    const work = new WorkSigns({
+      ...context,
+      iteration,
+      outgoing,
+      replicas,
+      probedServers: () => this.health.probedServers,
+    })
+    const health = new HealthMonitor({
+      ...context,
+      view,
+      iteration,
+      outgoing,
+      wallClock,
+      replicas,
+      configs,
+      work,
+      durability: () => this.durability.present,
+      failWaiting: (reason) => {
+        this.native.failWaiting(reason)
+        this.local.failWaiting(reason)
+      },
+      onBusy: (server) => this.peers.onBusy(server),
+    })
+    const peers = new PeerRouter({ id: options.id, view, iteration, outgoing, replicas, configs, health })
+    const delegations = new CacheDelegationRelay({ ...context, outgoing, replicas })
+    const local = new InProcessRequests({ view, scheduler, replicas, health })
+    const native = new NativeProtocolListener({
+      ...context,
+      view,
+      iteration,
+      outgoing,
+      replicas,
+      health,
+      delegations,
+      queueOf: (client) => this.incoming.queueOf(client),
+      status: () => this.status(),
+    })
+    this.incoming = new IncomingMessageDispatcher({
+      ...context,
+      view,
+      iteration,
+      scheduler,
+      outgoing,
+      replicas,
+      work,
+      health,
+      peers,
+      native,
+    })
+    const scrubs = new ScrubDriver({ ...context, replicas, damage, local, native })
+    const { wal, writer, records } = ports.openWal({
+      onDurable: () => this.lifecycle.confirmDurable(),
+      beginSync: () => health.beginSync(),
+      onDamage: (chain, reason) => damage.report(chain, reason),
+      onFailure: context.failStorage,
+    })
+    const log = new ChainWalManager(wal, writer, {
+      askFlush: (chain) => replicas.get(chain)?.store.setMeta({}),
       lagBytes: options.logLagBytes,
     })
-    this.durability = new WalDurabilitySetting(wal, options.fsync)
-    this.replicas.restore(records)
+    const durability = new WalDurabilitySetting(wal, options.fsync)
+    // The hosts of the replicas and the driver both use nearly every part.
+    const parts = {
+      ...context,
+      view,
+      iteration,
+      scheduler,
+      outgoing,
+      shares,
+      replicas,
+      damage,
+      space,
+      work,
+      health,
+      peers,
+      delegations,
+      local,
+      native,
+      scrubs,
+      log,
+      durability,
+    }
+    const lifecycle = new ReplicaLifecycle({
+      ...context,
+      view,
+      replicas,
+      damage,
+      space,
+      configs,
+      work,
+      log,
+      makeHost: options.protocol.makeHost,
+      forHosts: parts,
+    })
+    this.driver = new ServerIterationDriver({ ...parts, lifecycle })
+    this.#wal = wal
+    this.view = view
+    this.iteration = iteration
+    this.scheduler = scheduler
+    this.outgoing = outgoing
+    this.shares = shares
+    this.replicas = replicas
+    this.damage = damage
+    this.space = space
+    this.configs = configs
+    this.work = work
+    this.health = health
+    this.peers = peers
+    this.delegations = delegations
+    this.local = local
+    this.native = native
+    this.scrubs = scrubs
+    this.log = log
+    this.durability = durability
+    this.lifecycle = lifecycle
+    lifecycle.restore(records)
   }
 
   /**
@@ -126,7 +275,7 @@ export class DataServer implements DataServerComponents {
     this.outgoing.carrier = carrier
     this.#address = address
     this.space.look()
-    this.iteration.startTicks()
+    this.driver.startTicks()
   }
 
   /** Stops serving at once, then flushes and closes the stores and the log. */
@@ -135,7 +284,7 @@ export class DataServer implements DataServerComponents {
     this.loseSession()
     this.incoming.close()
     this.configs.close()
-    this.iteration.endLast()
+    this.driver.endLast()
     this.#isClosed = true
     await this.outgoing.carrier.close()
     // After a failure, a store may be unable to write its changes. The log still has them.
@@ -166,6 +315,7 @@ export class DataServer implements DataServerComponents {
     this.replicas.stepAll({ type: 'peer-down', server: asServerId(peer) })
   }
 
+  /** See `ServerContext.failStorage`. */
   failStorage(error: Error): void {
     if (this.#storageError !== null || this.#isClosed) return
     this.#storageError = error
@@ -183,7 +333,7 @@ export class DataServer implements DataServerComponents {
     return this.configs.take(config, () => {
       this.view.learnConfig(config)
       this.iteration.schedule() // requests may have waited for this configuration
-      this.replicas.adopt(config, reason)
+      this.lifecycle.adopt(config, reason)
     })
   }
 
@@ -239,7 +389,7 @@ export class DataServer implements DataServerComponents {
   }
 
   get isFull(): boolean {
-    return this.replicas.isDiskFull
+    return this.space.isDiskFull
   }
 
   get delegationMs(): number {

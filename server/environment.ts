@@ -8,6 +8,7 @@ import type { ServerToClientMessage } from '../protocol/client-messages.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import type { PeerMessageWithChainId } from '../protocol/codec/chain-codec.ts'
 import type { ChainId, ServerId } from '../protocol/ids.ts'
+import type { WorkSign } from '../protocol/peer-messages.ts'
 import type { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { Timers } from '../protocol/timers.ts'
 import type { Address } from '../protocol/transport.ts'
@@ -113,4 +114,13 @@ export interface MessageSender {
   flush(): void
   setAddress(server: ServerId, address: Address): void
   close(): PromiseLike<void>
+}
+
+/** A second way to the other servers, which does not need this server's event loop. */
+export interface WorkSignCarrier extends Pick<MessageSender, 'setAddress'> {
+  send(server: ServerId, sign: WorkSign): void
+  /** Set if the server's own links cannot send while its event loop is held. */
+  readonly isOnlyWay: boolean
+  /** Notes that the event loop runs, so that a sign which is repeated later can say whether it is held. */
+  onTick?(): void
 }

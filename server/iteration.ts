@@ -3,12 +3,26 @@
  * the replicas first. Then `end` performs the effects, in an order on which durability depends. So each peer
  * gets one payload, and the log gets one write (group commit).
  */
-import type { TimerHandle } from '../protocol/timers.ts'
-import type { DataServerComponents } from './context.ts'
-import type { ReplicaHost } from './hosting/replica-host.ts'
 
-/** No new background work starts once flushing the replicas has taken this long in an iteration. */
-const BACKGROUND_MS = 10
+import type { TimerHandle } from '../protocol/timers.ts'
+import type { ChainWalManager, WalDurabilitySetting } from '../storage/chain-log/chain-log.ts'
+import type { InProcessRequests } from './clients/local-calls.ts'
+import type { NativeProtocolListener } from './clients/native-listener.ts'
+import type { ServerContext } from './context.ts'
+import type { CurrentIteration } from './current-iteration.ts'
+import type { HealthMonitor } from './health/health-monitor.ts'
+import type { WorkSigns } from './health/work-signs.ts'
+import type { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
+import type { DamageTracker } from './hosting/damage-tracker.ts'
+import type { HostedReplicas } from './hosting/hosted-replicas.ts'
+import type { ReplicaHost } from './hosting/replica-host.ts'
+import type { ReplicaLifecycle } from './hosting/replica-lifecycle.ts'
+import type { ScrubDriver } from './hosting/scrub-driver.ts'
+import type { OutgoingMessageBatcher } from './network/outgoing.ts'
+import type { PeerRouter } from './network/peers.ts'
+import type { ClientWorkScheduler } from './scheduler.ts'
+import type { SpaceMonitor } from './space/space-monitor.ts'
+
 /** After this many timer ticks in which no replica had anything to do, the server slows down its timer. */
 const IDLE_TICKS = 8
 /**
@@ -17,47 +31,34 @@ const IDLE_TICKS = 8
  */
 const RESTING_FACTOR = 4
 
+export interface DataServerForIteration extends ServerContext {
+  readonly iteration: CurrentIteration
+  readonly scheduler: ClientWorkScheduler
+  readonly outgoing: OutgoingMessageBatcher
+  readonly shares: ChainSendQuotas
+  readonly replicas: HostedReplicas
+  readonly damage: Pick<DamageTracker, 'tellReplicas'>
+  readonly space: Pick<SpaceMonitor, 'look' | 'lookIfDue'>
+  readonly work: WorkSigns
+  readonly health: Pick<HealthMonitor, 'onTick'>
+  readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick'>
+  readonly local: Pick<InProcessRequests, 'times' | 'onTick'>
+  readonly native: Pick<NativeProtocolListener, 'times' | 'mapHolders' | 'endIteration'>
+  readonly scrubs: ScrubDriver
+  readonly log: Pick<ChainWalManager, 'write' | 'writeHints'>
+  readonly durability: Pick<WalDurabilitySetting, 'policy'>
+  readonly lifecycle: Pick<ReplicaLifecycle, 'remember' | 'remove' | 'confirmDurable'>
+}
+
 export class ServerIterationDriver {
-  readonly #server: DataServerComponents
-  /** The replicas that had events in this iteration. */
-  #touched: ReplicaHost[] = []
-  #isScheduled = false
+  readonly #server: DataServerForIteration
   #isOver = false
-  #flushingSinceMs = 0
   #ticker: TimerHandle | null = null
   #tickMs = 0
   #idleTicks = 0
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForIteration) {
     this.#server = server
-  }
-
-  /**
-   * Marks a replica to be flushed at the end of this iteration. Call it at most once per replica and
-   * iteration.
-   */
-  touch(hosted: ReplicaHost): void {
-    this.#touched.push(hosted)
-    this.schedule()
-  }
-
-  /**
-   * Whether this event loop iteration still has time for background work, such as deleting expired keys. If
-   * not, the replica that asks goes first in the next iteration.
-   *
-   * Background work has this time limit of its own, and does not use the fair scheduler. There, among a
-   * thousand connections, it would get a thousandth of the time. Clients could then write keys faster than
-   * the background work deletes them.
-   */
-  get hasTime(): boolean {
-    return this.#server.ports.clock.nowMs() - this.#flushingSinceMs < BACKGROUND_MS
-  }
-
-  /** Makes sure that `end` runs at the end of this event loop iteration, even if no replica had an event. */
-  schedule(): void {
-    if (this.#isScheduled) return
-    this.#isScheduled = true
-    this.#server.ports.atIterationEnd(this.end)
   }
 
   /**
@@ -65,14 +66,14 @@ export class ServerIterationDriver {
    * writes the log. If requests are left over from the last iteration, there is an extra round of sending and
    * writing before they run, so that replication does not wait for that backlog.
    */
-  readonly end = (): void => {
+  end(): void {
     if (this.#isOver) return
-    const { scheduler } = this.#server
-    if (scheduler.isBehind && this.#touched.length > 0) this.#carryOut()
+    const { scheduler, iteration } = this.#server
+    if (scheduler.isBehind && iteration.hasTouched) this.#carryOut()
     scheduler.runWaiting()
     this.#server.damage.tellReplicas()
     this.#server.space.lookIfDue()
-    this.#isScheduled = false
+    iteration.endInput()
     this.#carryOut()
     scheduler.endIteration()
     this.#server.work.endIteration()
@@ -91,14 +92,13 @@ export class ServerIterationDriver {
    * only after its record is durable, never in the same iteration.
    */
   #carryOut(): void {
-    const touched = this.#touched
-    this.#touched = []
-    const { durability, log, replicas, peers, work } = this.#server
+    const { iteration, durability, log, lifecycle, peers, work } = this.#server
+    const touched = iteration.takeTouched()
     // With this policy the log is never synced, so a record counts as durable once it is written. The
     // messages that are sent below may already report records as durable. So write the log before sending
     // them.
     if (durability.policy === 'never') log.write()
-    for (const { config } of touched) if (config !== null) replicas.remember(config)
+    for (const { config } of touched) if (config !== null) lifecycle.remember(config)
     work.nextStep()
     this.#flushReplicas(touched)
     work.nextStep()
@@ -107,7 +107,7 @@ export class ServerIterationDriver {
     log.write()
     // Apply committed entries to the stores only now, after the ack has been sent to the predecessor.
     for (const { store } of touched) store.endIteration()
-    for (const { chain, config } of touched) if (config?.removed) replicas.remove(chain)
+    for (const { chain, config } of touched) if (config?.removed) lifecycle.remove(chain)
     peers.deliverOwn()
     if (this.#isResting && touched.some(({ isIdle }) => !isIdle)) this.#wake()
     if (touched.some(this.#needsShorterTicks)) this.#tickEvery(1)
@@ -115,15 +115,15 @@ export class ServerIterationDriver {
 
   /** Lets each replica batch this iteration's output into one message for each neighbour. */
   #flushReplicas(touched: readonly ReplicaHost[]): void {
-    const { replicas, shares, ports } = this.#server
-    this.#flushingSinceMs = ports.clock.nowMs()
+    const { replicas, shares, iteration } = this.#server
+    iteration.beginFlushing()
     for (const hosted of touched) hosted.flush()
     for (let next = shares.next(); next !== null; next = shares.next()) replicas.get(next)?.flush()
   }
 
   #send(): void {
     const { outgoing, native, local, ports } = this.#server
-    if (native.mapHolders.sendNews()) this.schedule()
+    if (native.mapHolders.sendNews()) this.#server.iteration.schedule()
     outgoing.flush()
     native.endIteration()
     if (local.times.hasAnswers) local.times.endIteration(ports.clock.nowMs())
@@ -155,11 +155,11 @@ export class ServerIterationDriver {
     tickMsMax !== undefined && tickMsMax < this.#tickMs && !this.#isResting
 
   readonly #onTick = (): void => {
-    const { options, log, replicas, health, scrubs } = this.#server
+    const { options, log, replicas, lifecycle, health, scrubs } = this.#server
     const stepMs = this.#tickMs
     log.writeHints()
     for (const { store } of replicas.values()) store.catchUp()
-    replicas.confirmDurable() // catches up if a slow store has delayed a confirmation
+    lifecycle.confirmDurable() // catches up if a slow store has delayed a confirmation
     scrubs.onTick(stepMs)
     this.#server.space.look()
     replicas.stepAll({ type: 'tick' })

@@ -4,7 +4,7 @@ import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import { ChainOutboxHost } from '../../server/chain-host/outbox-host.ts'
-import type { ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
+import type { ReplicaHostOptions } from '../../server/hosting/host-options.ts'
 import {
   configWithPrimaryFirst,
   createPrimaryBackupState,

@@ -2,12 +2,13 @@
  * Turns the time into ticks of the Raft core, and decides how long a member waits for its leader. It also
  * tells the server how often to wake up: rarely while the group is idle, and often during an election.
  */
+
 import type { RaftHost } from '../../coordinator/process/raft-host.ts'
 import { setRaftTimeouts } from '../../coordinator/raft/election.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import { serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import { asServerId, type Millis } from '../../protocol/ids.ts'
-import type { DataServerComponents } from '../../server/context.ts'
+import type { DataServerForHost } from '../../server/hosting/host-options.ts'
 import { RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
 import { type ElectionTimeoutInputs, RaftTimeouts } from './timing.ts'
 
@@ -15,7 +16,7 @@ export class RaftTicker {
   timing: RaftTimeouts
   /** When this process last received a message from the leader, or null if it never has. */
   leaderHeardAtMs: number | null = null
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForHost
   readonly #raftHost: RaftHost
   readonly #firstTerm: number
   /** The ticks of the clock that have been passed to the core, or skipped. */
@@ -27,7 +28,7 @@ export class RaftTicker {
   /** The transport's count of the bytes from the leader, as of the last tick. */
   #receivedBytes = 0
 
-  constructor(server: DataServerComponents, raftHost: RaftHost, nowMs: Millis) {
+  constructor(server: DataServerForHost, raftHost: RaftHost, nowMs: Millis) {
     this.#server = server
     this.#raftHost = raftHost
     this.#firstTerm = raftHost.raft.term

@@ -18,7 +18,8 @@ import type { Entry } from '../../protocol/entry.ts'
 import { asEpoch, type ChainId, type Key, NO_SEQ, type RequestId } from '../../protocol/ids.ts'
 import type { SetAsideCause } from '../../storage/damage-files.ts'
 import { BaseHost, type MessageCodec, type ProtocolEvent } from '../hosting/base-host.ts'
-import type { ReplicaHost, ReplicaHostOptions } from '../hosting/replica-host.ts'
+import type { ReplicaHostOptions } from '../hosting/host-options.ts'
+import type { ReplicaHost } from '../hosting/replica-host.ts'
 
 /** The servers' codec already knows the chain's messages, so they need no wrapping. */
 const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {

@@ -10,19 +10,26 @@ import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import type { CacheRefusal } from '../../protocol/commands.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
 import { supportsFeature } from '../../protocol/replication.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { ServerContext } from '../context.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 import { SlowHolders } from './slow-holders.ts'
 
 const END_POLL_MS = 10
 
+export interface DataServerForDelegations extends ServerContext {
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'toClient'>
+  readonly replicas: Pick<HostedReplicas, 'get' | 'values'>
+}
+
 export class CacheDelegationRelay {
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForDelegations
   readonly #slowHolders: SlowHolders
   /** The longest time for which a client may answer reads of a key from its cache. */
   readonly longestMs: number
   #isEnding = false
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForDelegations) {
     this.#server = server
     this.longestMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
     this.#slowHolders = new SlowHolders({

@@ -18,10 +18,12 @@ import {
 } from '../../protocol/commands.ts'
 import { asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { HealthMonitor } from '../health/health-monitor.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
 import type { FastReadPath, ReplicaHost } from '../hosting/replica-host.ts'
-import type { WorkQueue } from '../scheduler.ts'
+import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
 import {
   isReadLatencyCategory,
   ListenerLatenciesAndFailures,
@@ -67,8 +69,15 @@ export const tryAgainFailure = (message: string): Failure => ({
   message,
 })
 
+export interface DataServerForLocalRequests {
+  readonly view: ClusterView
+  readonly scheduler: ClientWorkScheduler
+  readonly replicas: Pick<HostedReplicas, 'get' | 'values'>
+  readonly health: Pick<HealthMonitor, 'cutOff'>
+}
+
 export class InProcessRequests {
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForLocalRequests
   /**
    * The scheduler queue for reads that do not run in a connection's own queue. They come from asynchronous
    * tasks, such as the Redis command KEYS.
@@ -83,7 +92,7 @@ export class InProcessRequests {
   /** No request reaches its deadline before this value of `#tickedMs`. */
   #nextDeadlineMs = 0
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForLocalRequests) {
     this.#server = server
     this.#tasks = server.scheduler.queue()
   }

@@ -19,11 +19,17 @@ import type {
 import { ERRORS } from '../../protocol/errors.ts'
 import type { ChainId, Key, RequestId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import type { ClusterView } from '../cluster-view.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { HealthMonitor } from '../health/health-monitor.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
+import type { WorkQueue } from '../scheduler.ts'
+import type { CacheDelegationRelay } from './delegations.ts'
 import {
   isReadLatencyCategory,
   ListenerLatenciesAndFailures,
@@ -91,6 +97,18 @@ const askAnother = (reason: string): Failure => ({
   message: `${reason}; ask another server`,
 })
 
+export interface DataServerForNativeListener extends ServerContext {
+  readonly view: ClusterView
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly outgoing: OutgoingMessageBatcher
+  readonly replicas: Pick<HostedReplicas, 'get'>
+  readonly health: Pick<HealthMonitor, 'cutOff'>
+  readonly delegations: CacheDelegationRelay
+  /** Returns the scheduler's queue for a client's work. */
+  readonly queueOf: (client: string) => WorkQueue
+  readonly status: () => DataServerStatus
+}
+
 export class NativeProtocolListener {
   readonly times = new ListenerLatenciesAndFailures()
   readonly mapHolders: ClusterMapSubscribers
@@ -100,10 +118,10 @@ export class NativeProtocolListener {
    * iteration. Further error replies to them omit the map.
    */
   readonly #redirected = new Set<string>()
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForNativeListener
   #statusOfIteration: string | null = null
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForNativeListener) {
     this.#server = server
     this.mapHolders = new ClusterMapSubscribers(server.view, server.outgoing, () =>
       server.ports.clock.nowMs(),
@@ -267,7 +285,7 @@ export class NativeProtocolListener {
   later(request: RequestId, piece: () => void): void {
     const pending = this.#pending.get(request)
     if (pending === null) return
-    this.#server.incoming.queueOf(pending.client).add(() => {
+    this.#server.queueOf(pending.client).add(() => {
       if (this.isWanted(request)) piece()
     })
   }

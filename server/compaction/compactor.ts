@@ -11,7 +11,7 @@ import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { type CompactionReport, chainOfCompactionOrder } from '../../runtime/compaction-znodes.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
 import type { CompactableFile, CompactionProgress } from '../../storage/durable-store.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { DataServer } from '../data-server.ts'
 import { CompactionLock } from './compaction-lock.ts'
 import { CompactionPolicy, checkDiskRoomForCompaction } from './compaction-policy.ts'
 
@@ -39,15 +39,17 @@ interface Task {
 
 const LOOK_EVERY_MS = 1000
 
+type DataServerForCompactor = Pick<DataServer, 'id' | 'ports' | 'replicas' | 'storageError'>
+
 export class Compactor {
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForCompactor
   readonly #policies = new WeakMap<CompactableFile, CompactionPolicy>()
   readonly #timer: TimerHandle
   #session: Session | null = null
   /** The chain whose store is being compacted. */
   #running: ChainId | null = null
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForCompactor) {
     this.#server = server
     this.#timer = server.ports.timers.every(LOOK_EVERY_MS, this.#look)
   }

@@ -4,7 +4,7 @@
  */
 
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { type ClusterMap, serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
+import { type ClusterMap, type Durability, serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asMillis, type Incarnation, type ServerId } from '../../protocol/ids.ts'
 import {
@@ -13,14 +13,20 @@ import {
   NO_CHAIN_ID,
   type WorkSign,
 } from '../../protocol/peer-messages.ts'
-import type { DataServerComponents } from '../context.ts'
-import { type ClockSample, toClockSample, WallClockSensor } from './clock-sensor.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { ChainConfigReceiver } from '../hosting/config-receiver.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
+import { type ClockSample, toClockSample, type WallClockSensor } from './clock-sensor.ts'
 import { CutOffDetector } from './cut-off-detector.ts'
 import { DiskHealthSensor } from './disk-sensor.ts'
 import { classifyHealthReportChange } from './health-change.ts'
 import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
 import { PeerLinkHealthSensor } from './link-sensor.ts'
 import { type ClockAndCpuTime, EventLoopSensor } from './loop-sensor.ts'
+import type { WorkSigns } from './work-signs.ts'
 
 interface Link {
   readonly sensor: PeerLinkHealthSensor
@@ -34,11 +40,24 @@ interface Link {
   answeredProbeMs: number
 }
 
+export interface DataServerForHealth extends ServerContext {
+  readonly view: ClusterView
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'carrier'>
+  readonly wallClock: WallClockSensor
+  readonly replicas: Pick<HostedReplicas, 'incarnation'>
+  readonly configs: Pick<ChainConfigReceiver, 'isWriting'>
+  readonly work: Pick<WorkSigns, 'send' | 'hasDelayed' | 'hasBurdened'>
+  readonly durability: () => Durability
+  /** Fails every request of a client that waits at this server. */
+  readonly failWaiting: (reason: string) => void
+  /** Called when another server says that long work keeps it from answering. */
+  readonly onBusy: (server: ServerId) => void
+}
+
 export class HealthMonitor {
-  readonly wallClock = new WallClockSensor(() =>
-    [...this.#links.values()].flatMap(({ clock }) => clock ?? []),
-  )
-  readonly #server: DataServerComponents
+  readonly wallClock: WallClockSensor
+  readonly #server: DataServerForHealth
   readonly #disk = new DiskHealthSensor()
   readonly #loop = new EventLoopSensor()
   readonly #cutOffDetector = new CutOffDetector()
@@ -63,8 +82,9 @@ export class HealthMonitor {
   #published: HealthReport | null = null
   #publishedAtMs = 0
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForHealth) {
     this.#server = server
+    this.wallClock = server.wallClock
   }
 
   /** What this server has measured up to now. */
@@ -79,7 +99,7 @@ export class HealthMonitor {
       server: id,
       incarnation: replicas.incarnation,
       // With a weaker durability no write waits for a sync, so a slow disk does not slow the chain.
-      syncMs: durability.present === 'sync' ? Math.round(this.#disk.syncMs) : 0,
+      syncMs: durability() === 'sync' ? Math.round(this.#disk.syncMs) : 0,
       isDiskHung: this.#disk.runningMs >= Math.max(HEALTH_SENSOR_PARAMETERS.hungMs, 4 * this.#silenceMs),
       lagMs: Math.round(this.#loop.lagMs),
       loadMs: Math.round(this.#loop.loadMs),
@@ -96,8 +116,8 @@ export class HealthMonitor {
    * @param nextMs - the interval that it begins.
    */
   onTick(stepMs: number, nextMs: number): void {
-    const { options, outgoing, storageError } = this.#server
-    if (options.onHealth === undefined || storageError !== null) return
+    const { options, outgoing, hasStorageFailed } = this.#server
+    if (options.onHealth === undefined || hasStorageFailed()) return
     const nowMs = this.#nowMs
     if (nowMs >= this.#tickLateAtMs) this.#pauseEndedMs = nowMs
     this.#tickLateAtMs = nowMs + nextMs + HEALTH_SENSOR_PARAMETERS.pauseMs
@@ -126,7 +146,7 @@ export class HealthMonitor {
 
   /** Fails the requests that wait while this server is cut off, so that their clients go elsewhere. */
   #watchCutOff(stepMs: number): void {
-    const { id, view, options, ports, native, local } = this.#server
+    const { id, view, options, ports, failWaiting } = this.#server
     const reason = this.#cutOffDetector.onTick(stepMs, {
       self: id,
       protocol: options.protocol,
@@ -142,8 +162,7 @@ export class HealthMonitor {
       if (wasCutOff) ports.logger.warn('this server is no longer cut off')
       return
     }
-    native.failWaiting(this.cutOff)
-    local.failWaiting(this.cutOff)
+    failWaiting(this.cutOff)
     if (wasCutOff) return
     ports.logger.error(`${this.cutOff}. It refuses clients until that ends`)
     this.onCutOff()
@@ -200,6 +219,11 @@ export class HealthMonitor {
   }
 
   // The wall clock.
+
+  /** The newest sample of each other server's clock. */
+  get clockSamples(): ClockSample[] {
+    return [...this.#links.values()].flatMap(({ clock }) => clock ?? [])
+  }
 
   #voteOnClock(): void {
     const nowMs = this.#nowMs
@@ -287,7 +311,7 @@ export class HealthMonitor {
     // A server under steady load sends signs all the time. They must not keep a dead connection open.
     if (isResponsive) return
     this.#server.outgoing.carrier.excuseSilence?.(server)
-    this.#server.peers.onBusy(server)
+    this.#server.onBusy(server)
   }
 
   /** The servers that this one probes, and that probe it. */

@@ -6,8 +6,10 @@
 
 import type { ServerId } from '../../protocol/ids.ts'
 import { NO_CHAIN_ID, type WorkSign } from '../../protocol/peer-messages.ts'
-import type { DataServerComponents } from '../context.ts'
-import type { MessageSender } from '../environment.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 
 /** The clock is read after this many units of work, each about a microsecond at a warm server. */
 const UNITS_PER_LOOK = 500
@@ -21,17 +23,16 @@ const DELAYED_TICKS = 2
 /** An event loop counts as held if it has not ticked for this long. */
 export const HELD_AFTER_MS = 1000
 
-/** A second way to the other servers, which does not need this server's event loop. */
-export interface WorkSignCarrier extends Pick<MessageSender, 'setAddress'> {
-  send(server: ServerId, sign: WorkSign): void
-  /** Set if the server's own links cannot send while its event loop is held. */
-  readonly isOnlyWay: boolean
-  /** Notes that the event loop runs, so that a sign which is repeated later can say whether it is held. */
-  onTick?(): void
+export interface DataServerForWorkSigns extends ServerContext {
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'carrier'>
+  readonly replicas: Pick<HostedReplicas, 'incarnation'>
+  /** Returns the servers that wait for signs of life from this one. */
+  readonly probedServers: () => Iterable<ServerId>
 }
 
 export class WorkSigns {
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForWorkSigns
   /** The work of this iteration, and how much of it was done when the clock was last read. */
   #units = 0
   #lookedAtUnits = 0
@@ -42,7 +43,7 @@ export class WorkSigns {
   #ticksSinceLongWork = DELAYED_TICKS
   #tickedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForWorkSigns) {
     this.#server = server
   }
 
@@ -90,7 +91,7 @@ export class WorkSigns {
   }
 
   #look(): void {
-    const { ports, options, health } = this.#server
+    const { ports, options, probedServers } = this.#server
     const nowMs = this.#nowMs
     this.#lookedAtUnits = this.#units
     this.#beganMs ??= nowMs
@@ -99,7 +100,7 @@ export class WorkSigns {
     if (nowMs - this.#sentAtMs < SIGN_EVERY_MS || options.onWorkSign === undefined) return
     this.#sentAtMs = nowMs
     // Mutant: work-is-silent
-    this.send(health.probedServers)
+    this.send(probedServers())
     options.onWorkSign()
   }
 

@@ -19,8 +19,8 @@ import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import { estimateRecordBytes } from '../../storage/chain-log/unflushed-records.ts'
 import type { DeferredApplyStore } from '../../storage/deferred-store.ts'
-import type { DataServerComponents } from '../context.ts'
-import type { ReplicaHost, ReplicaHostEvent, ReplicaHostOptions } from './replica-host.ts'
+import type { DataServerForHost, ReplicaHostOptions } from './host-options.ts'
+import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
 
 /** Converts a protocol's messages to and from the messages that servers exchange. */
 export interface MessageCodec<Message> {
@@ -87,7 +87,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
 {
   readonly chain: ChainId
   readonly store: DeferredApplyStore
-  protected readonly server: DataServerComponents
+  protected readonly server: DataServerForHost
   readonly #messages: MessageCodec<Message>
   #isTouched = false
   /** Whether background work was postponed to the next iteration. */

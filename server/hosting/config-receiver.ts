@@ -5,10 +5,13 @@
  * The event loop does not wait for the disk. To the rest of the server it looks as if the configuration, and
  * the chain's messages behind it, had arrived a little later.
  */
+
 import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { ServerContext } from '../context.ts'
+import type { SpaceMonitor } from '../space/space-monitor.ts'
+import type { HostedReplicas } from './hosted-replicas.ts'
 
 /** What waits until a configuration of one chain is on the disk. */
 interface Waiting {
@@ -29,8 +32,13 @@ interface Waiting {
 const MESSAGES_MAX = 4096
 const DONE = Promise.resolve()
 
+export interface DataServerForConfigs extends ServerContext {
+  readonly replicas: Pick<HostedReplicas, 'has' | 'atPresentTime' | 'stepChain'>
+  readonly space: Pick<SpaceMonitor, 'isDiskFull'>
+}
+
 export class ChainConfigReceiver {
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForConfigs
   /** The newest epoch of each chain that is on the disk. */
   readonly #stored = new Map<ChainId, number>()
   /** The newest epoch of each chain that is on the disk or is being written. */
@@ -38,7 +46,7 @@ export class ChainConfigReceiver {
   readonly #waiting = new Map<ChainId, Waiting>()
   #writeCount = 0
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForConfigs) {
     this.#server = server
     for (const { chain, epoch } of server.ports.memory?.configurations ?? []) this.#stored.set(chain, epoch)
     this.#begun = new Map(this.#stored)
@@ -84,8 +92,8 @@ export class ChainConfigReceiver {
   /** Begins to write a configuration to the disk, unless that has a newer one. */
   store(config: ChainConfig): void {
     const { chain, epoch } = config
-    const { ports, storageError } = this.#server
-    if (epoch <= (this.#begun.get(chain) ?? -1) || ports.memory === undefined || storageError !== null) return
+    const { ports, hasStorageFailed } = this.#server
+    if (epoch <= (this.#begun.get(chain) ?? -1) || ports.memory === undefined || hasStorageFailed()) return
     this.#begun.set(chain, epoch)
     this.#writeCount++
     ports.memory.learn(config, () => {
@@ -108,12 +116,12 @@ export class ChainConfigReceiver {
    * whose disk hangs still learns that it was dropped, and sends its clients to the others.
    */
   #mustWait(config: ChainConfig): boolean {
-    const { id, ports, replicas } = this.#server
+    const { id, ports, replicas, space } = this.#server
     const { chain, epoch } = config
     if (ports.memory === undefined || epoch <= (this.#stored.get(chain) ?? -1)) return false
     if (config.removed) return true
     if (findMember(config, id) === null && config.joining?.server !== id) return false
-    return replicas.has(chain) || !replicas.isDiskFull // without room, the server refuses the chain
+    return replicas.has(chain) || !space.isDiskFull // without room, the server refuses the chain
   }
 
   #waitFor(config: ChainConfig): Waiting {

@@ -2,20 +2,30 @@
  * Keeps track of which replicas of this server are damaged (docs/architecture/damage.md). Whoever finds
  * damage calls `report`. The mark stays, also across restarts, until a checked snapshot replaces the data.
  */
+
 import { decodeCollectionPartKey } from '../../protocol/collections.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
 import type { DamageStatus } from '../../protocol/status.ts'
 import type { SetAsideCause } from '../../storage/damage-files.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { HostedReplicas } from './hosted-replicas.ts'
 
 /** A longer reason is cut, because it is copied into registrations and reports. */
 const REASON_CHARACTERS_MAX = 300
 /** The log names at most this many damaged keys of one chain, because clients can ask for any number. */
 const LOGGED_KEYS_MAX = 1000
 
+export interface DataServerForDamage extends ServerContext {
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly replicas: Pick<HostedReplicas, 'get' | 'has'>
+  /** Tells an open replica that its data is damaged. */
+  readonly tellDamaged: (chain: ChainId, reason: string) => void
+}
+
 export class DamageTracker {
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForDamage
   readonly #marks: Map<ChainId, string>
   /** The chains whose replicas have not heard of their mark yet. */
   readonly #untold = new Set<ChainId>()
@@ -24,7 +34,7 @@ export class DamageTracker {
   #repairCount = 0
   #lastRepair: DamageStatus['lastRepair'] = null
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForDamage) {
     this.#server = server
     this.#marks = new Map(server.ports.damage?.marks())
   }
@@ -84,7 +94,7 @@ export class DamageTracker {
   tellReplica(chain: ChainId): void {
     this.#untold.delete(chain)
     const reason = this.#marks.get(chain)
-    if (reason !== undefined) this.#server.replicas.tellDamaged(chain, reason)
+    if (reason !== undefined) this.#server.tellDamaged(chain, reason)
   }
 
   /**

@@ -1,7 +1,7 @@
 /**
  * The contract between a data server and a replication protocol. The server owns sockets, disk, clock and
  * membership. The protocol decides what is stored, sent and answered. The server assumes no leader, no lease
- * and no order of writes: it knows only this file, and the traits in protocol/replication.ts.
+ * and no order of writes: it knows only this file, host-options.ts and protocol/replication.ts.
  *
  * A group of replicas is called a chain here, whichever protocol replicates it.
  */
@@ -11,8 +11,7 @@ import type {
   MirrorSender,
   WriteAheadLogRecord,
 } from '../../chain/events.ts'
-import type { ProgramRunner, ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
-import type { ChainLimits } from '../../chain/limits.ts'
+import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
@@ -35,31 +34,9 @@ import type {
   ServerId,
 } from '../../protocol/ids.ts'
 import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
-import type { ReplicationProtocolTraits } from '../../protocol/replication.ts'
 import type { MemberSpaceLimit } from '../../protocol/space.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { DeferredApplyStore } from '../../storage/deferred-store.ts'
-import type { DataServerComponents } from '../context.ts'
-
-export interface ReplicationProtocol extends ReplicationProtocolTraits {
-  readonly makeHost: ReplicaHostFactory
-}
-
-/**
- * Creates a host: the object that runs one replica inside the server. It is called once for each chain that
- * has a replica on this server.
- */
-export type ReplicaHostFactory = (options: ReplicaHostOptions) => ReplicaHost
-
-export interface ReplicaHostOptions {
-  readonly chain: ChainId
-  readonly self: ServerId
-  readonly incarnation: Incarnation
-  readonly store: DeferredApplyStore
-  readonly limits: Partial<ChainLimits>
-  readonly programRunner: ProgramRunner
-  readonly server: DataServerComponents
-}
 
 /**
  * Runs one replica in a data server. `BaseHost` implements the part that all protocols share.

@@ -2,14 +2,17 @@
  * The server's part in scrubs (docs/architecture/damage.md). It tells the replicas how fast they may scrub,
  * and it scrubs those whose protocol cannot compare its members.
  */
+
 import type { ScrubConditions } from '../../chain/events.ts'
 import { newScrubState, type ScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
 import { scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
 import { asMillis } from '../../protocol/ids.ts'
-import type { ScrubStatus } from '../../protocol/status.ts'
-import type { DeferredApplyStore } from '../../storage/deferred-store.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { InProcessRequests } from '../clients/local-calls.ts'
+import type { NativeProtocolListener } from '../clients/native-listener.ts'
+import type { ServerContext } from '../context.ts'
+import type { DamageTracker } from './damage-tracker.ts'
+import type { HostedReplicas } from './hosted-replicas.ts'
 import type { ReplicaHost } from './replica-host.ts'
 
 /** A server counts as busy from this rate of its clients' requests. */
@@ -17,16 +20,23 @@ const BUSY_REQUESTS_PER_SECOND = 200
 /** At one tick, no further step begins after this long. */
 const TICK_WORK_MS = 10
 
+export interface DataServerForScrubs extends ServerContext {
+  readonly replicas: Pick<HostedReplicas, 'values'>
+  readonly damage: DamageTracker
+  readonly local: Pick<InProcessRequests, 'times'>
+  readonly native: Pick<NativeProtocolListener, 'times'>
+}
+
 export class ScrubDriver implements ScrubConditions {
   order: string | null = null
   isBusy = false
   runningCount = 0
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForScrubs
   readonly #limits: ChainLimits
   readonly #states = new WeakMap<ReplicaHost, ScrubState>()
   #answerCount = 0
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForScrubs) {
     this.#server = server
     this.#limits = { ...CHAIN_LIMITS, ...server.options.limits }
   }
@@ -45,25 +55,14 @@ export class ScrubDriver implements ScrubConditions {
   }
 
   #scrubOwnRows(hosted: ReplicaHost): void {
-    const { id, damage, ports, storageError } = this.#server
+    const { id, damage, ports, hasStorageFailed } = this.#server
     const { chain, store } = hosted
-    if (damage.reasonFor(chain) !== null || storageError !== null || store.isReceivingSnapshot) return
+    if (damage.reasonFor(chain) !== null || hasStorageFailed() || store.isReceivingSnapshot) return
     const scrub = this.#states.get(hosted) ?? newScrubState()
     this.#states.set(hosted, scrub)
     const [nowMs, wallMs] = [asMillis(ports.clock.nowMs()), asMillis(ports.clock.wallMs)]
     const member = { self: id, store, limits: this.#limits, nowMs, wallMs, scrub }
     const reason = scrubOwnRows(member, this, () => ports.clock.nowMs() - nowMs < TICK_WORK_MS)
     if (reason !== null) damage.report(chain, reason)
-  }
-}
-
-/** Describes the running or last scrub of a store. Returns null if the store knows of none. */
-export function scrubStatus({ scrubProgress, rowCount }: DeferredApplyStore): ScrubStatus | null {
-  if (scrubProgress === undefined) return null
-  const { cursor, differences, ...rest } = scrubProgress
-  return {
-    ...rest,
-    share: cursor?.table === 'items' ? Math.min(1, rest.rows / Math.max(rowCount, 1)) : 1,
-    differences: differences.map(({ text }) => text),
   }
 }

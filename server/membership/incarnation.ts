@@ -1,6 +1,5 @@
 /** Holds the state that belongs to one session of a data server with the coordinators. */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { CoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainId, Incarnation } from '../../protocol/ids.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
 import type { ServerLease } from './lease.ts'
@@ -31,18 +30,4 @@ export interface IncarnationState {
   /** The chains whose newest readable configuration names this server, as a member or as the joiner. */
   readonly ownChains: Set<ChainId>
   readonly reports: StatusReportPublisher
-}
-
-export const coordinatorErrorCode = (error: unknown): string | null =>
-  error instanceof CoordinatorError ? error.code : null
-
-/**
- * Whether an error means that the connection or the session is lost. The request is then repeated on the next
- * connection or session.
- */
-export const isConnectionOrSessionLost = (error: unknown): boolean => {
-  const code = coordinatorErrorCode(error)
-  return (
-    code === 'CONNECTION_LOSS' || code === 'SESSION_EXPIRED' || code === 'SESSION_MOVED' || code === 'CLOSED'
-  )
 }

@@ -22,7 +22,7 @@ import {
   leasePath,
 } from '../../runtime/cluster-znodes.ts'
 import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
-import { isConnectionOrSessionLost } from './incarnation.ts'
+import { isConnectionOrSessionLost } from './coordinator-errors.ts'
 import type { DataServerForMembership } from './membership-ports.ts'
 
 interface LeaseOptions {

@@ -29,7 +29,8 @@ import {
   type ClusterVerifiedSession,
   COORDINATOR_ACCESS_DENIED_MESSAGE,
 } from './cluster-verifier.ts'
-import { coordinatorErrorCode, type IncarnationState, isConnectionOrSessionLost } from './incarnation.ts'
+import { coordinatorErrorCode, isConnectionOrSessionLost } from './coordinator-errors.ts'
+import type { IncarnationState } from './incarnation.ts'
 import { ServerLease } from './lease.ts'
 import type { DataServerForMembership, MembershipOptions } from './membership-ports.ts'
 import { StatusReportPublisher } from './reports.ts'

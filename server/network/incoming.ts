@@ -15,9 +15,17 @@ import { PAYLOAD_KIND, readPayloadKind } from '../../protocol/codec/payloads.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asServerId, type ServerId } from '../../protocol/ids.ts'
 import { type BufferingConnection, BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { NativeProtocolListener } from '../clients/native-listener.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { HealthMonitor } from '../health/health-monitor.ts'
+import type { WorkSigns } from '../health/work-signs.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import { logIfEntryUndecodable } from '../hosting/hosted-replicas.ts'
-import type { WorkQueue } from '../scheduler.ts'
+import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
+import type { OutgoingMessageBatcher } from './outgoing.ts'
+import type { PeerRouter } from './peers.ts'
 
 /** An unauthenticated client may send a cluster id of any length. This much of it is repeated in errors. */
 const NAME_SHOWN = 64
@@ -28,13 +36,25 @@ const NAME_SHOWN = 64
 const WAITING_BYTES_MAX = 256 * 1024 * 1024
 const DECODED_BYTES_PER_UNIT = 128
 
+export interface DataServerForIncoming extends ServerContext {
+  readonly view: ClusterView
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly scheduler: ClientWorkScheduler
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'carrier'>
+  readonly replicas: Pick<HostedReplicas, 'get' | 'tellTime' | 'stepChain'>
+  readonly work: Pick<WorkSigns, 'advance' | 'nextStep'>
+  readonly health: Pick<HealthMonitor, 'onHeard' | 'onWorkSign'>
+  readonly peers: Pick<PeerRouter, 'receive'>
+  readonly native: Pick<NativeProtocolListener, 'onMessage' | 'refuseCluster'>
+}
+
 export class IncomingMessageDispatcher {
   /** Counts the waiting requests of all clients. */
   readonly held = new BufferMemoryLimit(WAITING_BYTES_MAX)
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForIncoming
   readonly #inputs = new Map<string, ClientInput>()
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForIncoming) {
     this.#server = server
   }
 
@@ -100,7 +120,7 @@ export class IncomingMessageDispatcher {
   #inputOf(client: string): ClientInput {
     let input = this.#inputs.get(client)
     if (input === undefined) {
-      input = new ClientInput(client, this.#server)
+      input = new ClientInput(client, this.#server, this)
       this.#inputs.set(client, input)
     }
     return input
@@ -218,14 +238,16 @@ class ClientInput implements BufferingConnection {
   readonly queue: WorkQueue
   heldBytes = 0
   readonly #client: string
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForIncoming
+  readonly #dispatcher: IncomingMessageDispatcher
   #waiting: Waiting[] = []
   /** The index of the first payload that has not been handled completely. */
   #first = 0
   #isPaused = false
 
-  constructor(client: string, server: DataServerComponents) {
+  constructor(client: string, server: DataServerForIncoming, dispatcher: IncomingMessageDispatcher) {
     this.#client = client
+    this.#dispatcher = dispatcher
     this.#server = server
     this.queue = server.scheduler.queue(() => this.#work())
   }
@@ -245,7 +267,7 @@ class ClientInput implements BufferingConnection {
     this.#waiting = []
     this.#first = 0
     this.heldBytes = 0
-    this.#server.incoming.held.forget(this)
+    this.#dispatcher.held.forget(this)
   }
 
   giveUp(reason: string): void {
@@ -282,7 +304,7 @@ class ClientInput implements BufferingConnection {
   /** Handles the messages of one payload. @returns false if the time slice ended before the last message. */
   #handleMessages(waiting: Waiting): boolean {
     const { payload, principal } = waiting
-    waiting.messages ??= this.#server.incoming.requestsIn(this.#client, payload, principal)
+    waiting.messages ??= this.#dispatcher.requestsIn(this.#client, payload, principal)
     const { messages } = waiting
     for (let shortCount = 0; waiting.handled < messages.length; ) {
       const message = messages[waiting.handled++] as ClientToServerMessage
@@ -294,8 +316,8 @@ class ClientInput implements BufferingConnection {
   }
 
   #balance(): void {
-    const { incoming, outgoing } = this.#server
-    incoming.held.look(this)
+    const { outgoing } = this.#server
+    this.#dispatcher.held.look(this)
     const isFull = this.heldBytes > PAUSE_BYTES
     if (isFull !== this.#isPaused) outgoing.carrier.setPaused?.(this.#client, isFull)
     this.#isPaused = isFull

@@ -1,14 +1,30 @@
 /** Routes the messages between data servers: those of replicas, probes, and what Redis clients publish. */
+
 import { type CrossChainRecipient, resolveCrossChainRecipients } from '../../protocol/chain-config.ts'
 import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { NO_CHAIN_ID, type PeerMessage, type ReplicaMessage } from '../../protocol/peer-messages.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { HealthMonitor } from '../health/health-monitor.ts'
+import type { ChainConfigReceiver } from '../hosting/config-receiver.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { OutgoingMessageBatcher } from './outgoing.ts'
 
 /**
  * Redis pub/sub messages for another server are dropped while more than this many bytes are queued for that
  * server. This protects the link, which breaks when four times as much is queued.
  */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024
+
+export interface DataServerForPeers extends Pick<ServerContext, 'id'> {
+  readonly view: ClusterView
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'carrier'>
+  readonly replicas: Pick<HostedReplicas, 'get' | 'atPresentTime'>
+  readonly configs: Pick<ChainConfigReceiver, 'holds'>
+  readonly health: Pick<HealthMonitor, 'onProbe' | 'onProbeReply' | 'onWorkSign'>
+}
 
 export class PeerRouter {
   /** Called with each message from the Redis listener of another server. */
@@ -17,13 +33,13 @@ export class PeerRouter {
   onTick: (stepMs: number) => void = () => {}
   /** Called when another server says that long work keeps it from answering. */
   onBusy: (server: ServerId) => void = () => {}
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForPeers
   /**
    * Messages from one chain to another, where both the sending and the receiving replica are on this server.
    */
   readonly #own: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForPeers) {
     this.#server = server
   }
 

@@ -2,6 +2,7 @@
  * Watches the room on a server's disk, and tells the replicas and the manager (docs/architecture/space.md).
  * It looks at each tick, and also whenever the replicas have written a small part of the room.
  */
+
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { isSpaceAtOrBelow, type RegisteredSpace, type SpaceLevel } from '../../protocol/space.ts'
@@ -9,7 +10,8 @@ import type { SpaceStatus } from '../../protocol/status.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { RESERVE_BYTES_MAX, reserveShares } from '../../storage/directory/reserve.ts'
 import type { DiskSpace } from '../../storage/files/disk-space.ts'
-import type { DataServerComponents } from '../context.ts'
+import type { ServerContext } from '../context.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { DiskRoom, type StoreRoom, type StoreSpaceUsage } from './room.ts'
 
@@ -30,8 +32,14 @@ const LOW_FLUSH_EVERY_MS = 500
 /** The least time between two log lines, because a disk at its limit changes its level often. */
 const LOG_EVERY_MS = 10_000
 
+export interface DataServerForSpace extends ServerContext {
+  readonly replicas: Pick<HostedReplicas, 'values' | 'stepChain'>
+  /** Called when `mustPause` has ended. */
+  readonly onPauseEnded: () => void
+}
+
 export class SpaceMonitor {
-  readonly #server: DataServerComponents
+  readonly #server: DataServerForSpace
   readonly #tracks = new WeakMap<ReplicaHost, Track>()
   /** The result of the last look. Null if the server has no disk to look at. */
   #seen: {
@@ -45,7 +53,7 @@ export class SpaceMonitor {
   #flushedAtMs = Number.NEGATIVE_INFINITY
   #logged = { isFull: false, atMs: Number.NEGATIVE_INFINITY }
 
-  constructor(server: DataServerComponents) {
+  constructor(server: DataServerForSpace) {
     this.#server = server
   }
 
@@ -64,15 +72,21 @@ export class SpaceMonitor {
     return reserveShares(this.#seen?.disk.reserveBytes ?? RESERVE_BYTES_MAX).overlayBytes
   }
 
+  /** Whether the disk has no room for another chain. */
+  get isDiskFull(): boolean {
+    const disk = this.measureDisk()
+    return disk !== null && disk.freeBytes < disk.reserveBytes
+  }
+
   lookIfDue(): void {
     if (this.#bytesUntilLook < 0) this.look()
   }
 
   /** Measures the room, and tells the replicas of changes. No replica may be in the middle of a step. */
   look(): void {
-    const { ports, replicas, storageError } = this.#server
+    const { ports, replicas, hasStorageFailed } = this.#server
     this.#bytesUntilLook = Number.POSITIVE_INFINITY
-    const disk = storageError === null ? this.measureDisk() : null
+    const disk = !hasStorageFailed() ? this.measureDisk() : null
     if (disk === null) return
     const isPlenty = disk.freeBytes >= PLENTY_RESERVES * disk.reserveBytes
     const usages = new Map(Array.from(replicas.values(), (hosted) => [hosted, this.#measure(hosted)]))
@@ -149,7 +163,7 @@ export class SpaceMonitor {
         () => {
           const wasPaused = this.#mustPause
           this.#isFlushing = false
-          if (wasPaused) replicas.confirmDurable()
+          if (wasPaused) this.#server.onPauseEnded()
         },
         (error) => this.#server.failStorage(asError(error)),
       )

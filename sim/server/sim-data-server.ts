@@ -16,10 +16,10 @@ import { isChainMessage, NO_CHAIN_ID } from '../../protocol/peer-messages.ts'
 import type { ReplicationProtocolName } from '../../protocol/replication.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
 import { getChainReplica } from '../../server/chain-host/host.ts'
-import type { DataServerOptions } from '../../server/context.ts'
-import type { DataServer } from '../../server/data-server.ts'
+import type { DataServer, DataServerOptions } from '../../server/data-server.ts'
 import type { MessageSender } from '../../server/environment.ts'
-import type { ReplicaHost, ReplicaHostFactory } from '../../server/hosting/replica-host.ts'
+import type { ReplicaHostFactory } from '../../server/hosting/host-options.ts'
+import type { ReplicaHost } from '../../server/hosting/replica-host.ts'
 import type { ClusterMembershipAgent } from '../../server/membership/membership.ts'
 import {
   readSavedConfigurations,

@@ -4,7 +4,6 @@ import { asEpoch, asKey } from '../../protocol/ids.ts'
 import { REPLICATION_PROTOCOLS } from '../../protocol/replication.ts'
 import { InProcessRequests } from '../../server/clients/local-calls.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
-import type { DataServerComponents } from '../../server/context.ts'
 import type { ReplicaHost, ReplicaHostEvent } from '../../server/hosting/replica-host.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { handScheduler } from '../support/scheduler.ts'
@@ -23,7 +22,7 @@ test('a caller who is sent elsewhere finds the new map, also if only the replica
     view,
     health: { cutOff: null },
     scheduler: handScheduler().scheduler,
-  } as DataServerComponents)
+  })
   const maps: unknown[] = []
   calls.write(before.chain, { type: 'increment', key: asKey('k'), by: 1 }, () => maps.push(view.map.chains))
   expect(maps).toEqual([[after]])

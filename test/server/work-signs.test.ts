@@ -1,10 +1,11 @@
 /** Tests when a server's signs of life keep silent connections to it open. */
+
 import { expect, test } from 'vitest'
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
 import type { WorkSign } from '../../protocol/peer-messages.ts'
-import type { DataServerComponents } from '../../server/context.ts'
-import { HealthMonitor } from '../../server/health/health-monitor.ts'
-import { WorkSigns } from '../../server/health/work-signs.ts'
+import { WallClockSensor } from '../../server/health/clock-sensor.ts'
+import { type DataServerForHealth, HealthMonitor } from '../../server/health/health-monitor.ts'
+import { type DataServerForWorkSigns, WorkSigns } from '../../server/health/work-signs.ts'
 
 const [N1, N2] = [asServerId('n1'), asServerId('n2')]
 const incarnation = asIncarnation(1)
@@ -19,14 +20,15 @@ function twoServers() {
     ...shared,
     id: N2,
     options: { onHealth: () => false, noticesCutOff: false },
-    storageError: null,
+    hasStorageFailed: () => false,
+    wallClock: new WallClockSensor(() => []),
     view: { map: {}, chains: [{ members, joining: null }] },
     replicas: { incarnation },
-    durability: {},
+    durability: () => 'sync',
     configs: {},
     outgoing: { toServer: () => {}, carrier: { excuseSilence: () => seen.excuses++ } },
-    peers: { onBusy: () => {} },
-  } as unknown as DataServerComponents)
+    onBusy: () => {},
+  } as unknown as DataServerForHealth)
   monitor.learnIncarnation(N1, incarnation)
   monitor.onTick(100, 100)
   const send = (_: string, sign: WorkSign) => {
@@ -38,8 +40,8 @@ function twoServers() {
     id: N1,
     options: { onWorkSign: () => {}, workSignCarrier: { isOnlyWay: true, send } },
     replicas: { incarnation },
-    health: { probedServers: [N2] },
-  } as unknown as DataServerComponents)
+    probedServers: () => [N2],
+  } as unknown as DataServerForWorkSigns)
   work.onTick()
   return { seen, work }
 }

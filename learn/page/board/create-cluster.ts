@@ -2,7 +2,7 @@
 
 import type { ReplicaEvent } from '../../../chain/events.ts'
 import { ChainHost } from '../../../server/chain-host/host.ts'
-import type { ReplicaHostOptions } from '../../../server/hosting/replica-host.ts'
+import type { ReplicaHostOptions } from '../../../server/hosting/host-options.ts'
 import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
 import type { BreakableRule, BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
 import { SimCluster } from '../../../sim/cluster.ts'

@@ -11,7 +11,8 @@ import {
   type ServerId,
 } from '../../../protocol/ids.ts'
 import { QuorumHost } from '../../../replication/quorum/quorum-host.ts'
-import type { ReplicaHostEvent, ReplicaHostOptions } from '../../../server/hosting/replica-host.ts'
+import type { ReplicaHostOptions } from '../../../server/hosting/host-options.ts'
+import type { ReplicaHostEvent } from '../../../server/hosting/replica-host.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
 import { FAULT_FREE_ENVIRONMENT } from '../../../sim/cluster-shape.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
