@@ -1,10 +1,9 @@
-import type { ChainConfig, CrossChainRecipient } from '../protocol/chain-config.ts'
+import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import type { EarlyAnswer, ExactlyOnceWriteId } from '../protocol/client-messages.ts'
+import type { ExactlyOnceWriteId } from '../protocol/client-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { EntryBatch } from '../protocol/codec/entry-batch.ts'
 import type {
-  ChangefeedCommand,
   ChangefeedPage,
   Failure,
   ReadCommand,
@@ -14,19 +13,7 @@ import type {
   WriteResult,
 } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
-import type {
-  ChainId,
-  Epoch,
-  Incarnation,
-  Key,
-  LogPosition,
-  Millis,
-  RequestId,
-  Seq,
-  ServerId,
-  SessionId,
-} from '../protocol/ids.ts'
-import type { MemberSpaceLimit } from '../protocol/space.ts'
+import type { Epoch, Incarnation, LogPosition, Millis, RequestId, Seq, ServerId } from '../protocol/ids.ts'
 
 /**
  * The holder of a delegation, which is the right to answer reads of a key from a client's cache. It names the
@@ -35,20 +22,6 @@ import type { MemberSpaceLimit } from '../protocol/space.ts'
 export interface CacheDelegationHolder {
   readonly client: string
   readonly call: number
-}
-
-/** The client that sends a mirror's request, and whether the server allows it a delegation. */
-export interface MirrorSender {
-  readonly client: string
-  readonly mayDelegate: boolean
-}
-
-/** Tells how long a write has waited for one client's delegation. */
-export interface EndedRecall {
-  readonly client: string
-  readonly waitedMs: number
-  /** Whether the client has returned the delegation. Otherwise it has expired. */
-  readonly isAnswered: boolean
 }
 
 /** A message or entry that could not be decoded, and the reason. */
@@ -72,72 +45,13 @@ export type ReplicaEvent =
    */
   | { readonly type: 'tick' }
   | { readonly type: 'message'; readonly from: ServerId; readonly message: ChainMessage }
-  | {
-      readonly type: 'write'
-      readonly request: RequestId
-      /**
-       * The user who sent the write, as `sessionOwnerName` returns it. A client session can be used only by
-       * its owner.
-       */
-      readonly owner: string
-      readonly identity: ExactlyOnceWriteId | null
-      readonly command: WriteCommand
-    }
-  | {
-      readonly type: 'read'
-      readonly request: RequestId
-      readonly command: ReadCommand
-      readonly options: ReadOptions
-      /** Set if the client requests a delegation, so that it may cache the value of the read's only key. */
-      readonly holder?: CacheDelegationHolder
-      /**
-       * Set if the read has found expired keys, has asked the head about them, and is now repeated
-       * (`expiry/`). The value is the head's wall clock when it checked those keys. The read may return keys
-       * that expire after this time.
-       */
-      readonly verdictAtWallMs?: Millis | undefined
-    }
+  | ({ readonly type: 'write' } & ClientWrite)
+  | ({ readonly type: 'read' } & ClientRead)
   /**
    * A strong read that has waited, and may now be answered from the clean store if the epoch is still
    * `epoch`.
    */
-  | {
-      readonly type: 'cleared-read'
-      readonly request: RequestId
-      readonly command: ReadCommand
-      readonly options: ReadOptions
-      readonly epoch: Epoch
-      /** Whether the tail has reported its commit point after the read began. Default: false. */
-      readonly isAsked?: boolean
-      readonly met?: WaitingRead['met']
-      /**
-       * Used only for keys that are moving to another chain. True if that chain has confirmed that it has not
-       * written them yet, so that this replica's values are still current (`slots/slot-reads.ts`).
-       */
-      readonly isConfirmed: boolean
-      readonly verdictAtWallMs?: Millis | undefined
-    }
-  /** A client has returned a delegation, so it no longer answers reads of the key from its cache. */
-  | { readonly type: 'returned'; readonly key: Key; readonly holder: CacheDelegationHolder }
-  /** A write that the head has held for clients that cached its keys may now be evaluated again. */
-  | { readonly type: 'released-write'; readonly request: RequestId }
-  /** A client begins or ends to listen for the commits of its session's writes (see `early-answers/`). */
-  | {
-      readonly type: 'listen'
-      readonly session: SessionId
-      /** The user who asks, as `sessionOwnerName` returns it. */
-      readonly owner: string
-      readonly client: string
-      readonly call: number
-      readonly isOn: boolean
-    }
-  /** A client watches for changes (see `changefeed/`). */
-  | {
-      readonly type: 'changes'
-      readonly request: RequestId
-      readonly command: ChangefeedCommand
-      readonly sender?: MirrorSender
-    }
+  | ({ readonly type: 'cleared-read' } & ReadClearedToAnswerEvent)
   /**
    * The write-ahead log is on the disk up to this position.
    *
@@ -162,8 +76,6 @@ export type ReplicaEvent =
   | { readonly type: 'peer-down'; readonly server: ServerId; readonly unreadable?: DecodeFailure }
   /** The disk has failed or is full, so nothing more may be acknowledged. */
   | { readonly type: 'storage-failed'; readonly reason: string }
-  /** The limits that this server's disk sets for the chain have changed. Null means that there are none. */
-  | { readonly type: 'space'; readonly limit: MemberSpaceLimit | null }
   /** The server has found this replica's store or log damaged. */
   | { readonly type: 'damaged'; readonly reason: string }
   /**
@@ -171,23 +83,17 @@ export type ReplicaEvent =
    * one batch.
    */
   | { readonly type: 'flush' }
+  | ExtensionEventsByType[keyof ExtensionEventsByType]
 
+/** The events that extensions add. Each extension declares its own with `declare module`. */
+// biome-ignore lint/suspicious/noEmptyInterface: the extensions add the members
+export interface ExtensionEventsByType {}
+
+/** The events that go to the extensions: their own, and some that the core handles first. */
 export type ReplicaExtensionEvent = Extract<
   ReplicaEvent,
-  {
-    type:
-      | 'lease'
-      | 'returned'
-      | 'released-write'
-      | 'changes'
-      | 'listen'
-      | 'peer-down'
-      | 'store-flushed'
-      | 'space'
-  }
+  { type: keyof ExtensionEventsByType | 'lease' | 'peer-down' | 'store-flushed' }
 >
-
-export type ListenEvent = Extract<ReplicaEvent, { type: 'listen' }>
 
 const CORE_MESSAGES = [
   'append',
@@ -211,11 +117,32 @@ export type ExtensionChainMessage = Exclude<ChainMessage, CoreChainMessage>
 export const isCoreChainMessage = (message: ChainMessage): message is CoreChainMessage =>
   CORE_MESSAGE_SET.has(message.type)
 
-type Asked<Type> = Omit<Extract<ReplicaEvent, { type: Type }>, 'type'>
-export type ClientRead = Asked<'read'>
-export type ClientWrite = Asked<'write'>
+export interface ClientWrite {
+  readonly request: RequestId
+  /**
+   * The user who sent the write, as `sessionOwnerName` returns it. A client session can be used only by
+   * its owner.
+   */
+  readonly owner: string
+  readonly identity: ExactlyOnceWriteId | null
+  readonly command: WriteCommand
+}
+
+export interface ClientRead {
+  readonly request: RequestId
+  readonly command: ReadCommand
+  readonly options: ReadOptions
+  /** Set if the client requests a delegation, so that it may cache the value of the read's only key. */
+  readonly holder?: CacheDelegationHolder
+  /**
+   * Set if the read has found expired keys, has asked the head about them, and is now repeated
+   * (`expiry/`). The value is the head's wall clock when it checked those keys. The read may return keys
+   * that expire after this time.
+   */
+  readonly verdictAtWallMs?: Millis | undefined
+}
+
 export type ClientRequest = ClientRead | ClientWrite
-export type ReadClearedToAnswerEvent = Asked<'cleared-read'>
 
 /** A read that waits in the replica. */
 export interface WaitingRead {
@@ -245,6 +172,8 @@ export type CleanStoreRead = ClientRead & {
    */
   readonly isConfirmed?: boolean
 }
+
+export type ReadClearedToAnswerEvent = Omit<CleanStoreRead, 'holder'> & { readonly epoch: Epoch }
 
 /** A request that has waited in the replica, and may now continue. */
 export type ResumedRequestEvent = Extract<
@@ -284,19 +213,9 @@ export type WriteAheadLogRecord =
       readonly needsSync?: boolean
     }
 
-/** What a server knows that decides how fast its replicas scrub (see `scrub/`). */
-export interface ScrubConditions {
-  /** The id of the operator's order to scrub now, or null if there is none. */
-  readonly order: string | null
-  /** Whether the server has many clients' requests. */
-  readonly isBusy: boolean
-  /** Number of the server's replicas that are being scrubbed. They share one rate. */
-  readonly runningCount: number
-}
-
 /**
  * The effects that a replica requests, and that the runtime performs in order. The core has no socket, file
- * or timer.
+ * or timer. Extensions add their own effects with `declare module`.
  */
 export interface ReplicaOutbox {
   /**
@@ -305,8 +224,6 @@ export interface ReplicaOutbox {
    */
   persist(record: WriteAheadLogRecord): void
   send(to: ServerId, message: ChainMessage): void
-  /** Sends a message to replicas of another chain. Absent if there is only one chain. */
-  tellChain?(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void
   /**
    * Whether one more `append` with entries, or one more snapshot page, may be sent to the server `to` now.
    * The link may be full, because other chains share it. After a false result, a `flush` event follows when
@@ -318,17 +235,6 @@ export interface ReplicaOutbox {
    * behind data that is still moving. Default: null, nothing is known to move.
    */
   deliveredUntilMs?(server: ServerId): number | null
-  /**
-   * Whether a step of background work may begin now. There may be no time left, because other chains share
-   * the event loop. After a false result, a `flush` event follows in the next iteration. Default: true.
-   */
-  mayWork?(): boolean
-  /**
-   * Says that the chain's new records need not be written before `untilMs`, and asks for a `flush` event at
-   * that time. It may be called only during a `flush`, and the next one cancels it. If this method is absent,
-   * the head collects no writes (`group-commit.ts`).
-   */
-  holdLog?(untilMs: Millis): void
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
   reply(request: RequestId, result: WriteResult | ReadResult | ChangefeedPage | Failure): void
   /**
@@ -340,22 +246,10 @@ export interface ReplicaOutbox {
    * once.
    */
   defer?(event: ResumedRequestEvent): void
-  /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache keys. */
-  recall?(holder: CacheDelegationHolder, key: Key): void
-  onRecallEnded?(recall: EndedRecall): void
-  /** Tells a client that listens here that one of its writes has committed. The head answers it, too. */
-  answerEarly?(client: string, answer: EarlyAnswer): void
-  /** Tells the client of a write that it waits for such a recall. The reply follows later. */
-  onWriteHeld?(request: RequestId): void
   /** Whether the client still waits for the reply to a request. Default: true. */
   isWanted?(request: RequestId): boolean
   /** Sends a report to the manager (docs/architecture/failover.md). It replaces the previous report. */
   report(report: ReplicaReport): void
-  /**
-   * Whether "durable" currently means synced to the disk, so that it survives a power cut of all machines.
-   * Default: false.
-   */
-  isSynced?(): boolean
   /** Starts to write the store to the disk. Each call later causes one `store-flushed` event, in order. */
   flushStore(): void
   /**
@@ -368,8 +262,6 @@ export interface ReplicaOutbox {
   reportDamage?(reason: string): void
   /** Clears the damage mark, because a checked snapshot has durably replaced the data. */
   reportRepair?(): void
-  /** Default: no order, no clients and no other replicas. */
-  readonly scrubConditions?: ScrubConditions
   /** Writes one line to the operator's log. */
   note(text: string): void
 }

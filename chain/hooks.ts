@@ -1,6 +1,6 @@
 /**
  * The points at which the core calls its extensions. The core alone is CRAQ. When you read it, assume the
- * hooks of `plain-hooks.ts`: every `admit` hook accepts the request, and the others add nothing.
+ * hooks of `extensions/plain-hooks.ts`: every `admit` hook accepts the request, and the others add nothing.
  * `extensions/create-replica.ts` has the hooks that servers use.
  */
 
@@ -108,8 +108,8 @@ export interface ReplicaExtensionHooks<Replica> {
   onLogReplaced(replica: Replica): void
 
   // Acks.
-  /** Returns the ack for the predecessor, with the fields that extensions add to it. */
-  extendAck(replica: Replica, ack: Ack): Ack
+  /** Returns the ack for the predecessor, with the fields that extensions add. It may change `ack`. */
+  extendAck(replica: Replica, ack: Ack & { readsPerSecond: number }): Ack
   /** Called with each ack of the successor. */
   onAck(replica: Replica, ack: Ack): void
 
@@ -161,8 +161,10 @@ export interface ReplicaExtensionHooks<Replica> {
   /**
    * Called when an event loop iteration ends. Entries that this hook appends are still sent in the same
    * iteration.
+   *
+   * @returns the last seq that may go to the successor now. Without extensions, that of the newest entry.
    */
-  beforeFlush(replica: Replica, out: ReplicaOutbox): void
+  beforeFlush(replica: Replica, out: ReplicaOutbox): Seq
   afterFlush(replica: Replica, out: ReplicaOutbox): void
 
   // Reports to the manager.

@@ -42,7 +42,7 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
  * Sends new entries to the successor at the end of an iteration. Without new entries, it sends an empty
  * `append` as a heartbeat, or to report a new durable seq or commit point.
  *
- * @param last - the last seq that may be sent (`group-commit.ts`).
+ * @param last - the last seq that may be sent now.
  */
 export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last = replica.log.last): void {
   const { downstream, log, limits } = replica
@@ -129,7 +129,7 @@ export function updateLinkFromAck(replica: Replica, downstream: DownstreamLink, 
   const from = downstream.server
   downstream.heardAt = replica.nowMs
   downstream.belowMs = Math.min(message.belowMs, replica.limits.stallMs)
-  downstream.readsPerSecond = Math.min(message.readsPerSecond, replica.limits.busyReadsPerSecond)
+  downstream.readsPerSecond = message.readsPerSecond
   if (message.echo >= 0 && message.echo <= replica.nowMs) {
     const hopMs = replica.nowMs - message.echo
     downstream.hopMs = downstream.hopMs * 0.8 + hopMs * 0.2

@@ -10,7 +10,6 @@ import { invariant } from '../protocol/invariants.ts'
 import { answerHeldReadBarriers } from './barrier.ts'
 import { advanceCommitPoint, commitAtTail, persistNewEntries } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
-import { readsPerSecondFromHereToTail } from './group-commit.ts'
 import { needsRebuild } from './recovery/damage.ts'
 import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
 import { outranksMemberThatWentOnAlone, setAsideIfDiverged } from './recovery/diverged.ts'
@@ -117,7 +116,7 @@ export function sendAck(replica: Replica, out: ReplicaOutbox): void {
     received: log.last,
     echo: upstream.echo,
     belowMs: Math.floor(roundTripToTailMs(replica)),
-    readsPerSecond: readsPerSecondFromHereToTail(replica),
+    readsPerSecond: 0,
   })
   out.send(upstream.server, ack)
   upstream.ackedCommit = log.commit.seq

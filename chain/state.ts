@@ -25,7 +25,7 @@ import {
 } from '../protocol/ids.ts'
 import type { DecodeFailure, WaitingRead } from './events.ts'
 import type { ReplicaExtensionHooks } from './hooks.ts'
-import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from './limits.ts'
+import type { ChainLimits } from './limits.ts'
 import { InMemoryChainLog } from './log.ts'
 import type { IncomingSnapshot, OutgoingSnapshot, RowRecount } from './recovery/snapshot-state.ts'
 import type { CleanStore } from './store/clean-store.ts'
@@ -105,22 +105,6 @@ export interface WriteAwaitingCommit {
   readonly result: WriteResult | Failure
 }
 
-/** The state of adaptive group commit (`group-commit.ts`). */
-interface Batching {
-  /** The last seq of the newest batch. Later entries are neither written nor sent yet. */
-  started: Seq
-  startedAt: Millis
-  /** The log's `addedBytes` when the newest batch started. */
-  startedBytes: number
-  /** Whether more than one entry was dirty when the newest batch started. */
-  wasShared: boolean
-  /** The rate of reads at this replica, as a moving average. */
-  readsPerSecond: number
-  /** The number of all reads of this replica at `countedAt`. */
-  countedReads: number
-  countedAt: Millis
-}
-
 interface ReplicaCounters {
   writes: number
   localReads: number
@@ -183,7 +167,6 @@ export interface Replica extends ReplicaExtensionState {
   readonly waiters: WriteAwaitingCommit[]
   /** Total size of the values in the results of the writes that wait for their commit. */
   waiterBytes: number
-  readonly batching: Batching
 
   // Reads.
   leaseUntil: Millis
@@ -276,7 +259,7 @@ export interface ReplicaCoreOptions {
   readonly self: ServerId
   readonly incarnation: Incarnation
   readonly store: CleanStore
-  readonly limits?: Partial<ChainLimits>
+  readonly limits: ChainLimits
   /** Default: false. */
   readonly tailReadsOnly?: boolean
   /** Default: false. */
@@ -288,7 +271,7 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
   return {
     chain: options.chain,
     self: options.self,
-    limits: checkChainLimits({ ...CHAIN_LIMITS, ...options.limits }),
+    limits: options.limits,
     tailReadsOnly: options.tailReadsOnly ?? false,
     hasPrimary: options.hasPrimary ?? false,
     nowMs: asMillis(0),
@@ -307,15 +290,6 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     upstreamDurable: NO_SEQ,
     waiters: [],
     waiterBytes: 0,
-    batching: {
-      started: NO_SEQ,
-      startedAt: asMillis(0),
-      startedBytes: 0,
-      wasShared: false,
-      readsPerSecond: 0,
-      countedReads: 0,
-      countedAt: asMillis(0),
-    },
     leaseUntil: asMillis(0),
     waitingReads: [],
     query: null,

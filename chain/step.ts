@@ -25,7 +25,6 @@ import {
   suspectSilentNeighbours,
 } from './configuration.ts'
 import { type CoreChainMessage, isCoreChainMessage, type ReplicaEvent, type ReplicaOutbox } from './events.ts'
-import { releaseBatchIfDue } from './group-commit.ts'
 import { onAck, onLinkRequest, sendEntriesDownstream } from './link-downstream.ts'
 import {
   advanceCommitAndRecovery,
@@ -155,8 +154,8 @@ function dispatch(
  * iteration together.
  */
 function flush(replica: Replica, out: ReplicaOutbox): void {
-  replica.hooks.beforeFlush(replica, out)
-  sendEntriesDownstream(replica, out, releaseBatchIfDue(replica, out))
+  const lastToSend = replica.hooks.beforeFlush(replica, out)
+  sendEntriesDownstream(replica, out, lastToSend)
   forwardReadBarriers(replica, out)
   sendSnapshotPages(replica, out)
   if (needsReadBarrier(replica)) sendReadBarrier(replica, out)

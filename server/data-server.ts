@@ -4,7 +4,7 @@
  * through ports: `openDataServer` provides real ones, and the simulator virtual ones.
  */
 
-import { CHAIN_LIMITS } from '../chain/limits.ts'
+import { CHAIN_LIMITS } from '../chain/extensions/limits.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ServerRegistration } from '../protocol/cluster.ts'
 import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } from '../protocol/ids.ts'

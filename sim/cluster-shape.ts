@@ -1,4 +1,4 @@
-import { CHAIN_LIMITS } from '../chain/limits.ts'
+import { CHAIN_LIMITS } from '../chain/extensions/limits.ts'
 import type { EarlyAnswerOptions } from '../client/core/early-answers.ts'
 import type { Durability } from '../protocol/cluster.ts'
 import type { ReplicationProtocolName } from '../protocol/replication.ts'

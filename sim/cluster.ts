@@ -1,4 +1,4 @@
-import { CHAIN_LIMITS } from '../chain/limits.ts'
+import { CHAIN_LIMITS } from '../chain/extensions/limits.ts'
 import type { Replica } from '../chain/state.ts'
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
 import { chainIdsForCount } from '../coordinator/manager/choose/placement.ts'

@@ -12,6 +12,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import { encodeKeyEvents } from '../../protocol/key-events.ts'
 import type { ClientWrite, ReplicaOutbox } from '../events.ts'
 import type { ReplicaExtensionHooks } from '../hooks.ts'
+import type { ChainLimits } from '../limits.ts'
 import { failReads, onRead } from '../read-path.ts'
 import { failureForDamagedRow, runUnlessDamaged } from '../recovery/damage.ts'
 import { isHead, isMemberOrJoiner, newReplicaState, type Replica, type ReplicaCoreOptions } from '../state.ts'
@@ -69,6 +70,7 @@ import {
   holdReadIfKeyExpired,
   onExpiryQuery,
 } from './expiry/expiry-reads.ts'
+import { newBatching, readsPerSecondFromHereToTail, releaseBatchIfDue } from './group-commit/group-commit.ts'
 import {
   beginLeavingOrStepDownIfOrdered,
   holdWriteWhileLeaving,
@@ -78,6 +80,7 @@ import {
   reportLeavingProgress,
   retryOrTimeOutParkedRequests,
 } from './leaving/leaving.ts'
+import { CHAIN_LIMITS, checkChainLimits } from './limits.ts'
 import {
   redirectAllParkedRequests,
   redirectUnservableParkedRequests,
@@ -136,7 +139,9 @@ import {
 } from './space/space-limits.ts'
 import { answerWeakReadsAfterCatchUp, onWeakRead, timeOutWeakReads } from './weak-reads/weak-reads.ts'
 
-export interface ReplicaOptions extends ReplicaCoreOptions {
+export interface ReplicaOptions extends Omit<ReplicaCoreOptions, 'limits'> {
+  /** The limits that differ from `CHAIN_LIMITS`. */
+  readonly limits?: Partial<ChainLimits>
   /** Runs programs, such as batches of Redis commands. Default: every program gets an empty reply. */
   readonly programRunner?: ProgramRunner
 }
@@ -146,7 +151,9 @@ export interface ReplicaOptions extends ReplicaCoreOptions {
  * first step.
  */
 export function createReplica(options: ReplicaOptions): Replica {
-  return newReplicaState(options, {
+  const limits = checkChainLimits({ ...CHAIN_LIMITS, ...options.limits })
+  const coreOptions = { ...options, limits }
+  return newReplicaState(coreOptions, {
     hooks: HOOKS,
     clientSessions: newClientSessionsState(),
     slots: newSlotMoveState(),
@@ -165,6 +172,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     leavingSince: null,
     parked: [],
     space: newSpaceLimits(),
+    batching: newBatching(),
   })
 }
 
@@ -278,7 +286,10 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   // Hooks for acks.
 
-  extendAck: withSpaceLimits,
+  extendAck(replica, ack) {
+    ack.readsPerSecond = readsPerSecondFromHereToTail(replica)
+    return withSpaceLimits(replica, ack)
+  },
 
   onAck: (replica, ack) => setOtherSpaceLimits(replica, ack.space),
 
@@ -413,6 +424,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     runUnlessDamaged(replica, out, handOverSlotsIfOrdered)
     runScrub(replica, out)
     abandonJoinWithoutSpace(replica, out)
+    return releaseBatchIfDue(replica, out)
   },
 
   afterFlush(replica, out) {

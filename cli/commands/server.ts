@@ -1,4 +1,4 @@
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { checkBoundPorts } from '../../runtime/binding.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { defineCommand } from '../command.ts'

@@ -1,4 +1,4 @@
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'

@@ -1,6 +1,6 @@
 /** DUMP and RESTORE, by which tools move keys from one Redis to another. */
 
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { MULTI_GET_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'

@@ -1,6 +1,7 @@
 /** Joins a member of an ABD group to the data server (`--replication abd`, `abd-no-write-back`). */
 import { newFailure, validateReadFields, validateWriteFields } from '../../chain/commands/validation.ts'
-import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asMillis, asSeq, type Incarnation, NO_EPOCH, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'

@@ -6,8 +6,9 @@
 
 import { newFailure, validateWriteFields } from '../../chain/commands/validation.ts'
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import { CHAIN_LIMITS, checkChainLimits } from '../../chain/extensions/limits.ts'
 import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
-import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from '../../chain/limits.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
 import { RaftHost, type RaftHostCallbacks } from '../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { ProposalRejectReason, RaftProposal, Rng } from '../../coordinator/raft/events.ts'

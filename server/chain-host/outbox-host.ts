@@ -1,12 +1,12 @@
 import { trimLogToBytes } from '../../chain/commit.ts'
 import type {
   CacheDelegationHolder,
-  EndedRecall,
   ReplicaOutbox,
   ResumedRequestEvent,
-  ScrubConditions,
   WriteAheadLogRecord,
 } from '../../chain/events.ts'
+import type { EndedRecall } from '../../chain/extensions/client-caches/cache-events.ts'
+import type { ScrubConditions } from '../../chain/extensions/scrub/scrub-state.ts'
 import { hasCorruptLog } from '../../chain/recovery/decode-failures.ts'
 import { buildCheckpointRecords, discardDamagedData, restoreReplica } from '../../chain/recovery/restore.ts'
 import { isHead, type Replica } from '../../chain/state.ts'

@@ -3,8 +3,9 @@
  * Only the replicas know which keys are delegated to which clients.
  */
 
-import type { CacheDelegationHolder, EndedRecall } from '../../chain/events.ts'
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import type { CacheDelegationHolder } from '../../chain/events.ts'
+import type { EndedRecall } from '../../chain/extensions/client-caches/cache-events.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { mayCachePrefix, type Principal } from '../../protocol/access.ts'
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import type { CacheRefusal } from '../../protocol/commands.ts'

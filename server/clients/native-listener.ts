@@ -3,7 +3,7 @@
  * replica of its chain, and sends exactly one reply for each.
  */
 
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { type Principal, sessionOwnerName, whyAccessDenied } from '../../protocol/access.ts'
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'

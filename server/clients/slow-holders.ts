@@ -6,7 +6,7 @@
  * - A user could avoid that with ever new connections. So a user whose connections are overdue for much of
  *   the time gets no delegations on new connections. Deaths of processes do not come near that limit.
  */
-import type { EndedRecall } from '../../chain/events.ts'
+import type { EndedRecall } from '../../chain/extensions/client-caches/cache-events.ts'
 import { type Principal, sessionOwnerName } from '../../protocol/access.ts'
 import type { CacheRefusal } from '../../protocol/commands.ts'
 

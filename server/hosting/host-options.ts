@@ -1,6 +1,7 @@
 /** A data server gives these options to the host of a replica. replica-host.ts has the contract. */
-import type { ScrubConditions } from '../../chain/events.ts'
+
 import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
+import type { ScrubConditions } from '../../chain/extensions/scrub/scrub-state.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import type { ReplicationProtocolTraits } from '../../protocol/replication.ts'

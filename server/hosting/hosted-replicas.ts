@@ -1,4 +1,4 @@
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { asMillis, type ChainId, type Incarnation, type Millis } from '../../protocol/ids.ts'

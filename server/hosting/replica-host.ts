@@ -5,12 +5,9 @@
  *
  * A group of replicas is called a chain here, whichever protocol replicates it.
  */
-import type {
-  CacheDelegationHolder,
-  ListenEvent,
-  MirrorSender,
-  WriteAheadLogRecord,
-} from '../../chain/events.ts'
+import type { CacheDelegationHolder, WriteAheadLogRecord } from '../../chain/events.ts'
+import type { MirrorSender } from '../../chain/extensions/client-caches/cache-events.ts'
+import type { ListenEvent } from '../../chain/extensions/early-answers/listeners.ts'
 import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'

@@ -3,10 +3,11 @@
  * and it scrubs those whose protocol cannot compare its members.
  */
 
-import type { ScrubConditions } from '../../chain/events.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
+import type { ScrubConditions } from '../../chain/extensions/scrub/scrub-state.ts'
 import { newScrubState, type ScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
 import { scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
-import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import type { InProcessRequests } from '../clients/local-calls.ts'
 import type { NativeProtocolListener } from '../clients/native-listener.ts'

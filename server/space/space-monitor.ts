@@ -3,7 +3,7 @@
  * It looks at each tick, and also whenever the replicas have written a small part of the room.
  */
 
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { isSpaceAtOrBelow, type RegisteredSpace, type SpaceLevel } from '../../protocol/space.ts'
 import type { SpaceStatus } from '../../protocol/status.ts'

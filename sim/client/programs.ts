@@ -3,12 +3,12 @@
  * ordinary read or write, so the checker knows its effect.
  */
 import { evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import {
   noOpProgramRunner,
   type ProgramOutcome,
   type ProgramStoreView,
 } from '../../chain/extensions/programs/programs.ts'
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import type { OperationResult } from '../../client/core/events.ts'
 import {
   readWriteCommand,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { type ProgramOutcome, readOnlyProgramAnswer } from '../../chain/extensions/programs/programs.ts'
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import type { Mutation, ProgramCall } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 

@@ -1,6 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { PLAIN_CRAQ_HOOKS } from '../../chain/plain-hooks.ts'
-import { newReplicaState, type ReplicaCoreOptions, type ReplicaExtensionState } from '../../chain/state.ts'
+import type { ReplicaOptions } from '../../chain/extensions/create-replica.ts'
+import { PLAIN_CRAQ_HOOKS } from '../../chain/extensions/plain-hooks.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
+import { CORE_LIMITS } from '../../chain/limits.ts'
+import { newReplicaState, type ReplicaExtensionState } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
 import type { ProtocolCore } from '../support/bare-replica.ts'
@@ -20,9 +23,11 @@ for (const file of [...CORE, ...EXTENSIONS]) {
   })
 }
 
-/** Makes a replica without the state of the extensions, so that the core cannot rely on that state. */
-function plainCore(options: ReplicaCoreOptions): ProtocolCore {
-  const replica = newReplicaState(options, { hooks: PLAIN_CRAQ_HOOKS } as ReplicaExtensionState)
+/** Makes a replica without the extensions' state and limits, so that the core cannot rely on them. */
+function plainCore(options: ReplicaOptions): ProtocolCore {
+  const limits = { ...CORE_LIMITS, ...options.limits } as ChainLimits
+  const extensions = { hooks: PLAIN_CRAQ_HOOKS } as ReplicaExtensionState
+  const replica = newReplicaState({ ...options, limits }, extensions)
   return { replica, step: (event, out) => step(replica, event, out) }
 }
 

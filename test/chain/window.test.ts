@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { mergeSnapshotSession } from '../../chain/recovery/snapshot-outgoing.ts'
 import { step } from '../../chain/step.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'

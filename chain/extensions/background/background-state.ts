@@ -15,6 +15,16 @@ export type BackgroundThrottles = Readonly<
   Record<'expiry' | 'parts' | 'trims' | 'sessions', BackgroundWorkThrottle>
 >
 
+declare module '../../events.ts' {
+  interface ReplicaOutbox {
+    /**
+     * Whether a step of background work may begin now. There may be no time left, because other chains share
+     * the event loop. After a false result, a `flush` event follows in the next iteration. Default: true.
+     */
+    mayWork?(): boolean
+  }
+}
+
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
     background: BackgroundThrottles

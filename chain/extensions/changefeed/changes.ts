@@ -32,6 +32,7 @@ import { newFailure } from '../../commands/validation.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
 import { serveStrongRead, validateRead } from '../../read-path.ts'
 import { isLeaseValid, ownMemberRecord, type Replica } from '../../state.ts'
+import type { MirrorSender } from '../client-caches/cache-events.ts'
 import {
   hasNewsForMirror,
   isMirrorOfOtherSlots,
@@ -55,6 +56,18 @@ interface Changefeed {
   lookedAt: number
   /** When the timeouts of the requests were last checked. */
   reviewedAtMs: number
+}
+
+declare module '../../events.ts' {
+  interface ExtensionEventsByType {
+    /** A client watches for changes. */
+    changes: {
+      readonly type: 'changes'
+      readonly request: RequestId
+      readonly command: ChangefeedCommand
+      readonly sender?: MirrorSender
+    }
+  }
 }
 
 declare module '../../state.ts' {

@@ -1,6 +1,6 @@
 import type { ChangefeedCommand } from '../../../protocol/commands.ts'
 import type { Key, LogPosition, Millis, RequestId, Seq } from '../../../protocol/ids.ts'
-import type { MirrorSender } from '../../events.ts'
+import type { MirrorSender } from '../client-caches/cache-events.ts'
 import { PrefixIndex } from './prefix-index.ts'
 
 /** A changefeed request that waits for changes after the position `after`. */

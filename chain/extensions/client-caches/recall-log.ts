@@ -1,5 +1,5 @@
 import type { Millis } from '../../../protocol/ids.ts'
-import type { EndedRecall } from '../../events.ts'
+import type { EndedRecall } from './cache-events.ts'
 
 /** Counts how often and how long a replica has waited for clients to stop answering reads by themselves. */
 export class RecallLog {

@@ -7,11 +7,12 @@
  * An early answer needs no lease. It says only that the entry has committed, which stays true when this
  * member is removed. Nothing waits for an early answer, so it may be lost or left out at any time.
  */
+
 import type { EarlyAnswer } from '../../../protocol/client-messages.ts'
 import { bytesOfWriteResult, entryVersion } from '../../../protocol/entry.ts'
 import { asSeq, NO_SEQ, type Seq, type SessionId } from '../../../protocol/ids.ts'
 import { mayGoBackToRelease03 } from '../../../protocol/release-0-3.ts'
-import type { ListenEvent, ReplicaOutbox } from '../../events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
 import { isHead, type Replica } from '../../state.ts'
 
 interface Listeners {
@@ -19,6 +20,27 @@ interface Listeners {
   readonly bySession: Map<SessionId, { readonly client: string; readonly call: number }>
   /** The entries up to this seq have been answered, or were committed before anybody listened. */
   answeredUpTo: Seq
+}
+
+export type ListenEvent = Extract<ReplicaEvent, { type: 'listen' }>
+
+declare module '../../events.ts' {
+  interface ExtensionEventsByType {
+    /** A client begins or ends to listen for the commits of its session's writes. */
+    listen: {
+      readonly type: 'listen'
+      readonly session: SessionId
+      /** The user who asks, as `sessionOwnerName` returns it. */
+      readonly owner: string
+      readonly client: string
+      readonly call: number
+      readonly isOn: boolean
+    }
+  }
+  interface ReplicaOutbox {
+    /** Tells a client that listens here that one of its writes has committed. The head answers it, too. */
+    answerEarly?(client: string, answer: EarlyAnswer): void
+  }
 }
 
 declare module '../../state.ts' {

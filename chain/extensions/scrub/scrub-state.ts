@@ -49,6 +49,23 @@ interface ScrubReading {
   readonly at: LogPosition
 }
 
+/** What a server knows that decides how fast its replicas scrub. */
+export interface ScrubConditions {
+  /** The id of the operator's order to scrub now, or null if there is none. */
+  readonly order: string | null
+  /** Whether the server has many clients' requests. */
+  readonly isBusy: boolean
+  /** Number of the server's replicas that are being scrubbed. They share one rate. */
+  readonly runningCount: number
+}
+
+declare module '../../events.ts' {
+  interface ReplicaOutbox {
+    /** Default: no order, no clients and no other replicas. */
+    readonly scrubConditions?: ScrubConditions
+  }
+}
+
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
     readonly scrub: ScrubState

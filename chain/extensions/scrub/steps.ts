@@ -17,9 +17,8 @@ import {
   type ScrubRange,
   type ScrubRowId,
 } from '../../../protocol/scrub.ts'
-import type { ScrubConditions } from '../../events.ts'
 import { readScrubRange } from './read-range.ts'
-import type { RowVerdict, ScrubbedMember } from './scrub-state.ts'
+import type { RowVerdict, ScrubbedMember, ScrubConditions } from './scrub-state.ts'
 import { accusedMembers, compareRow, type SummariesByMember } from './verdict.ts'
 
 /** Between two scrubs, the leader looks this often whether one is due, and reads the listed rows again. */

@@ -1,6 +1,7 @@
+import type { CrossChainRecipient } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
-import type { Key, Millis, Seq, ServerId } from '../../../protocol/ids.ts'
+import type { ChainId, Key, Millis, Seq, ServerId } from '../../../protocol/ids.ts'
 import type { Replica } from '../../state.ts'
 
 /** A replica's state for slot moves (see `slot-target.ts` and `slot-source.ts`). */
@@ -70,6 +71,18 @@ interface SlotWork {
    * must be read from the store.
    */
   cleanShift: number | null
+}
+
+declare module '../../events.ts' {
+  interface ReplicaOutbox {
+    /** Sends a message to replicas of another chain. Absent if there is only one chain. */
+    tellChain?(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void
+    /**
+     * Whether "durable" currently means synced to the disk, so that it survives a power cut of all machines.
+     * Default: false.
+     */
+    isSynced?(): boolean
+  }
 }
 
 declare module '../../state.ts' {

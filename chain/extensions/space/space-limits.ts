@@ -37,6 +37,13 @@ interface SpaceLimits {
   isReleasing: boolean
 }
 
+declare module '../../events.ts' {
+  interface ExtensionEventsByType {
+    /** The limits that this server's disk sets for the chain have changed. Null means that there are none. */
+    space: { readonly type: 'space'; readonly limit: MemberSpaceLimit | null }
+  }
+}
+
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
     readonly space: SpaceLimits

@@ -5,7 +5,9 @@
  * Departs: the paper keeps its data in memory. Here a member syncs a write before it acknowledges it. The
  * paper's membership service is the chain's manager, with its epochs and leases.
  */
-import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from '../../../chain/limits.ts'
+
+import { CHAIN_LIMITS, checkChainLimits } from '../../../chain/extensions/limits.ts'
+import type { ChainLimits } from '../../../chain/limits.ts'
 import { type ChainConfig, findMember, type Member } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import type { Failure, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
 import { runReadOnlyProgram } from '../../../chain/extensions/programs/programs.ts'
-import { CHAIN_LIMITS } from '../../../chain/limits.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { packRedisArguments } from '../../../client/arguments.ts'
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
 import { noOpProgramRunner } from '../../../chain/extensions/programs/programs.ts'
-import { CHAIN_LIMITS } from '../../../chain/limits.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'

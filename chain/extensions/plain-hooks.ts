@@ -1,11 +1,10 @@
 /**
  * The hooks of a replica that has no extensions. With them, the core is CRAQ and nothing more. Servers use
- * the hooks in `extensions/create-replica.ts`. The scenarios in test/chain/scenarios/core give the same output
- * on both.
+ * the hooks in `create-replica.ts`. The scenarios in test/chain/scenarios/core give the same output on both.
  */
-import { asSeq } from '../protocol/ids.ts'
-import type { ReplicaExtensionHooks } from './hooks.ts'
-import type { Replica } from './state.ts'
+import { asSeq } from '../../protocol/ids.ts'
+import type { ReplicaExtensionHooks } from '../hooks.ts'
+import type { Replica } from '../state.ts'
 
 const doNothing = () => {}
 
@@ -41,7 +40,7 @@ export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
   onFenced: doNothing,
   beforeTick: doNothing,
   afterTick: doNothing,
-  beforeFlush: doNothing,
+  beforeFlush: (replica) => replica.log.last,
   afterFlush: doNothing,
 
   beforeReport: doNothing,

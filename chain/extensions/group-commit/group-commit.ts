@@ -6,9 +6,54 @@
  * The wait ends by the clock, and does not depend on an ack. To the protocol it looks like a slower disk and
  * a slower link, so no guarantee depends on this file.
  */
-import { asMillis, type Seq } from '../protocol/ids.ts'
-import type { ReplicaOutbox } from './events.ts'
-import { isHead, type Replica } from './state.ts'
+
+import type { Millis } from '../../../protocol/ids.ts'
+import { asMillis, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import type { ReplicaOutbox } from '../../events.ts'
+import { isHead, type Replica } from '../../state.ts'
+
+/** The newest batch, and the rate of reads that decides when the next one starts. */
+interface Batching {
+  /** The last seq of the newest batch. Later entries are neither written nor sent yet. */
+  started: Seq
+  startedAt: Millis
+  /** The log's `addedBytes` when the newest batch started. */
+  startedBytes: number
+  /** Whether more than one entry was dirty when the newest batch started. */
+  wasShared: boolean
+  /** The rate of reads at this replica, as a moving average. */
+  readsPerSecond: number
+  /** The number of all reads of this replica at `countedAt`. */
+  countedReads: number
+  countedAt: Millis
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly batching: Batching
+  }
+}
+
+declare module '../../events.ts' {
+  interface ReplicaOutbox {
+    /**
+     * Says that the chain's new records need not be written before `untilMs`, and asks for a `flush` event at
+     * that time. It may be called only during a `flush`, and the next one cancels it. If this method is absent,
+     * the head collects no writes.
+     */
+    holdLog?(untilMs: Millis): void
+  }
+}
+
+export const newBatching = (): Batching => ({
+  started: NO_SEQ,
+  startedAt: asMillis(0),
+  startedBytes: 0,
+  wasShared: false,
+  readsPerSecond: 0,
+  countedReads: 0,
+  countedAt: asMillis(0),
+})
 
 /** A batch with this many entries or bytes is worth its price, and does not wait for more. */
 const FULL = { entries: 256, bytes: 128 * 1024 }
@@ -29,8 +74,8 @@ function measureReads({ batching, counters, nowMs }: Replica): void {
 }
 
 /** Returns the rate of reads at this replica and at all members after it. Acks carry it to the head. */
-export const readsPerSecondFromHereToTail = ({ batching, downstream }: Replica): number =>
-  Math.round(batching.readsPerSecond + (downstream?.readsPerSecond ?? 0))
+export const readsPerSecondFromHereToTail = ({ batching, downstream, limits }: Replica): number =>
+  Math.round(batching.readsPerSecond + Math.min(downstream?.readsPerSecond ?? 0, limits.busyReadsPerSecond))
 
 /**
  * Starts the next batch if its time has come, and otherwise asks for a `flush` at that time. Call it once in
