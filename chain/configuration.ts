@@ -37,7 +37,6 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
 
   takeRole(replica, previous, out)
   cancelQueriesOfOldEpoch(replica)
-  hooks.onConfig(replica, previous, out)
   updateLinks(replica, out)
   out.note(
     `epoch ${config.epoch}: ${chainConfigSummary(config)}; this replica is ${describeChainRole(replica)}`,
@@ -45,7 +44,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
   // Before it answers anything, a new tail commits every entry that the old tail may have committed.
   // Mutant: new-tail-shows-first
   commitAtTail(replica, out)
-  hooks.afterConfig(replica, previous, out)
+  hooks.onConfig(replica, previous, out)
 }
 
 /** Starts or stops serving, according to the new configuration. */
@@ -131,10 +130,9 @@ function leaveChain(replica: Replica, reason: string, out: ReplicaOutbox): void 
 
 function stopServing(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.serving = false
-  replica.hooks.beforeLeave(replica, out)
+  replica.hooks.onStopServing(replica, out)
   failWaitingWrites(replica, reason, out)
   failAllWaitingReads(replica, reason, out)
-  replica.hooks.afterLeave(replica, out)
 }
 
 /**

@@ -63,16 +63,9 @@ export interface ReplicaExtensionHooks<Replica> {
     call: ProgramCall,
     context: WriteEvaluationContext,
   ): ReturnType<EvaluationContext['call']>
-  /** Returns the outcome of an evaluated write, or another one that takes its place. Null ends the write. */
-  amendOutcome(
-    replica: Replica,
-    write: ClientWrite,
-    outcome: CommandOutcome,
-    out: ReplicaOutbox,
-  ): CommandOutcome | null
   /**
-   * Decides whether an evaluated write is appended to the log. @returns the change to append, with the
-   * outcome's writes.
+   * Decides whether an evaluated write is appended to the log. @returns the change to append, and the result
+   * for the client. Without extensions, they are those of the outcome.
    */
   admitOutcome(
     replica: Replica,
@@ -80,7 +73,7 @@ export interface ReplicaExtensionHooks<Replica> {
     outcome: CommandOutcome,
     context: WriteEvaluationContext,
     out: ReplicaOutbox,
-  ): ProposedEntry | null
+  ): (ProposedEntry & Pick<CommandOutcome, 'result'>) | null
   /** Returns the head's next entry: the change with its epoch and seq. */
   entryOf(replica: Replica, epoch: Epoch, seq: Seq, change: ProposedEntry): Entry
 
@@ -120,10 +113,16 @@ export interface ReplicaExtensionHooks<Replica> {
    */
   admitRead(replica: Replica, read: ClientRead, out: ReplicaOutbox): boolean
   /**
-   * Decides whether the clean store may be read now. @returns the commit point, as the version that clients
-   * see.
+   * Decides whether the core reads the clean store now. Extensions take over all scans and programs here.
+   *
+   * @returns the commit point, as the version that clients see.
    */
-  admitCleanRead(replica: Replica, read: CleanStoreRead, out: ReplicaOutbox): Seq | null
+  admitCleanRead(
+    replica: Replica,
+    read: CleanStoreRead,
+    out: ReplicaOutbox,
+    holder: CacheDelegationHolder | undefined,
+  ): Seq | null
   /** Decides whether the values that a `get` has found may be sent. @returns the reply to send. */
   admitAnswer(
     replica: Replica,
@@ -131,14 +130,6 @@ export interface ReplicaExtensionHooks<Replica> {
     answer: ValuesReadResult,
     holder: CacheDelegationHolder | undefined,
   ): ValuesReadResult | null
-  /** Answers a scan or a program call from the clean store, whose commit point is `at`. */
-  answerOtherRead(
-    replica: Replica,
-    read: CleanStoreRead,
-    at: Seq,
-    out: ReplicaOutbox,
-    holder?: CacheDelegationHolder,
-  ): void
   /**
    * Returns the number of requests that wait in extensions. They count against the limit on waiting reads.
    */
@@ -156,21 +147,18 @@ export interface ReplicaExtensionHooks<Replica> {
    * epochs.
    */
   onFenced(replica: Replica, server: ServerId): void
-  beforeTick(replica: Replica, out: ReplicaOutbox): void
-  afterTick(replica: Replica, out: ReplicaOutbox): void
+  /** Called at each tick, after the core has handled its own timeouts. */
+  onTick(replica: Replica, out: ReplicaOutbox): void
   /**
    * Called when an event loop iteration ends. Entries that this hook appends are still sent in the same
    * iteration.
    *
    * @returns the last seq that may go to the successor now. Without extensions, that of the newest entry.
    */
-  beforeFlush(replica: Replica, out: ReplicaOutbox): Seq
-  afterFlush(replica: Replica, out: ReplicaOutbox): void
+  onFlush(replica: Replica, out: ReplicaOutbox): Seq
 
   // Reports to the manager.
-  /** Called before the report is made. An extension may set `reportState` here. */
-  beforeReport(replica: Replica): void
-  /** Returns the report, with the fields that extensions add to it. */
+  /** Returns the report, with the fields that extensions add to it or change. */
   extendReport(replica: Replica, report: ReplicaReport): ReplicaReport
 
   // Configurations.
@@ -179,14 +167,8 @@ export interface ReplicaExtensionHooks<Replica> {
    * may lack those entries (see `leaving/`). Without extensions, false.
    */
   isOvertaken(replica: Replica, previous: PreviousConfigAndRole): boolean
-  /** Called when the replica has its new role, before it links to its neighbours. */
-  onConfig(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void
   /** Called when the replica is ready for requests in the new epoch. */
-  afterConfig(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void
-  /**
-   * Called when the replica leaves the chain, before it fails all waiting requests. `afterLeave` is called
-   * after that.
-   */
-  beforeLeave(replica: Replica, out: ReplicaOutbox): void
-  afterLeave(replica: Replica, out: ReplicaOutbox): void
+  onConfig(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void
+  /** Called when the replica stops serving, before the core fails all waiting requests. */
+  onStopServing(replica: Replica, out: ReplicaOutbox): void
 }

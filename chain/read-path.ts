@@ -136,9 +136,8 @@ function readAndReply(
 ): void {
   const { hooks, store } = replica
   const { request, command } = read
-  const at = hooks.admitCleanRead(replica, read, out)
-  if (at === null) return
-  if (command.type !== 'get') return hooks.answerOtherRead(replica, read, at, out, holder)
+  const at = hooks.admitCleanRead(replica, read, out, holder)
+  if (at === null || command.type !== 'get') return
   // Mutant: expired-key-hidden
   const values = readValuesWithinLimit(replica, command.keys, (key) => store.get(key))
   if (values === null) return out.reply(request, replyTooLargeFailure(replica))

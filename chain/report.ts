@@ -10,7 +10,6 @@ import { isMemberOrJoiner, type Replica } from './state.ts'
 export function sendReplicaReportIfChanged(replica: Replica, out: ReplicaOutbox): void {
   const { config, lastReport, hooks } = replica
   if (config === null || !isMemberOrJoiner(replica)) return
-  hooks.beforeReport(replica)
   const report = hooks.extendReport(replica, {
     server: replica.self,
     incarnation: replica.incarnation,

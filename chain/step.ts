@@ -154,7 +154,7 @@ function dispatch(
  * iteration together.
  */
 function flush(replica: Replica, out: ReplicaOutbox): void {
-  const lastToSend = replica.hooks.beforeFlush(replica, out)
+  const lastToSend = replica.hooks.onFlush(replica, out)
   sendEntriesDownstream(replica, out, lastToSend)
   forwardReadBarriers(replica, out)
   sendSnapshotPages(replica, out)
@@ -162,13 +162,11 @@ function flush(replica: Replica, out: ReplicaOutbox): void {
   else sendVersionQuery(replica, out)
   forwardReadBarriers(replica, out) // the head may just have queued its own barrier
   sendAck(replica, out)
-  replica.hooks.afterFlush(replica, out)
   sendReplicaReportIfChanged(replica, out)
 }
 
 /** Handles timeouts: it retries requests, and detects silent neighbours. */
 function onTick(replica: Replica, out: ReplicaOutbox): void {
-  replica.hooks.beforeTick(replica, out)
   retryUpstreamHandshake(replica, out)
   const { query, nowMs, limits } = replica
   if (query !== null && nowMs - query.requestedAt >= limits.retryMs) {
@@ -178,7 +176,7 @@ function onTick(replica: Replica, out: ReplicaOutbox): void {
   expireDecodeFailure(replica)
   runUnlessDamaged(replica, out, continueRecounts)
   suspectSilentNeighbours(replica, out)
-  replica.hooks.afterTick(replica, out)
+  replica.hooks.onTick(replica, out)
 }
 
 /**

@@ -43,14 +43,13 @@ function evaluateAndAppend(replica: Replica, write: ClientWrite, out: ReplicaOut
   if (!hooks.admitWrite(replica, write, out)) return
 
   const context = new HeadContext(replica, write)
-  const outcome = hooks.amendOutcome(replica, write, evaluateWriteCommand(write.command, context), out)
-  if (outcome === null) return
+  const outcome = evaluateWriteCommand(write.command, context)
   const change = hooks.admitOutcome(replica, write, outcome, context, out)
   if (change === null) return
 
   appendAtHead(replica, change, out)
   // Mutant: refuses-before-commit
-  deferReplyUntilCommit(replica, { seq: replica.log.last, request: write.request, result: outcome.result })
+  deferReplyUntilCommit(replica, { seq: replica.log.last, request: write.request, result: change.result })
   replica.counters.writes++
 }
 

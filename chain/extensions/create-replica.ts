@@ -77,8 +77,8 @@ import {
   isHeadReplacedWhileDirty,
   mustHoldWrites,
   postponeDrainingWhileDelegating,
-  reportLeavingProgress,
   retryOrTimeOutParkedRequests,
+  withLeavingProgress,
 } from './leaving/leaving.ts'
 import { CHAIN_LIMITS, checkChainLimits } from './limits.ts'
 import {
@@ -199,14 +199,12 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   runProgram: runProgramAtHead,
 
-  amendOutcome(replica, write, evaluated, out) {
+  admitOutcome(replica, write, evaluated, context, out) {
     const outcome = outcomeWithinSpace(replica, evaluated)
-    if ('writes' in outcome) return outcome
-    out.reply(write.request, outcome)
-    return null
-  },
-
-  admitOutcome(replica, write, outcome, context, out) {
+    if (!('writes' in outcome)) {
+      out.reply(write.request, outcome)
+      return null
+    }
     const { identity, owner, command } = write
     const { result } = outcome
     if (refuseOrParkForUndeclaredKeys(replica, write, context.usedKeys, out)) return null
@@ -222,6 +220,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       origin: entryOriginForWrite(write, result),
       writes,
       sessions: command.type === 'open-session' ? newSessionOpeningChange(owner) : null,
+      result,
       ...(events.length > 0 && { events: encodeKeyEvents(events) }),
     }
   },
@@ -301,7 +300,15 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     return false
   },
 
-  admitCleanRead: admitReadIfSlotOwner,
+  admitCleanRead(replica, read, out, holder) {
+    const { command } = read
+    const at = admitReadIfSlotOwner(replica, read, out)
+    if (at === null || command.type === 'get') return at
+    if (command.type === 'call') answerReadOnlyProgram(replica, read, command, at, out, holder)
+    else if (command.beginsWatch) answerStartOfWatch(replica, read.request, out)
+    else answerScan(replica, read, command, at, out)
+    return null
+  },
 
   admitAnswer(replica, read, answer, holder) {
     const { command } = read
@@ -312,13 +319,6 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     )
       return null
     return holder === undefined ? answer : withCacheDelegation(replica, command, holder, answer)
-  },
-
-  answerOtherRead(replica, read, at, out, holder) {
-    const { command } = read
-    if (command.type === 'call') answerReadOnlyProgram(replica, read, command, at, out, holder)
-    else if (command.type === 'scan' && command.beginsWatch) answerStartOfWatch(replica, read.request, out)
-    else if (command.type === 'scan') answerScan(replica, read, command, at, out)
   },
 
   waitingCount: ({ expiry, behindReads, parked }) =>
@@ -392,13 +392,10 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     if (config?.members[0]?.server === server) expiry.verdicts.sendAgain()
   },
 
-  beforeTick(replica, out) {
+  onTick(replica, out) {
     postponeDrainingWhileDelegating(replica)
     expireCacheDelegations(replica, out)
     reviewHeldWrites(replica, out)
-  },
-
-  afterTick(replica, out) {
     dropReadsOfDisconnectedClients(replica, out)
     forgetUnwantedLongReads(replica, out)
     timeOutWeakReads(replica, out)
@@ -411,7 +408,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     onScrubTick(replica, out)
   },
 
-  beforeFlush(replica, out) {
+  onFlush(replica, out) {
     sendEarlyAnswers(replica, out)
     releaseHeldWrites(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)
@@ -424,31 +421,26 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     runUnlessDamaged(replica, out, handOverSlotsIfOrdered)
     runScrub(replica, out)
     abandonJoinWithoutSpace(replica, out)
-    return releaseBatchIfDue(replica, out)
-  },
-
-  afterFlush(replica, out) {
     if (replica.config !== null && hasPastOrCurrentSlotMove(replica.config)) {
       runUnlessDamaged(replica, out, answerHeldSlotsPageRequest)
       runUnlessDamaged(replica, out, requestSlotsPage)
       runUnlessDamaged(replica, out, flushMovedSlots)
       queryTargetForNewParkedReads(replica, out)
     }
+    return releaseBatchIfDue(replica, out)
   },
 
   // Hooks for the report to the manager.
 
-  beforeReport: reportLeavingProgress,
-
-  extendReport: withSlotMoveProgress,
+  extendReport: (replica, report) => withSlotMoveProgress(replica, withLeavingProgress(replica, report)),
 
   // Hooks for changes of the chain's configuration.
 
   isOvertaken: isHeadReplacedWhileDirty,
 
-  onConfig(replica, { wasHead }, out) {
+  onConfig(replica, previous, out) {
     // A new head does not know when a client session was last heard. It has only the time marks.
-    if (!wasHead) {
+    if (!previous.wasHead) {
       replica.clientSessions.heard.clear()
       replica.clientSessions.firstMet.clear()
     }
@@ -458,17 +450,13 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     resetBackgroundWorkProgress(replica)
     adoptSpaceLimits(replica)
     redirectUnservableParkedRequests(replica, out)
-  },
-
-  afterConfig(replica, previous, out) {
     beginLeavingOrStepDownIfOrdered(replica, previous, out)
     retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
     reviewHeldWrites(replica, out)
   },
 
-  beforeLeave: recallAllCacheDelegations,
-
-  afterLeave(replica, out) {
+  onStopServing(replica, out) {
+    recallAllCacheDelegations(replica, out)
     redirectAllParkedRequests(replica, out)
     reviewHeldWrites(replica, out)
   },

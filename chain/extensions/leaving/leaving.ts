@@ -10,6 +10,7 @@
  *    entries have committed, so it neither serves nor links. It leaves and joins again, as if it had failed.
  */
 
+import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import type { Millis } from '../../../protocol/ids.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
@@ -64,14 +65,15 @@ export function postponeDrainingWhileDelegating(replica: Replica): void {
  * `yielded` once it has no dirty entry. A leaving replica reports `left` only when no client may cache its
  * keys any more, because such a client answers reads on the replica's behalf.
  */
-export function reportLeavingProgress(replica: Replica): void {
+export function withLeavingProgress(replica: Replica, report: ReplicaReport): ReplicaReport {
   const { leavingSince, delegations, waiters, log } = replica
-  if (leavingSince === null) return
+  if (leavingSince === null) return report
   if (isSteppingDownAsHead(replica)) {
     if (replica.serving)
       replica.reportState = isDrainingWrites(replica) && log.dirtyCount === 0 ? 'yielded' : 'member'
   } else if (delegations.count === 0 && (waiters.length === 0 || !isDrainingWrites(replica)))
     replica.reportState = 'left'
+  return { ...report, state: replica.reportState }
 }
 
 /**
