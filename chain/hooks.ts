@@ -130,10 +130,8 @@ export interface ReplicaExtensionHooks<Replica> {
     answer: ValuesReadResult,
     holder: CacheDelegationHolder | undefined,
   ): ValuesReadResult | null
-  /**
-   * Returns the number of requests that wait in extensions. They count against the limit on waiting reads.
-   */
-  waitingCount(replica: Replica): number
+  /** Returns the number of reads that wait in extensions. */
+  waitingReadCount(replica: Replica): number
   /** Fails the reads that wait in extensions, because the replica no longer answers reads. */
   abandonReads(replica: Replica, reason: string, out: ReplicaOutbox): void
 

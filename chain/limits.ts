@@ -26,7 +26,7 @@ interface CoreLimits {
   /** Most dirty entries at the head. Further writes are refused with OVERLOADED. */
   readonly dirtyEntriesMax: number
   readonly dirtyBytesMax: number
-  /** Most reads that may wait for the tail's reply, or for the replica to catch up. */
+  /** Most reads that may wait in a replica, for example for the tail's reply. */
   readonly waitingReadsMax: number
   readonly scanLimitMax: number
   /**

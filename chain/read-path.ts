@@ -22,7 +22,7 @@ import type {
   WaitingRead,
 } from './events.ts'
 import { distrustedStoreFailure, failureForDamagedRow, isStoreDistrusted } from './recovery/damage.ts'
-import { isLeaseValid, isTail, ownMemberRecord, type ReadQueryInFlight, type Replica } from './state.ts'
+import { isLeaseValid, isTail, mayAnswerReads, type ReadQueryInFlight, type Replica } from './state.ts'
 
 export function onRead(replica: Replica, read: ClientRead, out: ReplicaOutbox): void {
   const refusal = validateRead(replica, read.command)
@@ -268,9 +268,7 @@ export function onVersionQuery(replica: Replica, from: ServerId, query: number, 
 export function isServingMemberWithLease(replica: Replica): boolean {
   // Mutant: tail-without-lease
   if (!isLeaseValid(replica)) return false
-  // Mutant: leaving-tail-answers
-  if (ownMemberRecord(replica)?.leaving !== false) return false
-  return replica.serving
+  return mayAnswerReads(replica)
 }
 
 /**
@@ -308,8 +306,7 @@ export function answerReadsAwaitingQuery(
     replica.serving && (kind === 'barrier' || isLeaseValid(replica)),
     () => `${replica.chain} at ${replica.self}: answers ${reads.length} reads without a lease`,
   )
-  if (ownMemberRecord(replica)?.leaving !== false)
-    return failReads(replica, reads, 'is leaving the chain', out)
+  if (!mayAnswerReads(replica)) return failReads(replica, reads, 'is leaving the chain', out)
   for (const read of reads) scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
   answerReadsOfCommittedVersions(replica, out)
 }
@@ -391,16 +388,9 @@ export function failReads(
 
 export function validateRead(replica: Replica, command: ReadCommand): Failure | null {
   const { limits } = replica
-  const member = ownMemberRecord(replica)
-  if (!replica.serving || member === null || member.leaving) {
-    return newFailure(
-      'NOT_SERVING',
-      `${replica.self} does not serve reads of ${replica.chain}; ask another replica`,
-    )
-  }
+  if (!mayAnswerReads(replica)) return notServingReadsFailure(replica)
   if (isStoreDistrusted(replica)) return distrustedStoreFailure(replica)
-  const { waitingReads, query, hooks } = replica
-  const waiting = waitingReads.length + (query?.reads.length ?? 0) + hooks.waitingCount(replica)
+  const waiting = waitingReadCount(replica)
   if (waiting >= limits.waitingReadsMax) {
     return newFailure(
       'OVERLOADED',
@@ -409,6 +399,15 @@ export function validateRead(replica: Replica, command: ReadCommand): Failure | 
   }
   return validateReadFields(command, limits)
 }
+
+/** Counts all reads that wait in this replica, for whatever reason. */
+export function waitingReadCount(replica: Replica): number {
+  const { waitingReads, query, hooks } = replica
+  return waitingReads.length + (query?.reads.length ?? 0) + hooks.waitingReadCount(replica)
+}
+
+export const notServingReadsFailure = ({ self, chain }: Replica): Failure =>
+  newFailure('NOT_SERVING', `${self} does not serve reads of ${chain}; ask another replica`)
 
 /**
  * The error for a read at a replica that is not the tail. It is used in plain chain replication, where only

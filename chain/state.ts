@@ -348,6 +348,20 @@ export const isMemberOrJoiner = (replica: Replica): boolean =>
 export const isHead = (replica: Replica): boolean =>
   ownMemberRecord(replica) !== null && replica.config?.members[0]?.server === replica.self
 
+export const isServingHead = (replica: Replica): boolean => replica.serving && isHead(replica)
+
+/**
+ * Whether this replica may answer reads of any kind: it is a member that serves and is not leaving. A strong
+ * read also needs a lease or a barrier.
+ */
+export function mayAnswerReads(replica: Replica): boolean {
+  // Mutant: fast-read-before-serving
+  if (!replica.serving) return false
+  // Mutant: leaving-tail-answers, fast-read-while-leaving
+  if (ownMemberRecord(replica)?.leaving !== false) return false
+  return true
+}
+
 /** Whether this replica is the last member. It commits entries only once it serves. */
 export const isTail = (replica: Replica): boolean =>
   ownMemberRecord(replica) !== null && replica.config?.members.at(-1)?.server === replica.self

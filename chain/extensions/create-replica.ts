@@ -137,6 +137,7 @@ import {
   setOwnSpaceLimit,
   withSpaceLimits,
 } from './space/space-limits.ts'
+import { readCountInExtensions } from './waiting-requests.ts'
 import { answerWeakReadsAfterCatchUp, onWeakRead, timeOutWeakReads } from './weak-reads/weak-reads.ts'
 
 export interface ReplicaOptions extends Omit<ReplicaCoreOptions, 'limits'> {
@@ -171,6 +172,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     scrub: newScrubState(),
     leavingSince: null,
     parked: [],
+    parkedWriteCount: 0,
     space: newSpaceLimits(),
     batching: newBatching(),
   })
@@ -321,8 +323,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     return holder === undefined ? answer : withCacheDelegation(replica, command, holder, answer)
   },
 
-  waitingCount: ({ expiry, behindReads, parked }) =>
-    expiry.verdicts.count + behindReads.length + parked.length,
+  waitingReadCount: readCountInExtensions,
 
   abandonReads(replica, reason, out) {
     replica.longReads.clear() // each comes back from the scheduler, and is refused or begins again

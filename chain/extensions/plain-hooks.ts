@@ -30,7 +30,7 @@ export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
   admitRead: () => true,
   admitCleanRead: (replica) => replica.log.commit.seq,
   admitAnswer: (_replica, _read, answer) => answer,
-  waitingCount: () => 0,
+  waitingReadCount: () => 0,
   abandonReads: doNothing,
 
   onEvent: doNothing,

@@ -4,9 +4,11 @@ import type { ListenEvent } from '../../chain/extensions/early-answers/listeners
 import { isHeadWithKeyExpiringSoon } from '../../chain/extensions/expiry/expiry.ts'
 import { countOwnedKeys, newestSlotHandover } from '../../chain/extensions/slots/slot-owner.ts'
 import { isReplicaIdle, replicaStatus } from '../../chain/extensions/status/replica-status.ts'
+import { queuedWriteCount } from '../../chain/extensions/waiting-requests.ts'
 import { orIfDamaged } from '../../chain/recovery/damage.ts'
 import { downstreamBytesInFlight } from '../../chain/recovery/snapshot-outgoing.ts'
-import { isHead, type Replica } from '../../chain/state.ts'
+import type { Replica } from '../../chain/state.ts'
+import { isServingHead } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { newestVersionOfKey } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -147,8 +149,7 @@ export class ChainHost extends ChainOutboxHost {
 
   newestSize(key: Key): number | null {
     const { replica } = this
-    const holdsWrites = replica.parked.length + replica.space.held.length > 0
-    if (!isHead(replica) || !replica.serving || holdsWrites || replica.damage !== null) return null
+    if (!isServingHead(replica) || queuedWriteCount(replica) > 0 || replica.damage !== null) return null
     return orIfDamaged(() => newestVersionOfKey(replica, key)?.value.length ?? -1, null)
   }
 }

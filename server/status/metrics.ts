@@ -240,7 +240,7 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
     'Time that writes waited for clients that cache their keys',
     (of) => of.delegationWaitMs && of.delegationWaitMs / 1000,
   ),
-  gaugeOfEach('catenary_reads_waiting', 'Reads that wait for the tail or a barrier', (of) => of.waitingReads),
+  gaugeOfEach('catenary_reads_waiting', 'Reads that wait, mostly for the tail', (of) => of.waitingReads),
   gaugeOfEach(
     'catenary_store_backlog_bytes',
     'Changes that are not in the file of the store yet',

@@ -10,7 +10,8 @@
 
 import type { ReplicaOutbox } from '../../events.ts'
 import { isStoreDistrusted, orIfDamaged } from '../../recovery/damage.ts'
-import { isHead, type Replica } from '../../state.ts'
+import type { Replica } from '../../state.ts'
+import { isServingHead } from '../../state.ts'
 import { EXPIRY_INDEX_START } from '../../store/memory-store.ts'
 import { purgeDeletedCollections } from '../collections/collections.ts'
 import { deleteTrimmedCollectionParts } from '../collections/trims.ts'
@@ -49,7 +50,7 @@ export const hasBackgroundWork = ({ background }: Replica): boolean =>
  * event loop iteration, so the next step can start as soon as an earlier one has committed.
  */
 export function runBackgroundWork(replica: Replica, out: ReplicaOutbox): void {
-  if (!isHead(replica) || !replica.serving || isDrainingWrites(replica) || isStoreDistrusted(replica)) return
+  if (!isServingHead(replica) || isDrainingWrites(replica) || isStoreDistrusted(replica)) return
   const { log, background } = replica
   let hasBegun = false
   for (const [kind, step] of STEPS) {

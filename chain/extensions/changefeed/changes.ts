@@ -30,8 +30,8 @@ import {
 import { KEY_EVENTS_CHANGE_KEY } from '../../../protocol/key-events.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
-import { serveStrongRead, validateRead } from '../../read-path.ts'
-import { isLeaseValid, ownMemberRecord, type Replica } from '../../state.ts'
+import { notServingReadsFailure, serveStrongRead, validateRead } from '../../read-path.ts'
+import { isLeaseValid, mayAnswerReads, type Replica } from '../../state.ts'
 import type { MirrorSender } from '../client-caches/cache-events.ts'
 import {
   hasNewsForMirror,
@@ -189,9 +189,7 @@ function replyWithPage(
 function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
   const { limits, self, chain } = replica
   const { count } = replica.changefeed.waiting
-  const member = ownMemberRecord(replica)
-  if (!replica.serving || member === null || member.leaving)
-    return newFailure('NOT_SERVING', `${self} does not serve reads of ${chain}; ask another replica`)
+  if (!mayAnswerReads(replica)) return notServingReadsFailure(replica)
   if (count >= limits.waitingReadsMax)
     return newFailure('OVERLOADED', `${self}: ${count} watches of ${chain} wait; try again later`)
   if (command.limit < 1 || command.limit > limits.scanLimitMax)

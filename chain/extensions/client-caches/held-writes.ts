@@ -9,13 +9,15 @@
  *
  * A write that names a held one as its predecessor is held, too. All other writes pass.
  */
+
 import { isReservedKey } from '../../../protocol/collections.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
 import type { Key, RequestId } from '../../../protocol/ids.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
-import { isHead, type Replica } from '../../state.ts'
+import type { Replica } from '../../state.ts'
+import { isServingHead } from '../../state.ts'
 import { onWrite } from '../../write-path.ts'
 import { recallForWrite } from './delegations.ts'
 import type { HeldWrite } from './held-write-table.ts'
@@ -111,11 +113,10 @@ export function releaseWritesOfKey(replica: Replica, key: Key, out: ReplicaOutbo
 export function reviewHeldWrites(replica: Replica, out: ReplicaOutbox): void {
   const { heldWrites, delegations } = replica
   if (heldWrites.count === 0) return
-  const isServingHead = isHead(replica) && replica.serving
   for (const held of heldWrites.all) {
     if (out.isWanted?.(held.write.request) === false) heldWrites.delete(held)
     for (const key of held.cachedKeys) {
-      if (isServingHead && delegations.has(key)) break
+      if (isServingHead(replica) && delegations.has(key)) break
       held.cachedKeys.delete(key)
     }
   }

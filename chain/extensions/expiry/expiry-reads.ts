@@ -86,7 +86,7 @@ function holdsBackForExpired(replica: Replica, read: CleanStoreRead, seen: reado
   if (isOwn !== null && !expired.every(({ key }) => isOwn(key))) {
     // An expired key is in a slot that is moving to another chain, so only that chain can delete it. Hold the
     // read until the next configuration, and then redirect the client.
-    parkRequestUntilNextConfig(replica, request, wrongChainFailure(replica))
+    parkRequestUntilNextConfig(replica, read, wrongChainFailure(replica))
     return true
   }
   replica.expiry.verdicts.add({

@@ -3,13 +3,14 @@
  * lease, and needs no request id, event or reply effect. The listeners ask here first. In any other case they
  * send the usual `read` event, which waits or explains the refusal.
  */
+
 import { hasPastOrCurrentSlotMove } from '../../../protocol/chain-config.ts'
 import { isExpired, type VersionedValue } from '../../../protocol/commands.ts'
 import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
 import { rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import { validateKey } from '../../commands/validation.ts'
 import { isStoreDistrusted } from '../../recovery/damage.ts'
-import { isLeaseValid, isTail, ownMemberRecord, type Replica } from '../../state.ts'
+import { isLeaseValid, isTail, mayAnswerReads, type Replica } from '../../state.ts'
 import { DamagedRowError, type StoredItem } from '../../store/clean-store.ts'
 import type { ProgramPageOptions, ProgramStoreView } from '../programs/programs.ts'
 import { versionAtCommitPoint } from '../slots/version-clock.ts'
@@ -18,10 +19,7 @@ import { versionAtCommitPoint } from '../slots/version-clock.ts'
 export function mayReadAtOnce(replica: Replica, key: Key): boolean {
   // Mutant: fast-read-without-lease
   if (!isLeaseValid(replica)) return false
-  // Mutant: fast-read-before-serving
-  if (!replica.serving) return false
-  // Mutant: fast-read-while-leaving
-  if (ownMemberRecord(replica)?.leaving !== false) return false
+  if (!mayAnswerReads(replica)) return false
   // Mutant: fast-read-of-damaged-store
   if (isStoreDistrusted(replica)) return false
   // Mutant: fast-read-of-reserved-key

@@ -10,7 +10,8 @@
 import type { Millis } from '../../../protocol/ids.ts'
 import { asMillis, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
-import { isHead, type Replica } from '../../state.ts'
+import type { Replica } from '../../state.ts'
+import { isServingHead } from '../../state.ts'
 
 /** The newest batch, and the rate of reads that decides when the next one starts. */
 interface Batching {
@@ -103,7 +104,7 @@ export function releaseBatchIfDue(replica: Replica, out: ReplicaOutbox): Seq {
 /** Returns the least time between the last batch and the next one. It grows with the rate of reads. */
 function intervalOf(replica: Replica): number {
   const { batching, log, limits } = replica
-  if (!isHead(replica) || !replica.serving) return 0
+  if (!isServingHead(replica)) return 0
   const count = log.last - batching.started // negative if the log has been truncated
   if (count < 0 || count >= FULL.entries || log.addedBytes - batching.startedBytes >= FULL.bytes) return 0
   // If writes come one after the other, waiting would only slow the writer down.

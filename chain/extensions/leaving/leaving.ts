@@ -90,7 +90,7 @@ export const mustHoldWrites = (replica: Replica): boolean =>
 export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite): void {
   const message = `${replica.self} takes no more writes of ${replica.chain}; ask the next head`
   if (isSteppingDownAsHead(replica)) parkRequestForRetry(replica, write, newFailure('NOT_HEAD', message))
-  else parkRequestUntilNextConfig(replica, write.request, newFailure('NOT_HEAD', message))
+  else parkRequestUntilNextConfig(replica, write, newFailure('NOT_HEAD', message))
 }
 
 /**

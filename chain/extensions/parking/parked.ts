@@ -14,6 +14,7 @@ import { onWrite } from '../../write-path.ts'
 /** A request that waits for the next configuration. */
 export interface ParkedRequest {
   readonly request: RequestId
+  readonly isWrite: boolean
   readonly since: Millis
   /**
    * The failure that redirects the client if this replica does not serve the request. The request has had no
@@ -36,11 +37,13 @@ export interface ParkedRequest {
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
     readonly parked: ParkedRequest[]
+    /** Number of the parked requests that are writes. */
+    parkedWriteCount: number
   }
 }
 
-export function parkRequestUntilNextConfig(replica: Replica, request: RequestId, answer: Failure): void {
-  replica.parked.push({ request, since: replica.nowMs, answer })
+export function parkRequestUntilNextConfig(replica: Replica, asked: ClientRequest, answer: Failure): void {
+  park(replica, asked, { answer })
 }
 
 /**
@@ -48,7 +51,7 @@ export function parkRequestUntilNextConfig(replica: Replica, request: RequestId,
  * because this replica may then execute it instead of redirecting the client.
  */
 export function parkRequestForRetry(replica: Replica, again: ClientRequest, answer: Failure): void {
-  replica.parked.push({ request: again.request, since: replica.nowMs, answer, again })
+  park(replica, again, { answer, again })
 }
 
 /**
@@ -57,7 +60,17 @@ export function parkRequestForRetry(replica: Replica, again: ClientRequest, answ
  */
 export function parkReadOfMovingSlots(replica: Replica, read: ClientRead, answer: Failure): void {
   const query = replica.slots.queries + 1
-  replica.parked.push({ request: read.request, since: replica.nowMs, answer, read, query })
+  park(replica, read, { answer, read, query })
+}
+
+function park(
+  replica: Replica,
+  asked: ClientRequest,
+  fields: Omit<ParkedRequest, 'request' | 'isWrite' | 'since'>,
+): void {
+  const isWrite = !('options' in asked)
+  if (isWrite) replica.parkedWriteCount++
+  replica.parked.push({ request: asked.request, isWrite, since: replica.nowMs, ...fields })
 }
 
 /**
@@ -79,13 +92,16 @@ function take<Taken>(replica: Replica, pick: (one: ParkedRequest) => Taken | und
   for (const one of replica.parked.splice(0)) {
     const picked = pick(one)
     if (picked === undefined) replica.parked.push(one)
-    else taken.push(picked)
+    else {
+      taken.push(picked)
+      if (one.isWrite) replica.parkedWriteCount--
+    }
   }
   return taken
 }
 
 export function redirectAllParkedRequests(replica: Replica, out: ReplicaOutbox): void {
-  for (const { request, answer } of replica.parked.splice(0)) out.reply(request, answer)
+  for (const { request, answer } of take(replica, (one) => one)) out.reply(request, answer)
 }
 
 /**

@@ -105,7 +105,7 @@ export function refuseOrParkIfNotSlotOwner(
   if (refusedAsForeign(replica, asked, out, command)) return true
   // Mutant: writes-after-giving-up
   if (!usesHandedOverSlots(replica, command)) return false
-  parkRequestUntilNextConfig(replica, asked.request, wrongChainFailure(replica))
+  parkRequestUntilNextConfig(replica, asked, wrongChainFailure(replica))
   return true
 }
 
@@ -154,7 +154,7 @@ export function admitReadIfSlotOwner(
   // Mutant: reads-after-giving-up
   const { isConfirmed } = read
   if (version !== null && isConfirmed) return version
-  if (version === null) parkRequestUntilNextConfig(replica, read.request, wrongChainFailure(replica))
+  if (version === null) parkRequestUntilNextConfig(replica, read, wrongChainFailure(replica))
   else parkReadOfMovingSlots(replica, read, wrongChainFailure(replica))
   return null
 }

@@ -12,7 +12,7 @@ import { asKey, asMillis, asSeq, type Key, type LogPosition, type ServerId } fro
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { addScannedRows, beginRecount, WHOLE_STORE } from '../../recovery/recount.ts'
-import { isHead, type Replica } from '../../state.ts'
+import { isHead, isServingHead, type Replica } from '../../state.ts'
 import { appendAtHead } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import { recallSlots } from '../client-caches/delegations.ts'
@@ -38,7 +38,7 @@ export function onSlotsPageRequest(
   out: ReplicaOutbox,
 ): void {
   const move = replica.config?.moving
-  if (!isHead(replica) || !replica.serving || replica.config === null) return
+  if (!isServingHead(replica) || replica.config === null) return
   if (move === undefined && lastSlotMoveNumber(replica.config) < message.move) {
     // The chain that asks for the slots has learned of the move before this head has. Hold its request until
     // the configuration that starts the move arrives here.
@@ -144,7 +144,7 @@ export function answerHeldSlotsPageRequest(replica: Replica, out: ReplicaOutbox)
  */
 export function handOverSlotsIfOrdered(replica: Replica, out: ReplicaOutbox): void {
   const move = replica.config?.moving
-  if (move?.from !== replica.chain || !isHead(replica) || !replica.serving) return
+  if (move?.from !== replica.chain || !isServingHead(replica)) return
   // Mutant: gives-up-by-itself
   const isOrdered = move.handover === true
   if (!isOrdered || newestSlotHandover(replica) !== null) return

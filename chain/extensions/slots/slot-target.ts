@@ -12,7 +12,8 @@ import { asKey, asMillis, asSeq, type Key } from '../../../protocol/ids.ts'
 import { rangesContainRanges, rangesContainSlot } from '../../../protocol/slots.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { beginRecount, WHOLE_STORE } from '../../recovery/recount.ts'
-import { isHead, type Replica } from '../../state.ts'
+import type { Replica } from '../../state.ts'
+import { isServingHead } from '../../state.ts'
 import type { StoredItem } from '../../store/clean-store.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
@@ -52,7 +53,7 @@ const newestState = (replica: Replica): StoredSlotMoveState =>
 export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   const { config, slots, log, nowMs, limits } = replica
   const move = config?.moving
-  if (config === null || move?.to !== replica.chain || !isHead(replica) || !replica.serving) return
+  if (config === null || move?.to !== replica.chain || !isServingHead(replica)) return
   const waits = slots.pageRequest !== null && nowMs - slots.pageRequest.askedAt < limits.retryMs
   if ((slots.pageRequest?.isOpen === true && waits) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
   // Leave the last room on the disks to clients. The manager takes the move back if no room appears.
@@ -102,7 +103,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   const state = newestState(replica)
   const broughtKeys = page.after !== (state.copy?.after ?? null)
   slots.pageRequest = { ...slots.pageRequest, isOpen: false, broughtKeys }
-  if (!isHead(replica) || !replica.serving) return
+  if (!isServingHead(replica)) return
   if (page.upTo === null) {
     out.note(`${move.from} no longer has the changes that move ${move.number} lacks: it begins again`)
     return writeState(replica, { ...state, swept: -1, copy: null }, [], out)
@@ -199,7 +200,7 @@ function appendCopies(
  */
 export function cleanUpAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
   const { config, slots, log } = replica
-  if (config === null || !hasPastOrCurrentSlotMove(config) || !isHead(replica) || !replica.serving) {
+  if (config === null || !hasPastOrCurrentSlotMove(config) || !isServingHead(replica)) {
     slots.sweep = null
     return
   }

@@ -3,6 +3,7 @@
  * of its sender and of the members after it. So the head hears of a filling disk with the same ack that
  * commits the writes which have filled it, and no writer can be faster than that news.
  */
+
 import { findMember } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Failure } from '../../../protocol/commands.ts'
@@ -17,7 +18,7 @@ import {
 import type { CommandOutcome } from '../../commands/evaluate.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
-import { isHead, isJoiner, isTail, type Replica } from '../../state.ts'
+import { isHead, isJoiner, isServingHead, isTail, type Replica } from '../../state.ts'
 import { onWrite, versionToOverwrite } from '../../write-path.ts'
 import { storeGrowthBytes } from './store-growth.ts'
 
@@ -150,7 +151,7 @@ export function releaseHeldWrites(replica: Replica, out: ReplicaOutbox): void {
   let count = 0
   space.isReleasing = true
   for (const write of space.held) {
-    if (isHead(replica) && replica.serving && isSpaceWindowFull(replica)) break
+    if (isServingHead(replica) && isSpaceWindowFull(replica)) break
     count++
     space.heldBytes -= bytesOfCommand(write.command)
     onWrite(replica, write, out)

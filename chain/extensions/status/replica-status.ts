@@ -1,12 +1,14 @@
 import { findMember } from '../../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import { describeChainRole } from '../../configuration.ts'
+import { waitingReadCount } from '../../read-path.ts'
 import { orIfDamaged } from '../../recovery/damage.ts'
 import { describeDecodeFailure } from '../../recovery/decode-failures.ts'
 import { isLeaseValid, type Replica } from '../../state.ts'
 import { hasBackgroundWork } from '../background/background.ts'
 import { newestSlotHandover } from '../slots/slot-owner.ts'
 import { summarizeKeysOfOtherChains } from '../slots/slot-target.ts'
+import { waitingRequestCount } from '../waiting-requests.ts'
 
 /** Describes one replica for status pages. */
 export function replicaStatus(replica: Replica): ReplicaStatus {
@@ -45,8 +47,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     delegations: replica.delegations.count,
     recalls: replica.delegations.recalls.count,
     delegationWaitMs: Math.round(replica.delegations.recalls.waitedMs),
-    waitingReads:
-      replica.waitingReads.length + (replica.query?.reads.length ?? 0) + replica.expiry.verdicts.count,
+    waitingReads: waitingReadCount(replica),
     suspects: replica.suspects,
     unreadable:
       replica.unreadable === null
@@ -62,12 +63,10 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
  */
 export const isReplicaIdle = (replica: Replica): boolean =>
   replica.log.dirtyCount === 0 &&
-  replica.space.held.length === 0 &&
+  waitingRequestCount(replica) === 0 &&
   replica.query === null &&
-  replica.behindReads.length + replica.changefeed.waiting.count + replica.parked.length === 0 &&
-  replica.expiry.verdicts.count === 0 &&
   !hasBackgroundWork(replica) &&
-  replica.delegations.count + replica.heldWrites.count === 0 &&
+  replica.delegations.count === 0 &&
   replica.upstream?.linked !== false &&
   replica.slots.sweep === null &&
   !replica.config?.joining &&

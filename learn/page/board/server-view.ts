@@ -1,6 +1,7 @@
 /** Builds the view of the data servers. */
 
 import { newestSlotHandover } from '../../../chain/extensions/slots/slot-owner.ts'
+import { waitingReadCount } from '../../../chain/read-path.ts'
 import { isJoiner, localDurableSeq, ownMemberRecord, type Replica } from '../../../chain/state.ts'
 import { memberIndex } from '../../../protocol/chain-config.ts'
 import { isReservedKey } from '../../../protocol/collections.ts'
@@ -59,7 +60,7 @@ function leaseView(
 }
 
 function replicaView(replica: Replica): ReplicaView {
-  const { chain, config, serving, log, query, waitingReads, behindReads } = replica
+  const { chain, config, serving, log, query } = replica
   return {
     chain,
     role: roleOf(replica),
@@ -71,7 +72,7 @@ function replicaView(replica: Replica): ReplicaView {
     commit: log.commit.seq,
     log: logOf(replica),
     keys: keysOf(replica),
-    waitingReads: waitingReads.length + behindReads.length + (query?.reads.length ?? 0),
+    waitingReads: waitingReadCount(replica),
     query: query?.kind ?? null,
   }
 }

@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest'
+import { isReplicaIdle, replicaStatus } from '../../chain/extensions/status/replica-status.ts'
+import { queuedWriteCount, waitingRequestCount } from '../../chain/extensions/waiting-requests.ts'
+import { asKey, asRequestId, asSeq } from '../../protocol/ids.ts'
+import { LoneHead } from '../support/lone-head.ts'
+
+const key = asKey('k')
+
+test('the status counts a read that waits for a version which its client has seen', () => {
+  const head = new LoneHead()
+  const options = { consistency: { type: 'eventual' }, atLeast: asSeq(9) } as const
+  head.run({ type: 'read', request: asRequestId(1), command: { type: 'get', keys: [key] }, options })
+  expect(replicaStatus(head.replica).waitingReads).toBe(1)
+  expect(isReplicaIdle(head.replica)).toBe(false)
+})
+
+test('writes that wait for the next configuration do not use up the limit of waiting reads', () => {
+  const head = new LoneHead({ limits: { waitingReadsMax: 1 } })
+  head.configure({ yielding: true })
+  head.write({ type: 'delete', key, condition: null })
+  head.read({ type: 'get', keys: [key] })
+  expect(head.replies).toMatchObject([{ type: 'values' }])
+  expect(queuedWriteCount(head.replica)).toBe(1)
+
+  head.configure({})
+  expect([queuedWriteCount(head.replica), waitingRequestCount(head.replica)]).toEqual([0, 1])
+  head.commit()
+  expect(waitingRequestCount(head.replica)).toBe(0)
+})
