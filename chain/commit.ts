@@ -83,8 +83,8 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
     hooks.onCommit(replica, entries)
   }
   if (isHead(replica))
-    for (const { request, result } of takeWhile(replica.waiters, ({ seq }) => seq <= commit)) {
-      replica.waiterBytes -= bytesOfWriteResult(result)
+    for (const { request, result } of takeWhile(replica.writesAwaitingCommit, ({ seq }) => seq <= commit)) {
+      replica.awaitedResultBytes -= bytesOfWriteResult(result)
       out.reply(request, result)
     }
   out.persist({ type: 'commit', position: log.commit })

@@ -32,7 +32,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
   replica.reportState = 'member'
   replica.joinRefusal = null
   replica.suspects = null
-  if (!hasCorruptLog(replica)) replica.unreadable = null // a new neighbour may send a readable copy
+  if (!hasCorruptLog(replica)) replica.decodeFailure = null // a new neighbour may send a readable copy
   replica.isOvertaken = hooks.isOvertaken(replica, previous)
 
   takeRole(replica, previous, out)
@@ -97,7 +97,7 @@ function beginServing(replica: Replica, out: ReplicaOutbox): void {
     out.note(`is named a serving member of epoch ${config.epoch}, but got no handoff: does not serve`)
     return
   }
-  replica.unreadable = null // an operator has accepted its data as it is
+  replica.decodeFailure = null // an operator has accepted its data as it is
   replica.serving = true
   out.persist({ type: 'member', epoch: config.epoch })
   replica.store.setMeta({ memberEpoch: config.epoch })

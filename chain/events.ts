@@ -70,10 +70,10 @@ export type ReplicaEvent =
   /** A new coordinator session has begun a new incarnation. The replica must join the chain again. */
   | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
   /**
-   * The link to this server broke, so messages in flight may be lost. `unreadable` is set if the cause was a
-   * message that could not be decoded.
+   * The link to this server broke, so messages in flight may be lost. `decodeFailure` is set if the cause was
+   * a message that could not be decoded.
    */
-  | { readonly type: 'peer-down'; readonly server: ServerId; readonly unreadable?: DecodeFailure }
+  | { readonly type: 'peer-down'; readonly server: ServerId; readonly decodeFailure?: DecodeFailure }
   /** The disk has failed or is full, so nothing more may be acknowledged. */
   | { readonly type: 'storage-failed'; readonly reason: string }
   /** The server has found this replica's store or log damaged. */
@@ -155,7 +155,7 @@ export interface WaitingRead {
    * The seq of the newest dirty version of the read's keys when it arrived. The read may be answered once
    * that has committed. It is unset if the read arrived without a lease or in an earlier epoch.
    */
-  met?: Seq | undefined
+  newestDirtySeq?: Seq | undefined
 }
 
 /** A read that is about to be answered from the clean store. */
@@ -165,7 +165,7 @@ export type CleanStoreRead = ClientRead & {
    * query.
    */
   readonly isAsked?: boolean
-  readonly met?: WaitingRead['met']
+  readonly newestDirtySeq?: WaitingRead['newestDirtySeq']
   /**
    * Used only for keys that are moving to another chain. True if that chain has confirmed that it has not
    * written them yet, so that this replica's values are still current (`slots/slot-reads.ts`).

@@ -75,7 +75,7 @@ export interface ReplicaExtensionHooks<Replica> {
     out: ReplicaOutbox,
   ): (ProposedEntry & Pick<CommandOutcome, 'result'>) | null
   /** Returns the head's next entry: the change with its epoch and seq. */
-  entryOf(replica: Replica, epoch: Epoch, seq: Seq, change: ProposedEntry): Entry
+  entryOf(replica: Replica, epoch: Epoch, seq: Seq, proposedEntry: ProposedEntry): Entry
 
   // The log.
   /** Called at every replica when entries have been appended to its log. */

@@ -71,8 +71,8 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
     downstream.unconfirmed.push({ last: downstream.sent, bytes })
     downstream.unconfirmedBytes += bytes
   }
-  const durableNews = Math.min(durableSeqFromHeadToHere(replica), last) > downstream.toldDurable
-  const commitNews = isTail(replica) && log.commit.seq > downstream.toldCommit
+  const durableNews = Math.min(durableSeqFromHeadToHere(replica), last) > downstream.sentDurable
+  const commitNews = isTail(replica) && log.commit.seq > downstream.sentCommit
   if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
     sendAppend(replica, downstream, NO_ENTRIES, out)
   }
@@ -102,8 +102,8 @@ function sendAppend(
     aboveMs: Math.floor(roundTripToHeadMs(replica) + downstream.hopMs),
   })
   downstream.sent = asSeq(downstream.sent + entries.length)
-  downstream.toldDurable = upstreamDurable
-  downstream.toldCommit = log.commit.seq
+  downstream.sentDurable = upstreamDurable
+  downstream.sentCommit = log.commit.seq
   downstream.sentAt = replica.nowMs
 }
 
@@ -211,8 +211,8 @@ export function onLinkRequest(
     unconfirmed: [],
     unconfirmedBytes: 0,
     commit: asSeq(0),
-    toldDurable: asSeq(-1), // forces an append at once
-    toldCommit: asSeq(0),
+    sentDurable: asSeq(-1), // forces an append at once
+    sentCommit: asSeq(0),
     sentAt: asMillis(0),
     heardAt: replica.nowMs,
     hopMs: old?.server === from ? old.hopMs : 0,

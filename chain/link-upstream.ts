@@ -53,7 +53,7 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
     out.note(`lacks entries ${log.last + 1} to ${message.previous.seq}: links again`)
     return reconnectUpstream(replica, out)
   }
-  upstream.told = true
+  upstream.hasReceivedAppend = true
   // An append without entries is a heartbeat, or only reports that more of the log is durable upstream. Ack
   // the heartbeats. The other kind needs no ack of its own, because it leads to a commit, which is acked
   // anyway.
@@ -146,7 +146,7 @@ export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
     requestedAt: replica.nowMs,
     heardAt: replica.upstream?.server === source.server ? replica.upstream.heardAt : replica.nowMs,
     target: null,
-    told: false,
+    hasReceivedAppend: false,
     echo: asMillis(-1),
     aboveMs: replica.upstream?.server === source.server ? replica.upstream.aboveMs : 0,
     ackedCommit: NO_SEQ,
@@ -314,7 +314,7 @@ function holdsTarget(replica: Replica): boolean {
   // A failed old tail may have committed every entry that was durable at all upstream members. So a new tail
   // must not serve before it knows the last such entry. It learns that from the predecessor's first `append`.
   // Mutant: heir-not-told
-  if (!upstream.told) return false
+  if (!upstream.hasReceivedAppend) return false
   // Mutant: no-handoff
   return localDurableSeq(replica) >= upstream.target
 }

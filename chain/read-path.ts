@@ -46,7 +46,7 @@ export function serveStrongRead(
   // The read must not join a query that is already in flight, because the tail may have replied before the
   // read began.
   // Mutant: share-query-in-flight
-  replica.waitingReads.push(toWaitingRead(replica, read, newestMet(replica, read.command)))
+  replica.waitingReads.push(toWaitingRead(replica, read, newestDirtySeqOfRead(replica, read.command)))
 }
 
 /**
@@ -143,7 +143,7 @@ function readAndReply(
   if (values === null) return out.reply(request, replyTooLargeFailure(replica))
   const answer = hooks.admitAnswer(replica, read, { type: 'values', values, committed: true, at }, holder)
   if (answer === null) return
-  const cleanAt = read.met && command.keys.length === 1 ? committerOf(replica) : undefined
+  const cleanAt = read.newestDirtySeq && command.keys.length === 1 ? committerOf(replica) : undefined
   out.reply(request, cleanAt === undefined ? answer : { cleanAt, ...answer })
 }
 
@@ -173,14 +173,14 @@ export function readValuesWithinLimit(
 export const toWaitingRead = (
   { nowMs }: Replica,
   { request, command, options, verdictAtWallMs }: ClientRead,
-  met?: Seq,
-): WaitingRead => ({ request, command, options, since: nowMs, verdictAtWallMs, met })
+  newestDirtySeq?: Seq,
+): WaitingRead => ({ request, command, options, since: nowMs, verdictAtWallMs, newestDirtySeq })
 
 /**
  * Returns the seq of the newest dirty version of a read's keys. Without a lease it returns undefined, because
  * the chain may have committed newer versions without this replica.
  */
-function newestMet(replica: Replica, command: ReadCommand): Seq | undefined {
+function newestDirtySeqOfRead(replica: Replica, command: ReadCommand): Seq | undefined {
   const { log } = replica
   // Mutant: acks-answer-without-lease
   if (!isLeaseValid(replica)) return undefined
@@ -206,7 +206,7 @@ export function answerReadsOfCommittedVersions(replica: Replica, out: ReplicaOut
   if (query === null && waitingReads.length === 0) return
   const due: WaitingRead[] = []
   const staysWaiting = (read: WaitingRead) => {
-    if (read.met === undefined || read.met > log.commit.seq) return true
+    if (read.newestDirtySeq === undefined || read.newestDirtySeq > log.commit.seq) return true
     due.push(read)
     return false
   }
@@ -317,13 +317,21 @@ export function answerReadsAwaitingQuery(
  * each later commit point was the chain's newest at some moment after the read began.
  */
 export function scheduleReadAnswer(replica: Replica, read: CleanStoreRead, out: ReplicaOutbox): void {
-  const { request, command, options, isAsked = false, isConfirmed = false, verdictAtWallMs, met } = read
+  const {
+    request,
+    command,
+    options,
+    isAsked = false,
+    isConfirmed = false,
+    verdictAtWallMs,
+    newestDirtySeq,
+  } = read
   // Skip the read if its client has disconnected, or does not read its replies.
   if (out.isWanted?.(request) === false) return
   if (out.defer === undefined || replica.config === null) return answerFromCleanStore(replica, read, out)
   const { epoch } = replica.config
   const type = 'cleared-read'
-  out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs, met })
+  out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs, newestDirtySeq })
 }
 
 export function onReadClearedToAnswer(
@@ -364,7 +372,7 @@ export function cancelQueryInFlight(replica: Replica): void {
  */
 export function cancelQueriesOfOldEpoch(replica: Replica): void {
   cancelQueryInFlight(replica)
-  for (const read of replica.waitingReads) read.met = undefined
+  for (const read of replica.waitingReads) read.newestDirtySeq = undefined
   replica.barriers.clear()
 }
 

@@ -47,7 +47,7 @@ interface UpstreamLink {
   /**
    * Whether an append has arrived since the handshake, so that the predecessor's `upstreamDurable` is known.
    */
-  told: boolean
+  hasReceivedAppend: boolean
   /**
    * The predecessor's timestamp in its newest append, or -1 before the first append. Every ack sends it back,
    * so that the predecessor can measure the round-trip time.
@@ -80,11 +80,11 @@ export interface DownstreamLink {
   unconfirmedBytes: number
   commit: Seq
   /**
-   * The durable seq that was sent to the successor in the last append. `toldCommit` is the commit point that
+   * The durable seq that was sent to the successor in the last append. `sentCommit` is the commit point that
    * was sent in it.
    */
-  toldDurable: Seq
-  toldCommit: Seq
+  sentDurable: Seq
+  sentCommit: Seq
   sentAt: Millis
   heardAt: Millis
   /** The round trip to the successor, as a moving average. */
@@ -164,9 +164,9 @@ export interface Replica extends ReplicaExtensionState {
 
   // Writes.
   /** The writes that wait at the head for their commit, in the order of their seqs. */
-  readonly waiters: WriteAwaitingCommit[]
+  readonly writesAwaitingCommit: WriteAwaitingCommit[]
   /** Total size of the values in the results of the writes that wait for their commit. */
-  waiterBytes: number
+  awaitedResultBytes: number
 
   // Reads.
   leaseUntil: Millis
@@ -249,7 +249,7 @@ export interface Replica extends ReplicaExtensionState {
    * The last message or entry that could not be decoded. It came from `server`, or from the replica's own log
    * if `server` is null.
    */
-  unreadable:
+  decodeFailure:
     | (DecodeFailure & { readonly server: ServerId | null; readonly times: number; readonly atMs: Millis })
     | null
 }
@@ -288,8 +288,8 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     log: new InMemoryChainLog(),
     walDurable: NO_SEQ,
     upstreamDurable: NO_SEQ,
-    waiters: [],
-    waiterBytes: 0,
+    writesAwaitingCommit: [],
+    awaitedResultBytes: 0,
     leaseUntil: asMillis(0),
     waitingReads: [],
     query: null,
@@ -319,7 +319,7 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     transfers: 0,
     rewrites: 0,
     flushesPending: 0,
-    unreadable: null,
+    decodeFailure: null,
     ...extensions,
   }
 }

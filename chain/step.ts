@@ -88,7 +88,8 @@ export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox):
     case 'config':
       return onConfig(replica, event.config, out)
     case 'peer-down':
-      if (event.unreadable !== undefined) recordDecodeFailure(replica, event.server, event.unreadable, out)
+      if (event.decodeFailure !== undefined)
+        recordDecodeFailure(replica, event.server, event.decodeFailure, out)
       replica.hooks.onEvent(replica, event, out)
       return reconnectIfUpstreamPeerDown(replica, event.server, out)
     case 'session-lost':
@@ -231,7 +232,7 @@ export function resendAfterEpochMismatch(
   if (type === 'config') out.send(from, { type: 'config-request', epoch })
   // Force an append even if there are no new entries. It names the last entry that was sent, so the successor
   // notices that it has missed some.
-  if (downstream?.server === from) downstream.toldDurable = asSeq(-1)
+  if (downstream?.server === from) downstream.sentDurable = asSeq(-1)
   if (tailOf(config)?.server === from) resendVersionQueryOrBarrier(replica, out)
   replica.hooks.onFenced(replica, from)
   if (upstream?.server !== from) return

@@ -44,12 +44,16 @@ function evaluateAndAppend(replica: Replica, write: ClientWrite, out: ReplicaOut
 
   const context = new HeadContext(replica, write)
   const outcome = evaluateWriteCommand(write.command, context)
-  const change = hooks.admitOutcome(replica, write, outcome, context, out)
-  if (change === null) return
+  const proposedEntry = hooks.admitOutcome(replica, write, outcome, context, out)
+  if (proposedEntry === null) return
 
-  appendAtHead(replica, change, out)
+  appendAtHead(replica, proposedEntry, out)
   // Mutant: refuses-before-commit
-  deferReplyUntilCommit(replica, { seq: replica.log.last, request: write.request, result: change.result })
+  deferReplyUntilCommit(replica, {
+    seq: replica.log.last,
+    request: write.request,
+    result: proposedEntry.result,
+  })
   replica.counters.writes++
 }
 
@@ -67,7 +71,7 @@ function refuseWrite(replica: Replica, command: WriteCommand): Failure | null {
   if (isStoreDistrusted(replica)) return distrustedStoreFailure(replica)
   if (
     log.dirtyCount >= limits.dirtyEntriesMax ||
-    log.dirtyBytes + replica.waiterBytes >= limits.dirtyBytesMax
+    log.dirtyBytes + replica.awaitedResultBytes >= limits.dirtyBytesMax
   ) {
     return newFailure(
       'OVERLOADED',
@@ -140,7 +144,7 @@ export function versionToOverwrite(replica: Replica, key: Key): VersionedValue |
  * Appends a change to the head's log, with the next seq. The change comes from a client or from the head
  * itself.
  */
-export function appendAtHead(replica: Replica, change: ProposedEntry, out: ReplicaOutbox): void {
+export function appendAtHead(replica: Replica, proposedEntry: ProposedEntry, out: ReplicaOutbox): void {
   const epoch = replica.config?.epoch
   invariant(
     'EpochFence',
@@ -148,17 +152,22 @@ export function appendAtHead(replica: Replica, change: ProposedEntry, out: Repli
     () => `${replica.self} appends without a configuration`,
   )
   const { log, hooks, nowMs } = replica
-  const entry = hooks.entryOf(replica, epoch, asSeq(log.last + 1), change)
+  const entry = hooks.entryOf(replica, epoch, asSeq(log.last + 1), proposedEntry)
   persistNewEntries(replica, log.push(entry, nowMs), out)
 }
 
 /** Delays a reply until the entry at its seq has committed. */
-export function deferReplyUntilCommit(replica: Replica, waiter: WriteAwaitingCommit): void {
-  const { waiters } = replica
+export function deferReplyUntilCommit(replica: Replica, write: WriteAwaitingCommit): void {
+  const { writesAwaitingCommit } = replica
   // Only a retry waits for an entry before the newest one.
-  if (waiter.seq === replica.log.last) waiters.push(waiter)
-  else waiters.splice(waiters.findLastIndex(({ seq }) => seq <= waiter.seq) + 1, 0, waiter)
-  replica.waiterBytes += bytesOfWriteResult(waiter.result)
+  if (write.seq === replica.log.last) writesAwaitingCommit.push(write)
+  else
+    writesAwaitingCommit.splice(
+      writesAwaitingCommit.findLastIndex(({ seq }) => seq <= write.seq) + 1,
+      0,
+      write,
+    )
+  replica.awaitedResultBytes += bytesOfWriteResult(write.result)
 }
 
 /**
@@ -167,6 +176,6 @@ export function deferReplyUntilCommit(replica: Replica, waiter: WriteAwaitingCom
  */
 export function failWaitingWrites(replica: Replica, reason: string, out: ReplicaOutbox): void {
   const failure = newFailure('CONNECTION_LOST', `${replica.self} ${reason}; the write may have happened`)
-  for (const { request } of replica.waiters.splice(0)) out.reply(request, failure)
-  replica.waiterBytes = 0
+  for (const { request } of replica.writesAwaitingCommit.splice(0)) out.reply(request, failure)
+  replica.awaitedResultBytes = 0
 }

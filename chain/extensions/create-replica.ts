@@ -167,11 +167,11 @@ export function createReplica(options: ReplicaOptions): Replica {
     deletions: new RecentDeletions(),
     changefeed: newChangefeedState(),
     listeners: newListeners(),
-    behindReads: [],
+    readsAwaitingCatchUp: [],
     background: newBackgroundThrottles(),
     scrub: newScrubState(),
     leavingSince: null,
-    parked: [],
+    parkedRequests: [],
     parkedWriteCount: 0,
     space: newSpaceLimits(),
     batching: newBatching(),
@@ -227,10 +227,10 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     }
   },
 
-  entryOf(replica, epoch, seq, change) {
-    const { origin, sessions, copied, events, shift = newestSeqToVersionOffset(replica) } = change
+  entryOf(replica, epoch, seq, proposedEntry) {
+    const { origin, sessions, copied, events, shift = newestSeqToVersionOffset(replica) } = proposedEntry
     if (sessions?.opens) replica.clientSessions.heard.set(asSessionId(seq), replica.nowMs)
-    const writes = withCollectionTombstones(replica, change)
+    const writes = withCollectionTombstones(replica, proposedEntry)
     return {
       epoch,
       seq,
@@ -327,7 +327,12 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   abandonReads(replica, reason, out) {
     replica.longReads.clear() // each comes back from the scheduler, and is refused or begins again
-    failReads(replica, [...replica.behindReads.splice(0), ...replica.expiry.verdicts.takeAll()], reason, out)
+    failReads(
+      replica,
+      [...replica.readsAwaitingCatchUp.splice(0), ...replica.expiry.readsAwaitingCheck.takeAll()],
+      reason,
+      out,
+    )
     if (!replica.serving) failChangefeedRequests(replica, reason, out)
   },
 
@@ -377,7 +382,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'expiry-verdict':
         if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
         if (message.type === 'expiry-query') return onExpiryQuery(replica, from, message, out)
-        return replica.expiry.verdicts.decide(message)
+        return replica.expiry.readsAwaitingCheck.decide(message)
       case 'scrub-request':
       case 'scrub-reply':
       case 'scrub-verdict':
@@ -390,7 +395,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   },
 
   onFenced({ config, expiry }, server) {
-    if (config?.members[0]?.server === server) expiry.verdicts.sendAgain()
+    if (config?.members[0]?.server === server) expiry.readsAwaitingCheck.sendAgain()
   },
 
   onTick(replica, out) {
@@ -447,7 +452,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     }
     replica.slots.pageRequest = null
     endRecountsOfOtherMoves(replica)
-    replica.expiry.verdicts.askAnew()
+    replica.expiry.readsAwaitingCheck.askAnew()
     resetBackgroundWorkProgress(replica)
     adoptSpaceLimits(replica)
     redirectUnservableParkedRequests(replica, out)

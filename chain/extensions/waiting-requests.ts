@@ -7,10 +7,10 @@ import type { Replica } from '../state.ts'
 
 /** Counts the reads that wait in extensions. */
 export const readCountInExtensions = (replica: Replica): number =>
-  replica.behindReads.length +
-  replica.expiry.verdicts.count +
+  replica.readsAwaitingCatchUp.length +
+  replica.expiry.readsAwaitingCheck.count +
   replica.longReads.size +
-  (replica.parked.length - replica.parkedWriteCount)
+  (replica.parkedRequests.length - replica.parkedWriteCount)
 
 /** Counts the writes that the head does not evaluate yet, and that a new write may have to queue behind. */
 export const queuedWriteCount = (replica: Replica): number =>
@@ -21,5 +21,5 @@ export const waitingRequestCount = (replica: Replica): number =>
   waitingReadCount(replica) +
   queuedWriteCount(replica) +
   replica.heldWrites.count +
-  replica.waiters.length +
+  replica.writesAwaitingCommit.length +
   replica.changefeed.waiting.count

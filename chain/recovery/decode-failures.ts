@@ -11,33 +11,37 @@ import type { Replica } from '../state.ts'
 export function recordDecodeFailure(
   replica: Replica,
   server: ServerId,
-  unreadable: DecodeFailure,
+  decodeFailure: DecodeFailure,
   out: ReplicaOutbox,
 ): void {
-  const { unreadable: before } = replica
-  const times = before?.server === server && before.seq === unreadable.seq ? before.times + 1 : 1
-  replica.unreadable = { ...unreadable, server, times, atMs: replica.nowMs }
+  const { decodeFailure: before } = replica
+  const times = before?.server === server && before.seq === decodeFailure.seq ? before.times + 1 : 1
+  replica.decodeFailure = { ...decodeFailure, server, times, atMs: replica.nowMs }
   if (times === 2)
     out.note(`${describeDecodeFailure(replica)}: has no link to it until the configuration changes`)
 }
 
 /** Forgets a decoding failure if it has happened only once, and not again within `stallMs`. */
 export function expireDecodeFailure(replica: Replica): void {
-  const { unreadable, nowMs, limits } = replica
-  if (unreadable?.times === 1 && unreadable.server !== null && nowMs - unreadable.atMs >= limits.stallMs)
-    replica.unreadable = null
+  const { decodeFailure, nowMs, limits } = replica
+  if (
+    decodeFailure?.times === 1 &&
+    decodeFailure.server !== null &&
+    nowMs - decodeFailure.atMs >= limits.stallMs
+  )
+    replica.decodeFailure = null
 }
 
-export const hasRepeatedDecodeFailure = ({ unreadable }: Replica, server: ServerId): boolean =>
-  unreadable !== null && unreadable.server === server && unreadable.times > 1
+export const hasRepeatedDecodeFailure = ({ decodeFailure }: Replica, server: ServerId): boolean =>
+  decodeFailure !== null && decodeFailure.server === server && decodeFailure.times > 1
 
 /** Whether the replica's own log has an unreadable entry, so that its data is incomplete. */
-export const hasCorruptLog = ({ unreadable }: Replica): boolean =>
-  unreadable !== null && unreadable.server === null
+export const hasCorruptLog = ({ decodeFailure }: Replica): boolean =>
+  decodeFailure !== null && decodeFailure.server === null
 
 /** Describes what the replica cannot decode, or returns null if there is no such problem. */
-export function describeDecodeFailure({ unreadable }: Pick<Replica, 'unreadable'>): string | null {
-  if (unreadable === null) return null
-  const what = unreadable.seq === NO_SEQ ? 'a message' : `entry ${unreadable.seq}`
-  return `cannot read ${what} of ${unreadable.server ?? 'its own log'}: ${unreadable.reason}`
+export function describeDecodeFailure({ decodeFailure }: Pick<Replica, 'decodeFailure'>): string | null {
+  if (decodeFailure === null) return null
+  const what = decodeFailure.seq === NO_SEQ ? 'a message' : `entry ${decodeFailure.seq}`
+  return `cannot read ${what} of ${decodeFailure.server ?? 'its own log'}: ${decodeFailure.reason}`
 }

@@ -25,7 +25,7 @@ interface Replayed {
   commit: LogPosition
   memberEpoch: Epoch
   /** The first entry that could not be read. */
-  unreadable: DecodeFailure | null
+  decodeFailure: DecodeFailure | null
 }
 
 /**
@@ -49,20 +49,20 @@ export function restoreReplica(
   const { store, log } = replica
   const { applied } = store.meta
   const fits = !store.meta.receivingSnapshot && appendReplayed(replica, replayed, applied, out)
-  const { unreadable } = replayed
-  if (!fits && unreadable === null) {
+  const { decodeFailure } = replayed
+  if (!fits && decodeFailure === null) {
     out.note(`log and store do not fit together (applied ${applied.seq}): comes back empty`)
     setAsideIfStoreLostEntries(replica, replayed, out)
     return becomeEmpty(replica, out)
   }
   if (!fits) log.reset(applied)
   let clean = Math.min(replayed.commit.seq, log.last)
-  if (unreadable !== null && (unreadable.seq > applied.seq || !fits)) {
-    replica.unreadable = { ...unreadable, server: null, times: 1, atMs: replica.nowMs }
+  if (decodeFailure !== null && (decodeFailure.seq > applied.seq || !fits)) {
+    replica.decodeFailure = { ...decodeFailure, server: null, times: 1, atMs: replica.nowMs }
     // Apply entries to the store only up to the one before the entry that could not be decoded. An empty
     // entry stands in for that entry. If the empty entry were applied, the store would look complete at the
     // next restart, although it lacks the real entry's writes.
-    clean = Math.min(clean, unreadable.seq - 1)
+    clean = Math.min(clean, decodeFailure.seq - 1)
   }
   while (log.commit.seq < clean) store.applyBatch(log.commitNext(clean))
   replica.walDurable = log.last
@@ -113,29 +113,35 @@ function becomeEmpty(replica: Replica, out: ReplicaOutbox): void {
  * Returns the records from which `restoreReplica` rebuilds this replica, once its store is on the disk: the
  * dirty entries. Returns null while an entry cannot be read, because only the log has its bytes.
  */
-export function buildCheckpointRecords({ log, store, unreadable }: Replica): WriteAheadLogRecord[] | null {
-  if (unreadable !== null || !isSameLogPosition(store.meta.applied, log.commit)) return null
+export function buildCheckpointRecords({ log, store, decodeFailure }: Replica): WriteAheadLogRecord[] | null {
+  if (decodeFailure !== null || !isSameLogPosition(store.meta.applied, log.commit)) return null
   return Array.from(log.batchesAfter(log.commit.seq), (entries) => ({ type: 'entries', entries }))
 }
 
 function replay(records: Iterable<WriteAheadLogRecord>): Replayed {
-  const state: Replayed = { base: null, batches: [], commit: EMPTY, memberEpoch: NO_EPOCH, unreadable: null }
+  const state: Replayed = {
+    base: null,
+    batches: [],
+    commit: EMPTY,
+    memberEpoch: NO_EPOCH,
+    decodeFailure: null,
+  }
   for (const record of records) {
     switch (record.type) {
       case 'entries':
         if (record.unreadable !== undefined)
-          state.unreadable ??= { seq: record.entries.firstSeq, reason: record.unreadable }
-        if (state.unreadable !== null) fillGap(state.batches, record.entries.firstSeq)
+          state.decodeFailure ??= { seq: record.entries.firstSeq, reason: record.unreadable }
+        if (state.decodeFailure !== null) fillGap(state.batches, record.entries.firstSeq)
         state.batches.push(record.entries)
         break
       case 'truncate':
         dropAbove(state.batches, record.to.seq)
-        if ((state.unreadable?.seq ?? 0) > record.to.seq) state.unreadable = null
+        if ((state.decodeFailure?.seq ?? 0) > record.to.seq) state.decodeFailure = null
         break
       case 'reset':
         state.base = record.to
         state.batches = []
-        state.unreadable = null
+        state.decodeFailure = null
         state.commit = record.to
         state.memberEpoch = NO_EPOCH
         break

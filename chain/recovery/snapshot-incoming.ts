@@ -33,7 +33,7 @@ export function beginIncomingSnapshot(
   replica.store.setMeta({ receivingSnapshot: true, memberEpoch: NO_EPOCH, applied: from })
   replica.log.reset(from)
   replica.upstreamDurable = NO_SEQ
-  replica.unreadable = null
+  replica.decodeFailure = null
   replica.incoming = {
     transfer,
     from: upstream.server,

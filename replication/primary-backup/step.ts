@@ -201,7 +201,7 @@ function onMessage(
     case 'expiry-query':
       return onExpiryQuery(replica, from, message, out)
     case 'expiry-verdict':
-      return replica.expiry.verdicts.decide(message)
+      return replica.expiry.readsAwaitingCheck.decide(message)
     case 'scrub-request':
     case 'scrub-reply':
     case 'scrub-verdict':

@@ -206,7 +206,7 @@ export function describeStoredData(replica: Replica): ReplicaHost['held'] {
     last: log.last,
     lastEpoch: log.lastPosition.epoch,
     commit: log.commit.seq,
-    ...(hasCorruptLog(replica) && { unreadable: replica.unreadable?.seq ?? NO_SEQ }),
+    ...(hasCorruptLog(replica) && { unreadable: replica.decodeFailure?.seq ?? NO_SEQ }),
     ...(damage !== null && { damage }),
     ...(servedAs !== null && { servedAs }),
   }

@@ -198,11 +198,11 @@ export type ReplicaHostEvent =
   /** The server's session with the coordinators has expired. The replica must stop serving. */
   | { readonly type: 'session-lost' }
   | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
-  /** The link to a server broke. `unreadable` is set if that server sent something that cannot be read. */
+  /** The link to a server broke. `decodeFailure` is set if that server sent something undecodable. */
   | {
       readonly type: 'peer-down'
       readonly server: ServerId
-      readonly unreadable?: { readonly seq: Seq; readonly reason: string }
+      readonly decodeFailure?: { readonly seq: Seq; readonly reason: string }
     }
   | { readonly type: 'storage-failed'; readonly reason: string }
   /** The limits that this server's disk sets for the chain have changed. Null means that there are none. */

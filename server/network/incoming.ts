@@ -169,7 +169,7 @@ export class IncomingMessageDispatcher {
     const { replicas, view, ports } = this.#server
     const hosted = replicas.get(chain)
     if (hosted === undefined || !view.knows(server)) return
-    replicas.stepChain(chain, { type: 'peer-down', server, unreadable: { seq, reason: message } })
+    replicas.stepChain(chain, { type: 'peer-down', server, decodeFailure: { seq, reason: message } })
     logIfEntryUndecodable(hosted, ports.logger)
   }
 }

@@ -167,12 +167,12 @@ function takingAnyPage(isOld: () => boolean, replica: Replica, page: SlotsPage, 
 
 function settlingAtOnce(
   answerOnCommit: () => void,
-  { log, waiters }: Replica,
+  { log, writesAwaitingCommit }: Replica,
   write: ClientWrite,
   out: ReplicaOutbox,
 ): void {
   answerOnCommit()
   if (write.command.type !== 'settle') return
-  const waiter = waiters.at(-1)?.seq === log.last ? waiters.pop() : undefined
+  const waiter = writesAwaitingCommit.at(-1)?.seq === log.last ? writesAwaitingCommit.pop() : undefined
   if (waiter !== undefined) out.reply(waiter.request, waiter.result)
 }

@@ -428,7 +428,7 @@ export class ChainInvariantObserver {
     const asked = seen.query
     const answered =
       asked !== null && asked !== query && asked.kind === 'version' && tookAnswer(replica, asked)
-    const waitsForAcks = findNewReadWaitingForTail(seen, replica)?.met !== undefined
+    const waitsForAcks = findNewReadWaitingForTail(seen, replica)?.newestDirtySeq !== undefined
     if (counters.localReads === seen.localReads && !answered && !waitsForAcks) return
     if (!this.#leasesHold || chain.newest === null) return
     assertInvariant(
@@ -554,7 +554,9 @@ function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
  */
 function tookAnswer(replica: Replica, query: ReadQueryInFlight): boolean {
   // Acks may have answered the other reads, for which no lease is needed any more.
-  const read = query.reads.find(({ met }) => met === undefined || met > replica.log.commit.seq)
+  const read = query.reads.find(
+    ({ newestDirtySeq }) => newestDirtySeq === undefined || newestDirtySeq > replica.log.commit.seq,
+  )
   if (read === undefined || !replica.serving || ownMemberRecord(replica)?.leaving !== false) return false
   return !replica.waitingReads.includes(read) && replica.query?.reads.includes(read) !== true
 }

@@ -273,15 +273,17 @@ function checkQuery({ query, chain, self }: Replica): void {
  */
 function checkMet({ waitingReads, query, log, chain, self }: Replica): void {
   const read = waitingReads.at(-1) ?? query?.reads.at(-1)
-  if (read?.met === undefined || read.command.type === 'scan') return
-  const { met, since } = read
+  if (read?.newestDirtySeq === undefined || read.command.type === 'scan') return
+  const { newestDirtySeq, since } = read
   for (const key of read.command.keys) {
-    const missed = log.dirtyVersions(key)?.find(({ seq, receivedAt }) => receivedAt < since && seq > met)
+    const missed = log
+      .dirtyVersions(key)
+      ?.find(({ seq, receivedAt }) => receivedAt < since && seq > newestDirtySeq)
     assertInvariant(
       'ReadUnderLease',
       missed === undefined,
       self,
-      () => `${chain}: a read of ${key} has met entry ${missed?.seq}, and waits only for ${met}`,
+      () => `${chain}: a read of ${key} has met entry ${missed?.seq}, and waits only for ${newestDirtySeq}`,
     )
   }
 }
@@ -296,7 +298,7 @@ const stateOf = (replica: Replica): readonly unknown[] => [
   replica.upstreamDurable,
   replica.upstream,
   replica.upstream?.linked,
-  replica.upstream?.told,
+  replica.upstream?.hasReceivedAppend,
   replica.upstream?.target,
   replica.upstream?.heardAt,
   replica.downstream,

@@ -126,9 +126,9 @@ export class ScenarioWorld {
         return
       case 'unreadable': {
         const [by, of] = [this.#server(first), this.#server(words[1])]
-        const unreadable = { seq: asSeq(Number(words[2])), reason: 'expected a time' }
+        const decodeFailure = { seq: asSeq(Number(words[2])), reason: 'expected a time' }
         this.#running.link(of, by).length = 0
-        return this.#iterate(first, { type: 'peer-down', server: of.id, unreadable })
+        return this.#iterate(first, { type: 'peer-down', server: of.id, decodeFailure })
       }
       case 'sync':
         for (const server of this.#named(words)) {

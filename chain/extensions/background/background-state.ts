@@ -31,11 +31,11 @@ declare module '../../state.ts' {
   }
 }
 
-const newPace = (): BackgroundWorkThrottle => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
+const newThrottle = (): BackgroundWorkThrottle => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
 
 export const newBackgroundThrottles = (): BackgroundThrottles => ({
-  expiry: newPace(),
-  parts: newPace(),
-  trims: newPace(),
-  sessions: newPace(),
+  expiry: newThrottle(),
+  parts: newThrottle(),
+  trims: newThrottle(),
+  sessions: newThrottle(),
 })

@@ -54,19 +54,19 @@ export function runBackgroundWork(replica: Replica, out: ReplicaOutbox): void {
   const { log, background } = replica
   let hasBegun = false
   for (const [kind, step] of STEPS) {
-    const pace = background[kind]
-    if (pace.stepsLeft === 0) continue
-    while ((pace.uncommitted[0] ?? Infinity) <= log.commit.seq) pace.uncommitted.shift()
-    if (pace.uncommitted.length >= UNCOMMITTED_STEPS_MAX) continue
+    const throttle = background[kind]
+    if (throttle.stepsLeft === 0) continue
+    while ((throttle.uncommitted[0] ?? Infinity) <= log.commit.seq) throttle.uncommitted.shift()
+    if (throttle.uncommitted.length >= UNCOMMITTED_STEPS_MAX) continue
     // Ask whether the server has time for background work just once, before the first step. If we asked
     // before each step, the first kind of work could use up the time in every iteration, and the other kinds
     // would never run.
     if (!hasBegun && out.mayWork?.() === false) return
     hasBegun = true
     const before = log.last
-    pace.isBehind = orIfDamaged(() => step(replica, out), false)
-    pace.stepsLeft = pace.isBehind ? pace.stepsLeft - 1 : 0
-    if (log.last > before) pace.uncommitted.push(log.last)
+    throttle.isBehind = orIfDamaged(() => step(replica, out), false)
+    throttle.stepsLeft = throttle.isBehind ? throttle.stepsLeft - 1 : 0
+    if (log.last > before) throttle.uncommitted.push(log.last)
   }
 }
 

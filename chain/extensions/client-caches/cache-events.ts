@@ -24,7 +24,7 @@ declare module '../../events.ts' {
     'released-write': { readonly type: 'released-write'; readonly request: RequestId }
   }
   interface ReplicaOutbox {
-    /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache keys. */
+    /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache. */
     recall?(holder: CacheDelegationHolder, key: Key): void
     onRecallEnded?(recall: EndedRecall): void
     /** Tells the client of a write that it waits for such a recall. The reply follows later. */

@@ -25,7 +25,7 @@ import { delegationLengthMs, moveBeforeHandover } from './delegations.ts'
 import { releaseWritesOfKey } from './held-writes.ts'
 import type { MirrorRound } from './mirror-table.ts'
 
-type Asked = Pick<WaitingChangefeedRequest, 'command' | 'sender'>
+type MirrorRequest = Pick<WaitingChangefeedRequest, 'command' | 'sender'>
 
 /** A delegation is replaced after this share of its time. The rest covers a tick and two round trips. */
 const RENEW_SHARE = 1 / 4
@@ -37,7 +37,7 @@ const EXPIRY_MARGIN_MS = 10
 /** With more dirty keys than fit here, as during an import, mirrors read at the chain and delay no write. */
 const DIRTY_KEYS = { bytesMax: 256 * 1024, bytesEach: 64 } as const
 
-const roundOf = ({ command, sender }: Asked): MirrorRound | null =>
+const roundOf = ({ command, sender }: MirrorRequest): MirrorRound | null =>
   command.mirror === undefined || sender === undefined
     ? null
     : { client: sender.client, prefix: command.prefix, ...command.mirror }
@@ -52,8 +52,8 @@ export function isMirrorOfOtherSlots(
 }
 
 /** Ends the delegations that a mirror's request returns, and lets the writes go on that waited for them. */
-export function onMirrorRequest(replica: Replica, asked: Asked, out: ReplicaOutbox): void {
-  const round = roundOf(asked)
+export function onMirrorRequest(replica: Replica, request: MirrorRequest, out: ReplicaOutbox): void {
+  const round = roundOf(request)
   if (round !== null) onConfirmed(replica, replica.delegations.mirrors.confirm(round, replica.nowMs), out)
 }
 
@@ -91,11 +91,11 @@ export function endFinishedNotices({ delegations, heldWrites, log }: Replica): v
 }
 
 /** Whether a request must be answered although it has no changes, to replace or to end a delegation. */
-export function hasNewsForMirror(replica: Replica, asked: Asked): boolean {
-  const round = roundOf(asked)
+export function hasNewsForMirror(replica: Replica, request: MirrorRequest): boolean {
+  const round = roundOf(request)
   if (round === null) return false
   const state = replica.delegations.mirrors.stateOf(round, replica.nowMs)
-  return state === 'none' ? offer(replica, asked) !== null : state === 'outdated'
+  return state === 'none' ? offer(replica, request) !== null : state === 'outdated'
 }
 
 /** Returns the mirror's part of a page that is about to be sent. It grants a delegation if it may. */
@@ -120,9 +120,9 @@ export function pageForMirror(
 }
 
 /** Returns the delegation that a request may get now, or null. */
-function offer(replica: Replica, asked: Asked) {
-  const { command, sender } = asked
-  const round = roundOf(asked)
+function offer(replica: Replica, request: MirrorRequest) {
+  const { command, sender } = request
+  const round = roundOf(request)
   if (round === null || round.round === 0 || sender?.mayDelegate !== true) return null
   const ms = delegationLengthMs(replica)
   if (ms === 0 || !replica.delegations.mirrors.hasRoomFor(round)) return null

@@ -89,7 +89,7 @@ function holdsBackForExpired(replica: Replica, read: CleanStoreRead, seen: reado
     parkRequestUntilNextConfig(replica, read, wrongChainFailure(replica))
     return true
   }
-  replica.expiry.verdicts.add({
+  replica.expiry.readsAwaitingCheck.add({
     read: { request, command, options, since: replica.nowMs, verdictAtWallMs },
     found: expired.map(({ key, value }) => ({ key, bytes: key.length + value.length })),
   })
@@ -120,10 +120,10 @@ export function advanceReadsOfExpiredKeys(
   repeat: (replica: Replica, read: ReadEvent, out: ReplicaOutbox) => void,
 ): void {
   const { log } = replica
-  const { verdicts } = replica.expiry
-  if (verdicts.count === 0) return
+  const { readsAwaitingCheck } = replica.expiry
+  if (readsAwaitingCheck.count === 0) return
   const repeatDecided = () => {
-    for (const { read, wallMs } of verdicts.takeDecided(log.commit.seq)) {
+    for (const { read, wallMs } of readsAwaitingCheck.takeDecided(log.commit.seq)) {
       const { request, command, options } = read
       if (out.isWanted?.(request) === false) continue
       const verdictAtWallMs = asMillis(Math.min(read.verdictAtWallMs ?? wallMs, wallMs))
@@ -139,14 +139,14 @@ export function advanceReadsOfExpiredKeys(
 
 function ask(replica: Replica, out: ReplicaOutbox): void {
   const { config, limits, nowMs } = replica
-  const { verdicts } = replica.expiry
+  const { readsAwaitingCheck } = replica.expiry
   const head = config?.members[0]
-  const open = verdicts.query(new BackgroundStepBudget(limits))
+  const open = readsAwaitingCheck.query(new BackgroundStepBudget(limits))
   if (config === null || head === undefined || open === null) return
   const query = { type: 'expiry-query', epoch: config.epoch, query: open.id, keys: open.keys } as const
   if (isHead(replica)) {
     const verdict = verdictOn(replica, query, out)
-    if (verdict !== null) verdicts.decide(verdict)
+    if (verdict !== null) readsAwaitingCheck.decide(verdict)
   } else if (open.sentAt === null || nowMs - open.sentAt >= limits.retryMs) {
     open.sentAt = nowMs
     out.send(head.server, query)
@@ -184,6 +184,10 @@ function verdictOn(
 }
 
 /** Drops the reads of disconnected clients, so that they do not fill the queue while the head is down. */
-export function dropReadsOfDisconnectedClients({ expiry: { verdicts } }: Replica, out: ReplicaOutbox): void {
-  if (verdicts.count > 0) verdicts.keepWanted(({ request }) => out.isWanted?.(request) !== false)
+export function dropReadsOfDisconnectedClients(
+  { expiry: { readsAwaitingCheck } }: Replica,
+  out: ReplicaOutbox,
+): void {
+  if (readsAwaitingCheck.count > 0)
+    readsAwaitingCheck.keepWanted(({ request }) => out.isWanted?.(request) !== false)
 }

@@ -21,7 +21,7 @@ import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import { ReadsAwaitingExpiryCheck } from './reads-awaiting-verdict.ts'
 
 interface KeyExpiry {
-  readonly verdicts: ReadsAwaitingExpiryCheck<WaitingRead>
+  readonly readsAwaitingCheck: ReadsAwaitingExpiryCheck<WaitingRead>
   /**
    * Where the search for expired keys continues, in the index of keys by expiry time. All keys before this
    * point were deleted, or belong to other chains.
@@ -38,7 +38,7 @@ declare module '../../state.ts' {
 }
 
 export const newExpiryState = (): KeyExpiry => ({
-  verdicts: new ReadsAwaitingExpiryCheck(),
+  readsAwaitingCheck: new ReadsAwaitingExpiryCheck(),
   expiryFrom: EXPIRY_INDEX_START,
   hasExpiringKeys: null,
 })

@@ -66,12 +66,12 @@ export function postponeDrainingWhileDelegating(replica: Replica): void {
  * keys any more, because such a client answers reads on the replica's behalf.
  */
 export function withLeavingProgress(replica: Replica, report: ReplicaReport): ReplicaReport {
-  const { leavingSince, delegations, waiters, log } = replica
+  const { leavingSince, delegations, writesAwaitingCommit, log } = replica
   if (leavingSince === null) return report
   if (isSteppingDownAsHead(replica)) {
     if (replica.serving)
       replica.reportState = isDrainingWrites(replica) && log.dirtyCount === 0 ? 'yielded' : 'member'
-  } else if (delegations.count === 0 && (waiters.length === 0 || !isDrainingWrites(replica)))
+  } else if (delegations.count === 0 && (writesAwaitingCommit.length === 0 || !isDrainingWrites(replica)))
     replica.reportState = 'left'
   return { ...report, state: replica.reportState }
 }
@@ -81,7 +81,7 @@ export function withLeavingProgress(replica: Replica, report: ReplicaReport): Re
  * earlier writes are still held, the new write also waits, so that it does not overtake them.
  */
 export const mustHoldWrites = (replica: Replica): boolean =>
-  isDrainingWrites(replica) || (replica.parked.length > 0 && isSteppingDownAsHead(replica))
+  isDrainingWrites(replica) || (replica.parkedRequests.length > 0 && isSteppingDownAsHead(replica))
 
 /**
  * Holds a write while this head leaves or steps down. A head that only steps down keeps the whole request,

@@ -20,12 +20,12 @@ export interface ParkedRequest {
    * The failure that redirects the client if this replica does not serve the request. The request has had no
    * effect.
    */
-  readonly answer: Failure
+  readonly failure: Failure
   /**
    * The whole request, if this replica may still execute it later. That can happen after the next
    * configuration has arrived, or if a head that planned to step down remains the head.
    */
-  readonly again?: ClientRequest
+  readonly clientRequest?: ClientRequest
   /**
    * Set for a read of keys that are moving to another chain. This replica may still answer it, once that
    * chain has confirmed in its reply to `query` that it has not written them (`slot-reads.ts`).
@@ -36,48 +36,52 @@ export interface ParkedRequest {
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    readonly parked: ParkedRequest[]
+    readonly parkedRequests: ParkedRequest[]
     /** Number of the parked requests that are writes. */
     parkedWriteCount: number
   }
 }
 
-export function parkRequestUntilNextConfig(replica: Replica, asked: ClientRequest, answer: Failure): void {
-  park(replica, asked, { answer })
+export function parkRequestUntilNextConfig(
+  replica: Replica,
+  clientRequest: ClientRequest,
+  failure: Failure,
+): void {
+  park(replica, clientRequest, { failure })
 }
 
 /**
  * Holds a request until the next configuration arrives. Unlike `parkRequestUntilNextConfig`, it keeps the whole request,
  * because this replica may then execute it instead of redirecting the client.
  */
-export function parkRequestForRetry(replica: Replica, again: ClientRequest, answer: Failure): void {
-  park(replica, again, { answer, again })
+export function parkRequestForRetry(replica: Replica, clientRequest: ClientRequest, failure: Failure): void {
+  park(replica, clientRequest, { failure, clientRequest })
 }
 
 /**
  * Holds a read of keys that this chain is handing over to another chain. The read waits until that chain
  * confirms that it has not written them yet.
  */
-export function parkReadOfMovingSlots(replica: Replica, read: ClientRead, answer: Failure): void {
+export function parkReadOfMovingSlots(replica: Replica, read: ClientRead, failure: Failure): void {
   const query = replica.slots.queries + 1
-  park(replica, read, { answer, read, query })
+  park(replica, read, { failure, read, query })
 }
 
 function park(
   replica: Replica,
-  asked: ClientRequest,
+  clientRequest: ClientRequest,
   fields: Omit<ParkedRequest, 'request' | 'isWrite' | 'since'>,
 ): void {
-  const isWrite = !('options' in asked)
+  const isWrite = !('options' in clientRequest)
   if (isWrite) replica.parkedWriteCount++
-  replica.parked.push({ request: asked.request, isWrite, since: replica.nowMs, ...fields })
+  replica.parkedRequests.push({ request: clientRequest.request, isWrite, since: replica.nowMs, ...fields })
 }
 
 /**
  * Removes and returns the requests that `parkRequestForRetry` has parked, in order. The caller handles them again.
  */
 export const takeRequestsParkedForRetry = (replica: Replica): ClientRequest[] =>
-  take(replica, ({ again }) => again)
+  take(replica, ({ clientRequest }) => clientRequest)
 
 /**
  * Removes and returns the held reads that may now be answered. They read keys that are moving to another
@@ -87,21 +91,21 @@ export const takeRequestsParkedForRetry = (replica: Replica): ClientRequest[] =>
 export const takeAnswerableMovingSlotReads = (replica: Replica, answered: number): ClientRead[] =>
   take(replica, ({ read, query = 0 }) => (query <= answered ? read : undefined))
 
-function take<Taken>(replica: Replica, pick: (one: ParkedRequest) => Taken | undefined): Taken[] {
+function take<Taken>(replica: Replica, pick: (parked: ParkedRequest) => Taken | undefined): Taken[] {
   const taken: Taken[] = []
-  for (const one of replica.parked.splice(0)) {
-    const picked = pick(one)
-    if (picked === undefined) replica.parked.push(one)
+  for (const parked of replica.parkedRequests.splice(0)) {
+    const picked = pick(parked)
+    if (picked === undefined) replica.parkedRequests.push(parked)
     else {
       taken.push(picked)
-      if (one.isWrite) replica.parkedWriteCount--
+      if (parked.isWrite) replica.parkedWriteCount--
     }
   }
   return taken
 }
 
 export function redirectAllParkedRequests(replica: Replica, out: ReplicaOutbox): void {
-  for (const { request, answer } of take(replica, (one) => one)) out.reply(request, answer)
+  for (const { request, failure } of take(replica, (parked) => parked)) out.reply(request, failure)
 }
 
 /**
@@ -110,14 +114,14 @@ export function redirectAllParkedRequests(replica: Replica, out: ReplicaOutbox):
  * chain has been silent for as long as a neighbour that counts as failed.
  */
 export function timeOutParkedRequests(replica: Replica, out: ReplicaOutbox): void {
-  const { parked, nowMs, limits } = replica
-  if (parked.length === 0) return
-  const oldest = parked.find(({ read }) => read === undefined)
+  const { parkedRequests, nowMs, limits } = replica
+  if (parkedRequests.length === 0) return
+  const oldest = parkedRequests.find(({ read }) => read === undefined)
   const isLate = oldest !== undefined && nowMs - oldest.since >= limits.stallMs / 2
   const isOver = ({ read, since }: ParkedRequest) =>
     read === undefined ? isLate : nowMs - since >= timeoutWithRoundTripMs(replica, limits.stallMs)
-  for (const { request, answer } of take(replica, (one) => (isOver(one) ? one : undefined)))
-    out.reply(request, answer)
+  for (const { request, failure } of take(replica, (parked) => (isOver(parked) ? parked : undefined)))
+    out.reply(request, failure)
 }
 
 /**
@@ -125,8 +129,8 @@ export function timeOutParkedRequests(replica: Replica, out: ReplicaOutbox): voi
  * may serve in the new epoch are kept.
  */
 export function redirectUnservableParkedRequests(replica: Replica, out: ReplicaOutbox): void {
-  const released = take(replica, (one) => (one.again === undefined ? one : undefined))
-  for (const { request, answer } of released) out.reply(request, answer)
+  const released = take(replica, (parked) => (parked.clientRequest === undefined ? parked : undefined))
+  for (const { request, failure } of released) out.reply(request, failure)
 }
 
 /** Handles requests that have waited for a configuration, as if they had just arrived. */
@@ -135,17 +139,22 @@ export function retryParkedRequests(
   requests: readonly ClientRequest[],
   out: ReplicaOutbox,
 ): void {
-  for (const asked of requests)
-    if (out.defer !== undefined) out.defer(eventOf(asked))
-    else if ('options' in asked) onRead(replica, asked, out)
-    else onWrite(replica, asked, out)
+  for (const clientRequest of requests)
+    if (out.defer !== undefined) out.defer(eventOf(clientRequest))
+    else if ('options' in clientRequest) onRead(replica, clientRequest, out)
+    else onWrite(replica, clientRequest, out)
 }
 
 /**
  * Converts a parked request to an event. A read starts again from the beginning, so only its original fields
  * are kept.
  */
-const eventOf = (asked: ClientRequest): ResumedRequestEvent =>
-  'options' in asked
-    ? { type: 'read', request: asked.request, command: asked.command, options: asked.options }
-    : { ...asked, type: 'write' }
+const eventOf = (clientRequest: ClientRequest): ResumedRequestEvent =>
+  'options' in clientRequest
+    ? {
+        type: 'read',
+        request: clientRequest.request,
+        command: clientRequest.command,
+        options: clientRequest.options,
+      }
+    : { ...clientRequest, type: 'write' }

@@ -53,24 +53,29 @@ export function answerReadOnlyProgram(
 }
 
 /** Lets the read come back through the scheduler, like one that has waited for the tail. */
-function pauseLongRead(replica: Replica, read: CleanStoreRead, long: LongRead, out: ReplicaOutbox): void {
-  replica.longReads.set(read.request, long)
+function pauseLongRead(replica: Replica, read: CleanStoreRead, longRead: LongRead, out: ReplicaOutbox): void {
+  replica.longReads.set(read.request, longRead)
   scheduleReadAnswer(replica, read, out)
 }
 
-function resumeLongRead(replica: Replica, read: CleanStoreRead, long: LongRead, out: ReplicaOutbox): void {
+function resumeLongRead(
+  replica: Replica,
+  read: CleanStoreRead,
+  longRead: LongRead,
+  out: ReplicaOutbox,
+): void {
   const { store, limits, longReads } = replica
   longReads.delete(read.request)
-  if (long.failure !== null) return out.reply(read.request, long.failure)
-  const outcome = long.program.resume({
-    newest: (key) => long.get(store, key),
-    newestFrom: (options) => long.scan(store, options, limits.pageBytesMax),
+  if (longRead.failure !== null) return out.reply(read.request, longRead.failure)
+  const outcome = longRead.program.resume({
+    newest: (key) => longRead.get(store, key),
+    newestFrom: (options) => longRead.scan(store, options, limits.pageBytesMax),
     mayPause: mayPauseRead(longReads, limits),
   })
   if (outcome.paused === undefined)
-    return out.reply(read.request, readOnlyProgramAnswer(outcome, long.at, limits))
-  long.program = outcome.paused
-  pauseLongRead(replica, read, long, out)
+    return out.reply(read.request, readOnlyProgramAnswer(outcome, longRead.at, limits))
+  longRead.program = outcome.paused
+  pauseLongRead(replica, read, longRead, out)
 }
 
 /** Drops the paused reads whose clients have left, or have been answered in another way. */
@@ -86,15 +91,19 @@ export function forgetUnwantedLongReads({ longReads }: Replica, out: ReplicaOutb
 function isDiscarded(
   replica: Replica,
   read: CleanStoreRead,
-  all: UsedKeysReadCommand | null,
+  usedKeys: UsedKeysReadCommand | null,
   out: ReplicaOutbox,
 ): boolean {
-  if (all === null) return false
-  if (!read.isAsked && !mayAnswerLocally(replica, all)) {
+  if (usedKeys === null) return false
+  if (!read.isAsked && !mayAnswerLocally(replica, usedKeys)) {
     replica.waitingReads.push(toWaitingRead(replica, read))
     return true
   }
-  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, keysOfCommand(all)))
+  const refusal = validateKeysUsedByProgram(
+    usedKeys,
+    replica,
+    isAboutToOwnMovedKeys(replica, keysOfCommand(usedKeys)),
+  )
   if (refusal !== null) out.reply(read.request, refusal)
-  return refusal !== null || admitReadIfSlotOwner(replica, read, out, all) === null
+  return refusal !== null || admitReadIfSlotOwner(replica, read, out, usedKeys) === null
 }

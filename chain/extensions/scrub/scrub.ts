@@ -23,8 +23,8 @@ type ScrubRequest = Extract<ScrubMessage, { type: 'scrub-request' }>
 const ALONE_AND_IDLE: ScrubConditions = { order: null, isBusy: false, runningCount: 1 }
 
 /** Whether this replica's store is the chain's state at its commit point, as far as the replica knows. */
-const mayVote = ({ serving, incoming, damage, unreadable, scrub }: Replica): boolean =>
-  serving && incoming === null && damage === null && unreadable === null && scrub.damage === null
+const mayVote = ({ serving, incoming, damage, decodeFailure, scrub }: Replica): boolean =>
+  serving && incoming === null && damage === null && decodeFailure === null && scrub.damage === null
 
 const leadsScrub = (replica: Replica): boolean => isHead(replica) && mayVote(replica)
 

@@ -30,15 +30,15 @@ import { versionAtCommitPoint } from './version-clock.ts'
  * Decodes the stored record which says that this chain has stopped writing the slots that move to another
  * chain. Returns null if there is no record, or if it is left from a move that has ended.
  */
-function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
+function decodeCurrentHandover({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
   if (record === null || config?.moving?.from !== chain) return null
-  const given = decodeSlotRecord<SlotHandover>(record.value)
-  return given.move > lastSlotMoveNumber(config) ? given : null
+  const handover = decodeSlotRecord<SlotHandover>(record.value)
+  return handover.move > lastSlotMoveNumber(config) ? handover : null
 }
 
 export const committedSlotHandover = (replica: Replica): SlotHandover | null =>
   replica.config?.moving?.from === replica.chain
-    ? givenUp(replica, replica.store.get(SLOT_HANDOVER_KEY))
+    ? decodeCurrentHandover(replica, replica.store.get(SLOT_HANDOVER_KEY))
     : null
 
 /**
@@ -49,20 +49,20 @@ export function newestSlotHandover(replica: Replica): SlotHandover | null {
   if (replica.config?.moving?.from !== replica.chain) return null
   const dirty = replica.log.newestDirtyVersion(SLOT_HANDOVER_KEY)
   if (dirty === null) return committedSlotHandover(replica)
-  return dirty.write.value === null ? null : givenUp(replica, { value: dirty.write.value })
+  return dirty.write.value === null ? null : decodeCurrentHandover(replica, { value: dirty.write.value })
 }
 
 type Command = ReadCommand | WriteCommand
-const isOf = (given: SlotHandover, key: Key): boolean => rangesContainSlot(given.slots, slotOfKey(key))
+const isOf = (handover: SlotHandover, key: Key): boolean => rangesContainSlot(handover.slots, slotOfKey(key))
 
 /**
  * Whether a command uses a key that is moving to another chain, and that this chain has already stopped
  * writing. This is true as soon as the entry that stops the writes is in the log, committed or not.
  */
 export function usesHandedOverSlots(replica: Replica, command: Command): boolean {
-  const given = newestSlotHandover(replica)
-  if (given === null) return false
-  return command.type === 'scan' || keysOfCommand(command).some((key) => isOf(given, key))
+  const handover = newestSlotHandover(replica)
+  if (handover === null) return false
+  return command.type === 'scan' || keysOfCommand(command).some((key) => isOf(handover, key))
 }
 
 /**
@@ -75,11 +75,11 @@ export function usesHandedOverSlots(replica: Replica, command: Command): boolean
  * A scan must always wait. After the entry has committed, a read must also wait if it includes keys that stay
  * in this chain, because those keys may have changed since the entry.
  */
-function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
-  const given = newestSlotHandover(replica)
-  if (given === null || command.type === 'scan') return null
+function versionBeforeHandover(replica: Replica, command: ReadCommand): Seq | null {
+  const handover = newestSlotHandover(replica)
+  if (handover === null || command.type === 'scan') return null
   if (replica.log.isDirty(SLOT_HANDOVER_KEY)) return versionAtCommitPoint(replica)
-  if (!keysOfCommand(command).every((key) => isOf(given, key))) return null
+  if (!keysOfCommand(command).every((key) => isOf(handover, key))) return null
   return asSeq(slotHandoverVersion(replica) - 1)
 }
 
@@ -98,14 +98,14 @@ export const slotHandoverVersion = (replica: Replica): Seq =>
  */
 export function refuseOrParkIfNotSlotOwner(
   replica: Replica,
-  asked: ClientRequest,
+  clientRequest: ClientRequest,
   out: ReplicaOutbox,
-  command = asked.command,
+  command = clientRequest.command,
 ): boolean {
-  if (refusedAsForeign(replica, asked, out, command)) return true
+  if (refusedAsForeign(replica, clientRequest, out, command)) return true
   // Mutant: writes-after-giving-up
   if (!usesHandedOverSlots(replica, command)) return false
-  parkRequestUntilNextConfig(replica, asked, wrongChainFailure(replica))
+  parkRequestUntilNextConfig(replica, clientRequest, wrongChainFailure(replica))
   return true
 }
 
@@ -114,11 +114,11 @@ export function refuseOrParkIfNotSlotOwner(
  */
 function refusedAsForeign(
   replica: Replica,
-  asked: ClientRequest,
+  clientRequest: ClientRequest,
   out: ReplicaOutbox,
   command: Command,
 ): boolean {
-  const { request } = asked
+  const { request } = clientRequest
   const { config } = replica
   if (config === null || !hasPastOrCurrentSlotMove(config)) return false
   const keys = keysOfCommand(command)
@@ -131,7 +131,8 @@ function refusedAsForeign(
     command.lastMove !== undefined &&
     command.lastMove !== lastSlotMoveNumber(config)
   if (ownsKeys && !hasOtherMap) return false
-  if (isAboutToOwnMovedKeys(replica, keys)) parkRequestForRetry(replica, asked, wrongChainFailure(replica))
+  if (isAboutToOwnMovedKeys(replica, keys))
+    parkRequestForRetry(replica, clientRequest, wrongChainFailure(replica))
   else out.reply(request, wrongChainFailure(replica))
   return true
 }
@@ -150,7 +151,7 @@ export function admitReadIfSlotOwner(
   if (refusedAsForeign(replica, read, out, command)) return null
   // Mutant: give-up-is-clean
   if (!usesHandedOverSlots(replica, command)) return versionAtCommitPoint(replica)
-  const version = versionOfGiven(replica, command)
+  const version = versionBeforeHandover(replica, command)
   // Mutant: reads-after-giving-up
   const { isConfirmed } = read
   if (version !== null && isConfirmed) return version

@@ -22,8 +22,8 @@ type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
  * not written those keys yet. One query serves all reads that have arrived so far.
  */
 export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbox): void {
-  const { slots, parked } = replica
-  if (!parked.some(({ query = 0 }) => query > slots.queries)) return
+  const { slots, parkedRequests } = replica
+  if (!parkedRequests.some(({ query = 0 }) => query > slots.queries)) return
   slots.queries++
   sendSlotsUnwrittenQuery(replica, out)
 }
@@ -32,8 +32,11 @@ export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbo
  * Sends the newest query to the chain that takes over our slots, if reads still wait for its reply. The query
  * is sent again at each timer tick, because it may be lost or get no answer.
  */
-export function sendSlotsUnwrittenQuery({ config, slots, parked }: Replica, out: ReplicaOutbox): void {
-  if (config?.moving === undefined || !parked.some(({ read }) => read !== undefined)) return
+export function sendSlotsUnwrittenQuery(
+  { config, slots, parkedRequests }: Replica,
+  out: ReplicaOutbox,
+): void {
+  if (config?.moving === undefined || !parkedRequests.some(({ read }) => read !== undefined)) return
   const { to, number: move } = config.moving
   out.tellChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: slots.queries })
 }
@@ -46,13 +49,13 @@ export function sendSlotsUnwrittenQuery({ config, slots, parked }: Replica, out:
 export function onSlotsUnwrittenQuery(
   replica: Replica,
   from: ServerId,
-  asked: SlotsQuery,
+  message: SlotsQuery,
   out: ReplicaOutbox,
 ): void {
-  const { epoch, query } = asked
+  const { epoch, query } = message
   // Mutant: unwritten-after-taking
   const move = replica.config?.moving
-  if (move?.number !== asked.move || move.to !== replica.chain || !isServingMemberWithLease(replica)) return
+  if (move?.number !== message.move || move.to !== replica.chain || !isServingMemberWithLease(replica)) return
   out.tellChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })
 }
 

@@ -37,8 +37,8 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
     // If the write-ahead log is synced to the disk, the entry that gives up the slots is safe there even
     // before it commits. Otherwise only a flush of the store makes it safe, and the store holds only
     // committed entries.
-    const given = isSynced ? newestSlotHandover(replica) : committedSlotHandover(replica)
-    const isHere = given !== null && given.at.seq <= Math.max(replica.walDurable, log.commit.seq)
+    const handover = isSynced ? newestSlotHandover(replica) : committedSlotHandover(replica)
+    const isHere = handover !== null && handover.at.seq <= Math.max(replica.walDurable, log.commit.seq)
     return isHere ? { move, epoch: config.epoch } : undefined
   }
   if (log.isDirty(SLOT_MOVE_STATE_KEY)) return slots.kept ?? undefined

@@ -52,15 +52,20 @@ export function onSlotsPageRequest(
   // is repeated, keep the old position, because the other chain may still accept our first reply.
   if (message.upTo !== null || replica.slots.copied?.move !== move.number)
     replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
-  const given = newestSlotHandover(replica)
+  const handover = newestSlotHandover(replica)
   // Mutant: map-first
-  if (given !== null && replica.log.isDirty(SLOT_HANDOVER_KEY)) {
+  if (handover !== null && replica.log.isDirty(SLOT_HANDOVER_KEY)) {
     // Hold the other chain's request until the entry that stops our writes to the slots has committed. The
     // reply can then be the last page of the copy.
     replica.slots.heldRequest = { from, message }
     return
   }
-  if (given !== null && message.isChecked && message.upTo !== null && isNotBefore(message.upTo, given.at))
+  if (
+    handover !== null &&
+    message.isChecked &&
+    message.upTo !== null &&
+    isNotBefore(message.upTo, handover.at)
+  )
     return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, message.upTo))
   if (replica.lacksRows) return
   const page = pageFor(replica, message, move.slots, out)
@@ -72,8 +77,8 @@ export function onSlotsPageRequest(
   }
   const isUpToDate = page.hasAll && message.isChecked && page.upTo?.seq === commit.seq
   // Mutant: whole-before-given-up
-  const hasGivenUp = given !== null
-  if (isUpToDate && given === null) {
+  const hasGivenUp = handover !== null
+  if (isUpToDate && handover === null) {
     if (replica.slots.caughtUp?.move !== move.number) recallSlots(replica, move.slots, out)
     replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
   }

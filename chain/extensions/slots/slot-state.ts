@@ -5,7 +5,7 @@ import type { ChainId, Key, Millis, Seq, ServerId } from '../../../protocol/ids.
 import type { Replica } from '../../state.ts'
 
 /** A replica's state for slot moves (see `slot-target.ts` and `slot-source.ts`). */
-interface SlotWork {
+interface SlotMoveState {
   /**
    * A request for a page of keys, from the chain that takes over slots from this one. It waits for the
    * configuration that starts the move, or for the entry that stops writes to the slots and its commit.
@@ -87,11 +87,11 @@ declare module '../../events.ts' {
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    readonly slots: SlotWork
+    readonly slots: SlotMoveState
   }
 }
 
-export const newSlotMoveState = (): SlotWork => ({
+export const newSlotMoveState = (): SlotMoveState => ({
   heldRequest: null,
   caughtUp: null,
   progress: null,

@@ -50,9 +50,9 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     waitingReads: waitingReadCount(replica),
     suspects: replica.suspects,
     unreadable:
-      replica.unreadable === null
+      replica.decodeFailure === null
         ? null
-        : { seq: replica.unreadable.seq, text: describeDecodeFailure(replica) ?? '' },
+        : { seq: replica.decodeFailure.seq, text: describeDecodeFailure(replica) ?? '' },
     counters: { ...replica.counters },
   }
 }

@@ -39,7 +39,7 @@ declare module '../../state.ts' {
      * Eventual and bounded reads that wait for this replica to catch up, because their client has already
      * seen a newer version.
      */
-    behindReads: WaitingRead[]
+    readsAwaitingCatchUp: WaitingRead[]
   }
 }
 
@@ -51,7 +51,7 @@ export function onWeakRead(replica: Replica, read: ClientRead, out: ReplicaOutbo
   const waiting = toWaitingRead(replica, read)
   try {
     if (hasVersionSeenByClient(replica, read.options.atLeast)) answerWeakRead(replica, waiting, out)
-    else replica.behindReads.push(waiting)
+    else replica.readsAwaitingCatchUp.push(waiting)
   } catch (error) {
     out.reply(read.request, failureForDamagedRow(replica, error))
   }
@@ -112,7 +112,7 @@ function readStrongly(replica: Replica, read: WaitingRead, out: ReplicaOutbox): 
   if (read.options.atLeast <= versionAtCommitPoint(replica)) return serveStrongRead(replica, read, out)
   // A strong read returns only committed data, but the client has already seen a newer version. Wait until
   // that version has committed here.
-  replica.behindReads.push(read)
+  replica.readsAwaitingCatchUp.push(read)
 }
 
 /** Whether this is a `bounded-age` read, and one of its values expired more than `maxAgeMs` ago. */
@@ -194,13 +194,15 @@ function weakScan(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void
 
 /** Answers weak reads that waited for entries which have now arrived. */
 export function answerWeakReadsAfterCatchUp(replica: Replica, out: ReplicaOutbox): void {
-  if (replica.behindReads.length > 0) runUnlessDamaged(replica, out, answerCaughtUpReads)
+  if (replica.readsAwaitingCatchUp.length > 0) runUnlessDamaged(replica, out, answerCaughtUpReads)
 }
 
 function answerCaughtUpReads(replica: Replica, out: ReplicaOutbox): void {
-  const ready = replica.behindReads.filter((read) => !isBehind(replica, read.options))
+  const ready = replica.readsAwaitingCatchUp.filter((read) => !isBehind(replica, read.options))
   if (ready.length === 0) return
-  replica.behindReads = replica.behindReads.filter((read) => isBehind(replica, read.options))
+  replica.readsAwaitingCatchUp = replica.readsAwaitingCatchUp.filter((read) =>
+    isBehind(replica, read.options),
+  )
   for (const read of ready) {
     const { request, command, options } = read
     if (out.defer === undefined) onWeakRead(replica, read, out)
@@ -224,8 +226,8 @@ export function timeOutWeakReads(replica: Replica, out: ReplicaOutbox): void {
   const isLate = ({ since, request }: WaitingRead) =>
     replica.nowMs - since >= timeoutWithRoundTripMs(replica, replica.limits.stallMs) ||
     out.isWanted?.(request) === false
-  const late = replica.behindReads.filter(isLate)
+  const late = replica.readsAwaitingCatchUp.filter(isLate)
   if (late.length === 0) return
-  replica.behindReads = replica.behindReads.filter((read) => !isLate(read))
+  replica.readsAwaitingCatchUp = replica.readsAwaitingCatchUp.filter((read) => !isLate(read))
   failReads(replica, late, 'is behind what this client has seen', out)
 }

@@ -190,7 +190,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       expiryFrom: 'skip',
       hasExpiringKeys: 'skip',
       deletions: 'skip', // only Redis's WATCH asks for them
-      verdicts: 'skip',
+      readsAwaitingCheck: 'skip',
       changefeed: 'skip', // no client watches here
       heldWrites: 'skip', // no client caches keys here
     },
@@ -455,6 +455,6 @@ export const configIncludesServer = (config: ChainConfig, server: ServerId): boo
   findMember(config, server) !== null || config.joining?.server === server
 
 function waitingOf(replica: Replica): number[] {
-  const reads = [...replica.waitingReads, ...replica.behindReads, ...(replica.query?.reads ?? [])]
-  return [...reads, ...replica.parked, ...replica.waiters].map(({ request }) => request)
+  const reads = [...replica.waitingReads, ...replica.readsAwaitingCatchUp, ...(replica.query?.reads ?? [])]
+  return [...reads, ...replica.parkedRequests, ...replica.writesAwaitingCommit].map(({ request }) => request)
 }

@@ -17,7 +17,7 @@ test('a primary that has yielded in vain carries out the writes that it held, be
     const command = { type: 'delete', key: asKey(key), condition: null } as const
     tell({ type: 'write', request, owner: '', identity: null, command })
   }
-  const waiting = () => state.replica.waiters.map(({ request }) => written[request - 1])
+  const waiting = () => state.replica.writesAwaitingCommit.map(({ request }) => written[request - 1])
 
   tell({ type: 'config', config: config(1, 'n1 n2') })
   tell({ type: 'config', config: { ...config(2, 'n1 n2'), yielding: true } })
