@@ -1,35 +1,24 @@
-/** Tells the person who has started a node when it is ready, what to do next, and how safe the data is. */
+/** Polls a node's status, and reports when the node is ready, and whenever the cluster's redundancy changes. */
 
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { formatStoreUrl } from '../../client/url.ts'
 import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
 import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../protocol/address.ts'
-import { servingMembers } from '../../protocol/chain-config.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
-import { quoteForShell } from '../../runtime/shell-word.ts'
 import { whyServerNotSynced } from '../../server/status/readiness.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { probeCoordinators } from '../coordinator-probe.ts'
 import type { EnsembleReconciler } from './ensemble-reconciler.ts'
-import { ENSEMBLE_SIZE, isCoordinatorInRoster } from './ensemble-step.ts'
-import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import { redundancyText } from './redundancy-text.ts'
 import { serverIdForNode } from './roster.ts'
-import { hasExpired } from './token.ts'
+import { type WelcomeOptions, welcomeText } from './welcome-text.ts'
 
-interface ReporterParts {
+interface ReporterParts extends WelcomeOptions {
   readonly status: () => DataServerStatus
   readonly client: CoordinatorClient
   readonly keeper: Pick<EnsembleReconciler, 'seen'>
-  readonly directory: NodeDirectory
   readonly tls: TlsSource | null
-  readonly isLoopback: boolean
-  /**
-   * False for a service, whose output is kept in a log. A token is as good as the secret until it expires.
-   */
-  readonly showsToken: boolean
   readonly say: (text: string) => void
 }
 
@@ -61,11 +50,11 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
       const { host, ports, isNew } = directory.state
       const role = isMember(status) ? '' : ', as a spare'
       say(`Node ${status.server} is ready at ${formatAddress({ host, port: ports.port })}${role}.`)
-      if (isNew) say(nextSteps(parts, status))
+      if (isNew) say(welcomeText(parts, status))
       try {
         directory.update({ isNew: false })
       } catch {
-        // A full disk must not end the node. The next start only prints the next steps again.
+        // A full disk must not end the node. The next start only prints the welcome text again.
       }
     }
     const { seen } = parts.keeper
@@ -114,74 +103,4 @@ function waitsFor(status: DataServerStatus): string | null {
   if (reason !== null || isMember(status)) return reason
   const isShort = configurations.some(({ members }) => members.length < (cluster?.replicationFactor ?? 0))
   return configurations.length === 0 || isShort ? 'waiting for a place in a chain' : null
-}
-
-/** Counts only the copies and coordinators of nodes that are registered, because the others may be dead. */
-export function redundancyText(
-  { configurations, cluster }: DataServerStatus,
-  { rows, roster }: NonNullable<EnsembleReconciler['seen']>,
-  registered: readonly string[],
-  idle: readonly number[] = [],
-): string {
-  const counts = configurations.map(
-    (chain) => servingMembers(chain).filter(({ server }) => registered.includes(server)).length,
-  )
-  const copies = counts.length === 0 ? 0 : Math.min(...counts)
-  const wanted = cluster?.replicationFactor ?? copies
-  const voters = rows.filter(({ role }) => role === 'participant')
-  const live = voters
-    .filter(({ number }) => !idle.includes(number))
-    .filter((row) => !isCoordinatorInRoster(row, roster) || registered.includes(serverIdForNode(row.number)))
-  const size = Math.max(ENSEMBLE_SIZE, voters.length)
-  if (copies >= Math.max(2, wanted) && live.length === size)
-    return `Cluster: ${copies} copies of the data, ${size} voting coordinators. Any one node may fail.`
-  const numbers = `Cluster: ${copies} of ${wanted} copies of the data, ${live.length} of ${size} voting coordinators.`
-  if (wanted === 1) return `${numbers} Not redundant: the cluster is set to keep one copy.`
-  if (registered.length < ENSEMBLE_SIZE) return `${numbers} Not redundant: it needs three running nodes.`
-  return `${numbers} If this lasts, see \`catenary health\`.`
-}
-
-/** The text of a node's first start. Only the first node has the passwords, and shows one only here. */
-function nextSteps(
-  { directory, isLoopback, showsToken }: ReporterParts,
-  { cluster }: DataServerStatus,
-): string {
-  const { host, ports, number, usesTls, tlsFiles, firstTokens } = directory.state
-  // The clients of 0.3.0 refuse a URL with a fingerprint.
-  const fingerprint = cluster === null || mayGoBackToRelease03(cluster) ? null : directory.caFingerprint
-  const files = {
-    ...(fingerprint !== null && { fingerprint }),
-    ...(tlsFiles?.ca && { ca: tlsFiles.ca }),
-    ...(tlsFiles?.mutual && { cert: tlsFiles.cert, key: tlsFiles.key }),
-  }
-  const store = { servers: [formatAddress({ host, port: ports.port })], ...(usesTls && { tls: files }) }
-  const login = `  catenary login ${quoteForShell(formatStoreUrl(store))} --secret-file ${quoteForShell(directory.secretFile)}`
-  const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
-  const stored = number === 1 ? readTrimmedFile(directory.passwordFile('app')) : null
-  if (stored === null) return ['', ...forCommands].join('\n')
-  // Other output than a terminal is usually kept, for example in a journal, and must not have the password.
-  const password = process.stdout.isTTY ? stored : 'PASSWORD'
-  const record = showsToken ? firstTokens.find((one) => !hasExpired(one)) : undefined
-  const token = record === undefined ? '<token>' : directory.token(record)
-  const tlsOptions = tlsFiles === null ? '' : ' --tls-cert <file> --tls-key <file> --tls-ca <file>'
-  const ca = tlsFiles === null ? directory.caFile : tlsFiles.ca
-  const redis = formatAddress({ host, port: ports['redis-port'] })
-  return [
-    '',
-    isLoopback
-      ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
-      : 'To add a node, run this on another machine:',
-    `  catenary node --data ${isLoopback ? '<its directory>' : './data'} --host <its address> --join ${token}${tlsOptions}`,
-    `A token expires after an hour. \`catenary node token --data ${quoteForShell(directory.path)}\` prints a new one.`,
-    '',
-    'Only this node has the first passwords: keep a copy elsewhere.',
-    `Applications connect to this URL; the password is in ${directory.passwordFile('app')}:`,
-    `  ${formatStoreUrl({ ...store, user: 'app', password })}`,
-    'Later, add the other nodes to it with commas, so that applications can start while this one is down.',
-    `Redis clients without cluster mode connect to any node${usesTls && ca ? `, with the CA ${ca}` : ''}:`,
-    `  redis${usesTls ? 's' : ''}://app:${encodeURIComponent(password)}@${redis}`,
-    'To survive the loss of a node, they take all nodes as sentinels. The name of the master is `mymaster`.',
-    '',
-    ...forCommands,
-  ].join('\n')
 }

@@ -1,0 +1,63 @@
+/** The text of a node's first start, which says how to add nodes and how to connect. */
+
+import { formatStoreUrl } from '../../client/url.ts'
+import { formatAddress } from '../../protocol/address.ts'
+import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
+import { quoteForShell } from '../../runtime/shell-word.ts'
+import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import { hasExpired } from './token.ts'
+
+export interface WelcomeOptions {
+  readonly directory: NodeDirectory
+  readonly isLoopback: boolean
+  /**
+   * False for a service, whose output is kept in a log. A token is as good as the secret until it expires.
+   */
+  readonly showsToken: boolean
+}
+
+/** Only the first node has the passwords, and shows one only here. */
+export function welcomeText(
+  { directory, isLoopback, showsToken }: WelcomeOptions,
+  { cluster }: DataServerStatus,
+): string {
+  const { host, ports, number, usesTls, tlsFiles, firstTokens } = directory.state
+  // The clients of 0.3.0 refuse a URL with a fingerprint.
+  const fingerprint = cluster === null || mayGoBackToRelease03(cluster) ? null : directory.caFingerprint
+  const files = {
+    ...(fingerprint !== null && { fingerprint }),
+    ...(tlsFiles?.ca && { ca: tlsFiles.ca }),
+    ...(tlsFiles?.mutual && { cert: tlsFiles.cert, key: tlsFiles.key }),
+  }
+  const store = { servers: [formatAddress({ host, port: ports.port })], ...(usesTls && { tls: files }) }
+  const login = `  catenary login ${quoteForShell(formatStoreUrl(store))} --secret-file ${quoteForShell(directory.secretFile)}`
+  const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
+  const stored = number === 1 ? readTrimmedFile(directory.passwordFile('app')) : null
+  if (stored === null) return ['', ...forCommands].join('\n')
+  // Other output than a terminal is usually kept, for example in a journal, and must not have the password.
+  const password = process.stdout.isTTY ? stored : 'PASSWORD'
+  const record = showsToken ? firstTokens.find((one) => !hasExpired(one)) : undefined
+  const token = record === undefined ? '<token>' : directory.token(record)
+  const tlsOptions = tlsFiles === null ? '' : ' --tls-cert <file> --tls-key <file> --tls-ca <file>'
+  const ca = tlsFiles === null ? directory.caFile : tlsFiles.ca
+  const redis = formatAddress({ host, port: ports['redis-port'] })
+  return [
+    '',
+    isLoopback
+      ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
+      : 'To add a node, run this on another machine:',
+    `  catenary node --data ${isLoopback ? '<its directory>' : './data'} --host <its address> --join ${token}${tlsOptions}`,
+    `A token expires after an hour. \`catenary node token --data ${quoteForShell(directory.path)}\` prints a new one.`,
+    '',
+    'Only this node has the first passwords: keep a copy elsewhere.',
+    `Applications connect to this URL; the password is in ${directory.passwordFile('app')}:`,
+    `  ${formatStoreUrl({ ...store, user: 'app', password })}`,
+    'Later, add the other nodes to it with commas, so that applications can start while this one is down.',
+    `Redis clients without cluster mode connect to any node${usesTls && ca ? `, with the CA ${ca}` : ''}:`,
+    `  redis${usesTls ? 's' : ''}://app:${encodeURIComponent(password)}@${redis}`,
+    'To survive the loss of a node, they take all nodes as sentinels. The name of the master is `mymaster`.',
+    '',
+    ...forCommands,
+  ].join('\n')
+}
