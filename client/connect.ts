@@ -4,7 +4,7 @@ import type { ClusterMap } from '../protocol/cluster.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
 import { unsupportedFeatureMessage } from '../protocol/replication.ts'
-import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
+import type { Address } from '../protocol/transport.ts'
 import { isUrlOrLogin } from '../protocol/url-login.ts'
 import type { PasswordCredentials } from '../transport/node-scram.ts'
 import { nodeEventLoop } from '../transport/node-timers.ts'
@@ -22,7 +22,13 @@ import { ClientEngine } from './engine.ts'
 import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
 import { Refusals } from './refusals.ts'
-import { mapsOfOneCluster, surveyAddresses } from './survey.ts'
+import {
+  mapsOfOneCluster,
+  type OpenTransport,
+  type StatusSurveyOptions,
+  surveyAddresses,
+  surveyStatuses,
+} from './survey.ts'
 import { DEFAULT_NATIVE_PORT, whyInvalidCaFingerprint } from './url.ts'
 import { mergeUrlOptions } from './url-options.ts'
 
@@ -192,6 +198,16 @@ export function surveyServers(options: ConnectOptions, timeoutMs: number, refusa
   })
 }
 
+/** Asks the `servers`, and the others that they know, for their status, even if none serves. @internal */
+export function askServersForStatus(
+  options: ConnectOptions & { readonly timeoutMs: number },
+  survey: Partial<StatusSurveyOptions> = {},
+) {
+  const { servers, transport = 'tcp', timeoutMs, clusterId } = options
+  const peers = transport === 'tcp' ? addressesOf(servers) : new Map(servers.map((id) => [id, null]))
+  return surveyStatuses(peers, dialler(options), { timeoutMs, clusterId, ...survey })
+}
+
 /** The result of asking the servers for their maps, which `connect` does before it starts the engine. */
 interface Survey {
   /** Maps of one cluster, which servers have sent. */
@@ -215,8 +231,6 @@ function checkOptions(options: Partial<ConnectOptions>): void {
     checkOptionFields('connect: cache', cache, buildNumericOptionsSchema(DEFAULT_CACHE_LIMITS))
   checkOptionFields('connect: limits', limits, buildNumericOptionsSchema(DEFAULT_CLIENT_LIMITS))
 }
-
-type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
 
 /** Returns a function that opens the configured transport, under a random and unique client name. */
 function dialler(options: ConnectOptions): OpenTransport {

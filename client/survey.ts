@@ -1,97 +1,215 @@
 /**
- * Finds out which cluster answers at each address that was given to `connect`. An address may have changed
- * hands, and the first server that answers may then be a foreign one.
+ * Asks data servers one by one who they are. Unlike a client, a survey needs no chain that serves, and does
+ * not trust the first answer: an address may have changed hands, and then a foreign server answers there.
  */
 
 import { formatAddress } from '../protocol/address.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientBatch } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
 import { StoreError } from '../protocol/errors.ts'
+import { parseJsonWithSchema } from '../protocol/json.ts'
+import type { DataServerStatus } from '../protocol/status.ts'
+import { type AdminTicket, adminTicketSchema, ticketReplyCaSchema } from '../protocol/ticket.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import { nodeTimers } from '../transport/node-timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
-import type { Refusals } from './refusals.ts'
+import type { Refusal, Refusals } from './refusals.ts'
+import { toServerStatus } from './results.ts'
 
-/** Once one server has answered, the others get this long. It is what a silent address costs. */
+/** What a survey has learnt about one server. */
+export interface SurveyedServer {
+  /** `host:port`, or the server's id if the transport needs no addresses. */
+  readonly address: string
+  /** `down`: a connection has failed. `refused`: it does not accept our login, or is of another cluster. */
+  state: 'waiting' | 'down' | 'refused' | 'answered'
+  /** The reason why it has not answered. */
+  error: string
+  /** Absent unless it has refused the connection. */
+  refusal?: Refusal
+  map: ClusterMap | null
+  /** Null unless the status was asked for, and the server has answered. */
+  status: DataServerStatus | null
+  /** The user's ticket, if it was asked for. */
+  ticket: AdminTicket | null
+  /** The CA that the server has named with the ticket. */
+  ca?: string | undefined
+}
+
+export interface SurveyOptions {
+  readonly timeoutMs: number
+  readonly signal?: AbortSignal | undefined
+  /** The id of the cluster that the caller is looking for. */
+  readonly clusterId?: string | undefined
+}
+
+export interface StatusSurveyOptions extends SurveyOptions {
+  readonly wantsTicket?: boolean
+  /** Ends the wait early. Default: it ends when no further answer can come. */
+  readonly isEnough?: (servers: readonly SurveyedServer[]) => boolean
+}
+
+/** The servers to ask, by the names that the transport uses. The address is null over nats. */
+type Peers = ReadonlyMap<string, Address | null>
+export type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
+
+/** Once one server has sent its map, the others get this long. It is what a silent address costs. */
 const OTHERS_MS = 1000
+/** A request for a status is repeated after this long. */
+const AGAIN_MS = 250
+/** The numbers of the requests. A server answers in this order, so the map comes last. */
+const CALLS = { ticket: 1, status: 2, map: 3 } as const
 
 /**
  * Asks each address once for its cluster map.
  *
- * @param addresses - by their peer names, `@host:port`.
  * @param options.clusterId - ends the wait as soon as a server of this cluster has sent its chains, and lists
  * all silent addresses as its own. Behind any other address may be a newer generation of the cluster.
  * @param options.refusals - collects the refusals.
  * @returns the maps by `host:port`, without the servers that are down or silent, or that refuse our login.
  */
 export async function surveyAddresses(
-  addresses: ReadonlyMap<string, Address>,
-  open: (events: TransportEvents) => Promise<Transport> | Transport,
-  {
-    timeoutMs,
-    signal,
-    clusterId,
-    refusals,
-  }: {
-    readonly timeoutMs: number
-    readonly signal?: AbortSignal | undefined
-    readonly clusterId?: string | undefined
-    readonly refusals?: Refusals | undefined
-  },
+  peers: Peers,
+  open: OpenTransport,
+  { refusals, ...options }: SurveyOptions & { readonly refusals?: Refusals | undefined },
 ): Promise<ReadonlyMap<string, ClusterMap>> {
-  const maps = new Map<string, ClusterMap>()
-  const waiting = new Set(addresses.keys())
-  let end = () => {}
-  const ended = new Promise<void>((resolve) => {
-    end = resolve
+  const survey = new Survey([], options)
+  await survey.run(peers, open, ({ map, refusal }) => {
+    // The refusal of an unknown server must not shorten the time of the others.
+    if (map !== null || refusal?.isProved) survey.endAfter(OTHERS_MS)
+    const isWanted = map !== null && map.clusterId === options.clusterId && map.chains.length > 0
+    const listed = isWanted ? Object.values(map.addresses).map(formatAddress) : []
+    return survey.all.every(({ state, address }) => state !== 'waiting' || listed.includes(address))
   })
-  const timers = [nodeTimers.after(timeoutMs, end)]
-  const settle = (peer: string) => {
-    waiting.delete(peer)
-    if (waiting.size === 0) end()
+  for (const [peer, { refusal }] of survey.servers) if (refusal !== undefined) refusals?.add(peer, refusal)
+  return new Map(survey.all.flatMap(({ address, map }) => (map === null ? [] : [[address, map]])))
+}
+
+/** Asks these servers, and the others that they know, for their status, until all have answered or refused. */
+export async function surveyStatuses(
+  peers: Peers,
+  open: OpenTransport,
+  { wantsTicket = false, isEnough, ...options }: StatusSurveyOptions,
+): Promise<readonly SurveyedServer[]> {
+  const ticket = wantsTicket ? [{ type: 'ticket-request', call: CALLS.ticket } as const] : []
+  const survey = new Survey([...ticket, { type: 'status-request', call: CALLS.status }], options)
+  const hasAddresses = ![...peers.values()].includes(null)
+  const again = nodeTimers.every(AGAIN_MS, () => survey.askAgain())
+  const onChange = ({ map }: SurveyedServer) => {
+    if (isEnough?.(survey.all)) return true
+    for (const [id, address] of Object.entries(map?.addresses ?? {}))
+      if (hasAddresses) survey.add(`@${formatAddress(address)}`, address)
+      else survey.add(id, null)
+    return !survey.all.some(mayStillAnswer)
   }
-  const onAnswer = (peer: string) => {
-    timers.push(nodeTimers.after(OTHERS_MS, end))
-    settle(peer)
+  await survey.run(peers, open, onChange).finally(() => again.cancel())
+  return survey.all
+}
+
+const mayStillAnswer = ({ state }: SurveyedServer): boolean => state === 'waiting' || state === 'down'
+
+/** Sends the same requests to each server over a transport of its own, and records the answers. */
+class Survey {
+  readonly servers = new Map<string, SurveyedServer>()
+  readonly #requests: readonly ClientToServerMessage[]
+  readonly #options: SurveyOptions
+  readonly #timers: { cancel(): void }[] = []
+  #transport: Transport | null = null
+  #end = () => {}
+
+  /** @param requests - are sent ahead of the request for the map. */
+  constructor(requests: readonly ClientToServerMessage[], options: SurveyOptions) {
+    this.#requests = requests
+    this.#options = options
   }
-  const transport = await open({
-    onPayload(peer, payload) {
-      const map = mapIn(payload)
-      if (map !== null) maps.set(peer.slice(1), map)
-      onAnswer(peer)
-      if (map === null || map.clusterId !== clusterId || map.chains.length === 0) return
-      const listed = Object.values(map.addresses).map((address) => `@${formatAddress(address)}`)
-      if ([...waiting].every((silent) => listed.includes(silent))) end()
-    },
-    onRefused(peer, reason, code, isProved = false) {
-      refusals?.add(peer, { reason, code, isProved })
-      // The refusal of an unknown server must not shorten the time of the others.
-      if (isProved) onAnswer(peer)
-      else settle(peer)
-    },
-    onDown: settle,
-  })
-  try {
-    for (const [peer, address] of addresses) {
-      transport.setAddress(peer, address)
-      transport.send(peer, encodeClientBatch([{ type: 'map-request', call: 1 }]))
+
+  get all(): SurveyedServer[] {
+    return [...this.servers.values()]
+  }
+
+  /** @param onChange - is called with each server that has news. It returns whether the survey is over. */
+  async run(peers: Peers, open: OpenTransport, onChange: (server: SurveyedServer) => boolean): Promise<void> {
+    if (peers.size === 0) return
+    const ended = new Promise<void>((resolve) => {
+      this.#end = resolve
+    })
+    const update = (peer: string, changes: (server: SurveyedServer) => Partial<SurveyedServer>) => {
+      const server = this.servers.get(peer)
+      if (server === undefined || !mayStillAnswer(server)) return
+      if (onChange(Object.assign(server, changes(server)))) this.#end()
     }
-    await awaitUnlessAborted(ended, signal, (by) => abortedStoreCallError('connect', by))
-    return maps
-  } finally {
-    for (const timer of timers) timer.cancel()
-    await transport.close()
+    this.#transport = await open({
+      onPayload: (peer, payload) => {
+        for (const message of messagesIn(payload)) update(peer, (server) => this.#read(server, message))
+        // Whoever answers a request for the map with something else is not awaited any longer.
+        if (this.#requests.length === 0) update(peer, () => ({ state: 'down', error: 'it has sent no map' }))
+      },
+      onRefused: (peer, reason, code, isProved = false) =>
+        update(peer, () => ({ state: 'refused', error: reason, refusal: { reason, code, isProved } })),
+      onDown: (peer, error) => update(peer, () => ({ state: 'down', error })),
+    })
+    try {
+      this.endAfter(this.#options.timeoutMs)
+      for (const [peer, address] of peers) this.add(peer, address)
+      await awaitUnlessAborted(ended, this.#options.signal, (by) => abortedStoreCallError('connect', by))
+    } finally {
+      for (const timer of this.#timers) timer.cancel()
+      const transport = this.#transport
+      this.#transport = null
+      await transport.close()
+    }
+  }
+
+  add(peer: string, address: Address | null): void {
+    if (this.#transport === null || this.servers.has(peer)) return
+    const unknown = { state: 'waiting', error: 'no answer', map: null, status: null, ticket: null } as const
+    this.servers.set(peer, { address: peer.replace(/^@/, ''), ...unknown })
+    if (address !== null) this.#transport.setAddress(peer, address)
+    this.#ask(peer)
+  }
+
+  askAgain(): void {
+    for (const [peer, server] of this.servers) if (mayStillAnswer(server)) this.#ask(peer)
+  }
+
+  endAfter(ms: number): void {
+    if (this.#transport !== null) this.#timers.push(nodeTimers.after(ms, this.#end))
+  }
+
+  /** Each server needs its own copy of the requests, because the transport keeps the buffer. */
+  #ask(peer: string): void {
+    const batch = encodeClientBatch([...this.#requests, { type: 'map-request', call: CALLS.map }])
+    this.#transport?.send(peer, batch)
+  }
+
+  /** Returns what a message says about its sender. */
+  #read(server: SurveyedServer, message: ServerToClientMessage): Partial<SurveyedServer> {
+    const lacksStatus = this.#requests.length > 0 && server.status === null
+    if (message.type === 'map-reply' && !lacksStatus) return { state: 'answered', map: message.map }
+    if (message.type !== 'status-reply') return {}
+    const { json } = message
+    if (message.call === CALLS.ticket)
+      return {
+        ticket: parseJsonWithSchema(adminTicketSchema, json),
+        ca: parseJsonWithSchema(ticketReplyCaSchema, json)?.ca,
+      }
+    const { status, error } = toServerStatus(server.address, { type: 'status', json })
+    if (status === null) return { error: error.message }
+    const { clusterId = status.clusterId } = this.#options
+    if (status.clusterId === clusterId) return { status }
+    const foreign = `${server.address} belongs to cluster "${status.clusterId}", not to "${clusterId}"`
+    return { state: 'refused', error: foreign }
   }
 }
 
-function mapIn(payload: Uint8Array): ClusterMap | null {
+/** Returns no message if the payload cannot be decoded. */
+function messagesIn(payload: Uint8Array): readonly ServerToClientMessage[] {
   try {
-    const [message] = decodeServerToClientBatch(payload)
-    return message?.type === 'map-reply' ? message.map : null
+    return decodeServerToClientBatch(payload)
   } catch (error) {
-    if (error instanceof CodecError) return null
+    if (error instanceof CodecError) return []
     throw error
   }
 }

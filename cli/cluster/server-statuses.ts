@@ -1,11 +1,13 @@
 /** Asks all data servers of a cluster for their status, however little of the cluster works. */
+
+import { askServersForStatus } from '../../client/connect.ts'
 import { type ServerStatus, StoreError } from '../../client/index.ts'
+import type { SurveyedServer } from '../../client/survey.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { withCoordinatorSession } from '../target/connect-coordinators.ts'
 import { withStoreClientForTarget } from '../target/connect-store.ts'
 import { discoverCluster } from '../target/discover-cluster.ts'
-import { probeServers, type ServerProbeResult } from '../target/probe-servers.ts'
-import { type ClusterTarget, RefusedError } from '../target/target.ts'
+import { type ClusterTarget, RefusedError, toConnectOptions } from '../target/target.ts'
 import { collectReportedChains, formatChainStatusNotes } from './cluster-status.ts'
 import { type ClusterMetadata, readClusterMetadata } from './cluster-tree.ts'
 
@@ -22,7 +24,9 @@ export async function fetchServerStatuses(given: ClusterTarget): Promise<readonl
   if (members.every(({ server }) => ids.includes(server))) return statuses
   return [
     ...statuses,
-    ...statusesIn(await probeServers(target)).filter(({ server }) => !ids.includes(server)),
+    ...statusesIn(await askServersForStatus(toConnectOptions(target))).filter(
+      ({ server }) => !ids.includes(server),
+    ),
   ]
 }
 
@@ -53,12 +57,12 @@ const registeredIn = ({ servers }: ClusterMetadata, { transport }: ClusterTarget
  */
 async function askOneByOne(target: ClusterTarget, failure: Error): Promise<ServerStatus[]> {
   if (isPermanentError(failure) || failure instanceof RefusedError) throw failure
-  const asked = await probeServers(target)
+  const asked = await askServersForStatus(toConnectOptions(target))
   if (asked.some(({ status }) => status !== null)) return statusesIn(asked)
   const tree = await treeOf(target).catch(() => null)
   if (tree === null) throw failure
   const others = registeredIn(tree, target).filter((address) => !target.servers.includes(address))
-  const found = await probeServers({ ...target, servers: others })
+  const found = await askServersForStatus(toConnectOptions({ ...target, servers: others }))
   if (found.some(({ status }) => status !== null)) return statusesIn(found)
   if (tree.notes.length === 0) throw failure
   throw new Error([failure.message, 'The manager says:', ...formatChainStatusNotes(tree.notes)].join('\n'), {
@@ -67,7 +71,7 @@ async function askOneByOne(target: ClusterTarget, failure: Error): Promise<Serve
 }
 
 /** Lists each server once, under its id if any server knows that. A server may have several addresses. */
-function statusesIn(asked: readonly ServerProbeResult[]): ServerStatus[] {
+function statusesIn(asked: readonly SurveyedServer[]): ServerStatus[] {
   const known = asked.flatMap(({ map }) => Object.entries(map?.addresses ?? {}))
   const ids = new Map(known.map(([id, address]) => [formatAddress(address), id]))
   const byId = new Map<string, ServerStatus>()

@@ -1,5 +1,8 @@
 /** Collects what the data servers know: the cluster's options, and the newest configuration of each chain. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
+import { askServersForStatus } from '../../client/connect.ts'
+import type { SurveyedServer } from '../../client/survey.ts'
 import { chainIdsForCount } from '../../coordinator/manager/choose/placement.ts'
 import {
   recoverChainConfigs,
@@ -10,16 +13,16 @@ import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluste
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { toCoordinatorRecoveryReport } from '../../server/status/report.ts'
 import { printToStderr } from '../output/print.ts'
-import { probeServers, type ServerProbeResult } from '../target/probe-servers.ts'
 import type { ClusterTarget } from '../target/target.ts'
+import { toConnectOptions } from '../target/target.ts'
 
 export interface ServerStatusSurvey {
-  readonly asked: readonly ServerProbeResult[]
+  readonly asked: readonly SurveyedServer[]
   readonly statuses: readonly DataServerStatus[]
 }
 
 export async function surveyServerStatuses(target: ClusterTarget): Promise<ServerStatusSurvey> {
-  const asked = await probeServers(target)
+  const asked = await askServersForStatus(toConnectOptions(target))
   return { asked, statuses: asked.flatMap(({ status }) => (status === null ? [] : [status])) }
 }
 
@@ -87,7 +90,7 @@ export function chooseNewestClusterState(
 function optionsOf(
   heard: readonly DataServerStatus[],
   kept: RecoveredClusterState | null,
-  asked: readonly ServerProbeResult[],
+  asked: readonly SurveyedServer[],
 ): ClusterOptions {
   const told = heard.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]))
   const known = kept === null ? told : [kept.options, ...told]
@@ -98,7 +101,7 @@ function optionsOf(
   return newest
 }
 
-const answers = (asked: readonly ServerProbeResult[]): string =>
+const answers = (asked: readonly SurveyedServer[]): string =>
   asked
     .map(({ address, status, error }) => {
       if (status === null) return `  ${address}: ${error}`

@@ -1,19 +1,16 @@
 /** Finds the other processes of a cluster by asking one of its data servers. */
-import { surveyServers } from '../../client/connect.ts'
+
+import { askServersForStatus, surveyServers } from '../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
+import { Refusals } from '../../client/refusals.ts'
+import type { SurveyedServer } from '../../client/survey.ts'
 import { mapsOfOneCluster } from '../../client/survey.ts'
 import { probeCoordinators } from '../../launcher/coordinator-probe.ts'
 import { classifyHost } from '../../launcher/node/dial-back.ts'
-import { parseHostPort } from '../../protocol/address.ts'
+import { formatAddress, parseHostPort } from '../../protocol/address.ts'
 import type { AdminTicket } from '../../protocol/ticket.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
-import {
-  probeServers,
-  refusalsAmong,
-  type ServerProbeResult,
-  serverAddressesInClusterMap,
-} from './probe-servers.ts'
 import { updateSavedLoginProfile } from './profile.ts'
 import {
   type ClusterTarget,
@@ -55,16 +52,13 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   const timeoutMs = known.length > 0 ? Math.min(given.timeoutMs, PATIENCE_MS) : given.timeoutMs
   const { outdated, ...cluster } = await onlyClusterAt(given, timeoutMs)
   const target = { ...given, servers: given.servers.filter((address) => !outdated.includes(address)) }
-  const asked = await probeServers(
-    { ...target, ...cluster, timeoutMs },
-    {
-      wantsTicket: needsTicket(target) || target.learnsCa,
-      isEnough: (all) =>
-        all.some(({ state }) => state === 'answered') ||
-        ((known.length > 0 || refusalsAmong(all).final !== null) &&
-          all.every(({ state }) => state !== 'waiting')),
-    },
-  )
+  const asked = await askServersForStatus(toConnectOptions({ ...target, ...cluster, timeoutMs }), {
+    wantsTicket: needsTicket(target) || target.learnsCa,
+    isEnough: (all) =>
+      all.some(({ state }) => state === 'answered') ||
+      ((known.length > 0 || refusalsAmong(all).final !== null) &&
+        all.every(({ state }) => state !== 'waiting')),
+  })
   const answer = asked.find(({ state }) => state === 'answered')
   const { address = '', status, map, ticket = null } = answer ?? {}
   if (!status || !map) {
@@ -85,7 +79,10 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
       silence: noServerAnsweredMessage(target, asked),
     }
   }
-  const servers = serverAddressesInClusterMap(map, target.transport === 'tcp').sort()
+  const { addresses } = map
+  const servers = (
+    target.transport === 'tcp' ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
+  ).sort()
   const told = await usableHere(status.coordinators ?? known, address)
   const ca = target.learnsCa ? answer?.ca : undefined
   // A server without coordinators may have just started, and know few other servers.
@@ -161,7 +158,7 @@ const isAnybodyAt = async (coordinators: readonly string[], { tls }: ClusterTarg
 async function checkCaIsKnown(
   target: ClusterTarget,
   coordinators: readonly string[],
-  asked: readonly ServerProbeResult[],
+  asked: readonly SurveyedServer[],
 ): Promise<void> {
   if (
     target.tls === null ||
@@ -176,12 +173,18 @@ async function checkCaIsKnown(
   )
 }
 
+function refusalsAmong(asked: readonly SurveyedServer[]): Refusals {
+  const refusals = new Refusals(asked.map(({ address }) => address))
+  for (const { address, refusal } of asked) if (refusal !== undefined) refusals.add(address, refusal)
+  return refusals
+}
+
 const needsTicket = ({ user, secret }: ClusterTarget): boolean => user !== null && secret === null
 
 /** Says that no data server has answered, and what to do. */
 export function noServerAnsweredMessage(
   target: ClusterTarget,
-  asked: readonly Pick<ServerProbeResult, 'error' | 'refusal'>[],
+  asked: readonly Pick<SurveyedServer, 'error' | 'refusal'>[],
 ): string {
   const last = asked.find(({ refusal }) => refusal !== undefined) ?? asked[0]
   return (
