@@ -45,6 +45,8 @@ export interface RedisWorkloadResult {
 export interface SimulationResult {
   readonly seed: number
   readonly failure: SimulationFailure | null
+  /** Why the store's promise was suspended, so that the run has ended early. Null if it was not. */
+  readonly suspension: string | null
   /** Two runs are the same if and only if their hashes are. */
   readonly traceHash: string
   readonly virtualSeconds: number

@@ -437,6 +437,7 @@ function resultOf(
   return {
     seed: plan.seed,
     failure,
+    suspension: failure === null ? cluster.atlas.suspension : null,
     traceHash: trace.hash,
     virtualSeconds: scheduler.nowUs / 1e6,
     events: scheduler.count,

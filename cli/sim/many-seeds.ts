@@ -80,6 +80,13 @@ function finish(tally: SoakTotals, elapsedMs: number, choice: SimCommandOptions)
   printToStdout(
     `${tally.ok} operations done, ${tally.failed} refused, ${tally.unknown} with an unknown outcome; ${tally.faults} faults`,
   )
+  printToStdout(describeSuspendedRuns(tally))
   if (tally.undecided > 0)
     printToStdout(`${tally.undecided} histories of keys were not decided by the checker`)
+}
+
+function describeSuspendedRuns({ suspendedSeeds, seeds }: SoakTotals): string {
+  const percent = ((100 * suspendedSeeds.length) / Math.max(seeds, 1)).toFixed(1)
+  const example = suspendedSeeds.length === 0 ? '' : `, for example seed ${suspendedSeeds[0]}`
+  return `${suspendedSeeds.length} runs (${percent} %) ended early because a promise was suspended${example}`
 }

@@ -73,6 +73,7 @@ function describe(result: SimulationResult, seconds: number): void {
   printToStdout(`  clients of the store: ${counts(operations)}`)
   printToStdout(`  clients of the coordinators: ${counts(znodeOperations)}`)
   if (result.redis !== null) printToStdout(`  clients of Redis: ${counts(result.redis.operations)}`)
+  if (result.suspension !== null) printToStdout(`  the run ended early: ${result.suspension}`)
   if (result.undecided > 0) printToStdout(`  not decided by the checker: ${result.undecided} keys`)
   for (const line of formatInjectedFaults(result)) printToStdout(line)
   if (failure !== null) printToStdout(`\n${formatSimulationFailure(failure)}`)

@@ -6,6 +6,8 @@ const SECONDS_PER_HOUR = 3600
 export class SoakTotals {
   seeds = 0
   failures: SoakRunReport[] = []
+  /** The seeds whose runs have ended early, because the store's promise was suspended. */
+  suspendedSeeds: number[] = []
   virtualSeconds = 0
   events = 0
   ok = 0
@@ -19,6 +21,7 @@ export class SoakTotals {
   add(report: SoakRunReport): void {
     this.seeds++
     if (report.failure !== null) this.failures.push(report)
+    if (report.suspension !== null) this.suspendedSeeds.push(report.seed)
     this.virtualSeconds += report.virtualSeconds
     this.events += report.events
     const ofRedis = report.redis === null ? [] : [report.redis.operations]

@@ -12,6 +12,7 @@ export interface SoakWorkerTask {
 export interface SoakRunReport {
   readonly seed: number
   readonly failure: Omit<SimulationFailure, 'verdict'> | null
+  readonly suspension: SimulationResult['suspension']
   readonly traceHash: string
   readonly virtualSeconds: number
   readonly events: number
