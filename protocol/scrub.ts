@@ -4,7 +4,7 @@
  */
 import * as v from 'valibot'
 import { asKey } from './ids.ts'
-import { countSchema, type SchemaOutput } from './json.ts'
+import { countSchema, type SchemaOutput, serverIdSchema } from './json.ts'
 
 /** The tables of a store, in the order in which a scrub reads them. */
 export const SCRUB_TABLES = ['items', 'expiries', 'sessions'] as const
@@ -63,6 +63,8 @@ export const scrubProgressSchema = v.object({
   cursor: v.nullable(v.object({ table: tableSchema, after: v.nullable(rowIdSchema) })),
   /** Number of rows that this scrub has read. */
   rows: countSchema,
+  /** The members that have read every range so far. Absent before the first range, and in release 0.3.0. */
+  readers: v.exactOptional(v.array(serverIdSchema)),
   beganAtWallMs: v.number(),
   /** When the last whole scrub ended, or 0 if none has. */
   endedAtWallMs: v.number(),

@@ -15,21 +15,30 @@ interface ScrubFollowerOptions {
 interface ChainScrub {
   rows: number
   share: number
+  /** The rows that all replicas together have read, and when that number last changed. */
+  allRows: number
   progressAtMs: number | null
   /** Null while the scrub runs. Then what it has found, apart from damaged members. */
   findings: string[] | null
 }
+
+const ON_RETURN = 'it is compared with the members when it returns'
 
 export class ScrubFollower {
   readonly #options: ScrubFollowerOptions
   readonly #chains: ReadonlyMap<string, ChainScrub>
   /** The newest sentence about each damaged replica, by server and chain. */
   readonly #damage = new Map<string, string>()
+  /** One sentence for each server or replica that was not compared with the members of its chain. */
+  readonly #skipped = new Set<string>()
 
   constructor(options: ScrubFollowerOptions) {
     this.#options = options
     this.#chains = new Map(
-      options.chains.map((chain) => [chain, { rows: 0, share: 0, progressAtMs: null, findings: null }]),
+      options.chains.map((chain) => [
+        chain,
+        { rows: 0, share: 0, allRows: 0, progressAtMs: null, findings: null },
+      ]),
     )
   }
 
@@ -52,31 +61,43 @@ export class ScrubFollower {
     nowMs: number,
   ): string[] | null {
     const { order, patienceMs } = this.#options
-    const serving = picture?.members.filter((member) => member.serving) ?? []
+    const serving =
+      picture?.members.filter((member) => member.serving).map(({ server }): string => server) ?? []
     const isDamaged = (member: string) =>
       servers.some(
         ({ server, status }) =>
           server === member && status?.damage?.marks.some(({ chain }) => chain === name),
       )
-    const states = serving
-      .filter(({ server }) => !isDamaged(server))
-      .map(({ server }) => {
-        const state = picture?.rows.find((row) => row.server === server)?.replica.scrub
-        return { server, state: state?.order === order ? state : null }
-      })
-    const running = states.filter(({ state }) => state?.isRunning !== false)
-    const begun = states.flatMap(({ state }) => state ?? [])
+    const stateAt = (server: string) => {
+      const state = picture?.rows.find((row) => row.server === server)?.replica.scrub
+      return state?.order === order ? state : null
+    }
+    const isRunningAt = (server: string) => stateAt(server)?.isRunning !== false
+    const members = serving.filter((server) => !isDamaged(server))
+    // A replica that is out of its chain checks its own rows.
+    const outsiders = (picture?.rows ?? [])
+      .filter(({ server, replica }) => replica.holdsData && !serving.includes(server) && !isDamaged(server))
+      .map(({ server }) => server)
+    const begun = members.flatMap((server) => stateAt(server) ?? [])
     if (begun.length > 0) {
-      const rows = Math.min(...begun.map((state) => state.rows))
-      if (rows !== scrub.rows) scrub.progressAtMs = nowMs
-      scrub.rows = rows
+      scrub.rows = Math.min(...begun.map((state) => state.rows))
       scrub.share = Math.min(...begun.map((state) => state.share))
     }
-    scrub.progressAtMs ??= nowMs
-    if (picture !== undefined && serving.length > 0 && running.length === 0)
-      return describeDifferences(picture)
-    if (nowMs - scrub.progressAtMs < patienceMs) return null
-    const where = running.length === 0 ? '' : ` at ${running.map(({ server }) => server).join(' and ')}`
+    const allRows = outsiders.reduce((sum, server) => sum + (stateAt(server)?.rows ?? 0), scrub.rows)
+    if (allRows !== scrub.allRows || scrub.progressAtMs === null) scrub.progressAtMs = nowMs
+    scrub.allRows = allRows
+    const running = members.filter(isRunningAt)
+    const hasEnded = picture !== undefined && serving.length > 0 && running.length === 0
+    const isPatient = nowMs - scrub.progressAtMs < patienceMs
+    if (isPatient && (!hasEnded || outsiders.some(isRunningAt))) return null
+    for (const server of outsiders) {
+      const what = isRunningAt(server) ? 'was skipped' : 'has checked only its own rows'
+      this.#skipped.add(`${server} is out of ${name}, and ${what}: ${ON_RETURN}`)
+    }
+    for (const { server, status } of servers)
+      if (status === null) this.#skipped.add(`${server} does not answer, and was skipped: ${ON_RETURN}`)
+    if (hasEnded) return describeDifferences(picture)
+    const where = running.length === 0 ? '' : ` at ${running.join(' and ')}`
     return [`the scrub of ${name} makes no progress${where}, and did not end: see \`catenary health\``]
   }
 
@@ -105,6 +126,10 @@ export class ScrubFollower {
   /** The rows that were read. A row counts once, however many members have it. */
   get rows(): number {
     return [...this.#chains.values()].reduce((sum, { rows }) => sum + rows, 0)
+  }
+
+  get skipped(): string[] {
+    return [...this.#skipped]
   }
 
   /** One sentence for each thing that was found. */

@@ -39,6 +39,7 @@ export const scrubCommand = defineCommand({
   },
   epilogue: [
     'Each chain also scrubs itself slowly, once a day. This scrub is faster, but slows down while the servers have many requests. A damaged member is rebuilt from a good one by itself; `catenary health` shows when that is done.',
+    'A server that is down or out of its chains is named, and is compared with the members when it returns.',
     'After Ctrl-C, the scrub continues slowly in the background.',
   ].join('\n'),
   handler: (args) =>
@@ -54,10 +55,11 @@ export const scrubCommand = defineCommand({
         await session.close()
         return exitWithSignalStatus(ended)
       }
-      const { findings, rows, tookMs } = ended
+      const { findings, skipped, rows, tookMs } = ended
       if (findings.length > 0) process.exitCode = 1
       if (args.json) return printJson({ clean: findings.length === 0, ...ended })
       for (const finding of findings) printToStdout(`! ${finding}`)
+      for (const sentence of skipped) printToStdout(sentence)
       const result = findings.length === 0 ? 'no damage was found' : `${findings.length} to look at`
       printToStdout(`${rows} rows scrubbed in ${formatShortDuration(tookMs)}: ${result}`)
     }),
@@ -80,7 +82,8 @@ async function scrubNow(session: CoordinatorClient, client: Client, chains: stri
   } finally {
     progress.stop()
   }
-  return { findings: follower.findings, rows: follower.rows, tookMs: Math.round(performance.now() - begunMs) }
+  const { findings, skipped, rows } = follower
+  return { findings, skipped, rows, tookMs: Math.round(performance.now() - begunMs) }
 }
 
 /** The order is one ephemeral znode, so it ends with this command, and a second command waits for the first. */

@@ -11,6 +11,7 @@ import { hasCorruptLog } from '../../chain/recovery/decode-failures.ts'
 import { buildCheckpointRecords, discardDamagedData, restoreReplica } from '../../chain/recovery/restore.ts'
 import { isHead, type Replica } from '../../chain/state.ts'
 import type { CrossChainRecipient } from '../../protocol/chain-config.ts'
+import { findMember, servingMembers } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
@@ -39,7 +40,6 @@ export abstract class ChainOutboxHost
   implements ReplicaOutbox
 {
   abstract readonly replica: Replica
-  readonly scrubsItself = true
   /** Whether this iteration has had a reader that needs the server's lease, and one that wants to cache. */
   #needsLease = false
   #isCaching = false
@@ -138,6 +138,15 @@ export abstract class ChainOutboxHost
 
   setStoreAside(cause: SetAsideCause, entries?: readonly Entry[]): boolean {
     return this.server.damage.setAside(this.chain, cause, entries)
+  }
+
+  /**
+   * A replica checks only its own rows while its chain goes on without it. It does not while the chain is
+   * down, because it would forget the rows in which the members were tied, and no other member may know them.
+   */
+  get scrubsItself(): boolean {
+    const { config, self } = this.replica
+    return config === null || findMember(config, self) !== null || servingMembers(config).length === 0
   }
 
   get scrubConditions(): ScrubConditions {

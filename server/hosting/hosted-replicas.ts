@@ -205,7 +205,7 @@ function fileStatusOf({ size: { fileBytes, usedBytes }, compactions }: Compactab
 /** Describes the running or last scrub of a store. Returns null if the store knows of none. */
 function scrubStatus({ scrubProgress, rowCount }: DeferredApplyStore): ScrubStatus | null {
   if (scrubProgress === undefined) return null
-  const { cursor, differences, ...rest } = scrubProgress
+  const { cursor, differences, readers: _, ...rest } = scrubProgress
   return {
     ...rest,
     share: cursor?.table === 'items' ? Math.min(1, rest.rows / Math.max(rowCount, 1)) : 1,

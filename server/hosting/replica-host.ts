@@ -121,7 +121,7 @@ export interface ReplicaHost {
   readonly tickMsMax?: number | undefined
   /** Whether nothing has changed since the last tick, so that the next tick may be delayed. */
   readonly isIdle?: boolean
-  /** Whether the protocol runs its own scrubs, which compare members. If not, the server checks the rows. */
+  /** Whether the protocol's own scrubs cover this replica now. If not, the server checks its rows. */
   readonly scrubsItself?: boolean
   /** How many keys clients may read from their caches on behalf of this replica. */
   readonly delegationCount?: number

@@ -1,6 +1,6 @@
 /**
  * The server's part in scrubs (docs/architecture/damage.md). It tells the replicas how fast they may scrub,
- * and it scrubs those whose protocol cannot compare its members.
+ * and it scrubs those that nobody compares: they are out of their chain, or their protocol cannot compare.
  */
 
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'

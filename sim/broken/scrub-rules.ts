@@ -7,4 +7,8 @@ export const BREAKABLE_SCRUB_RULES = {
     rule: 'all members read a range of a scrub at the same position of the log',
     mutant: { change: () => true, noticed: { seed: 43 } },
   },
+  'scrub-skips-absent-member': {
+    rule: 'a scrub is repeated when a member returns that has missed it',
+    mutant: { change: () => false, noticed: { story: 'a member that was down during a scrub' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -203,3 +203,22 @@ test('a scrub begins by itself, goes on at a new head, and rests for a day', () 
   chain.tick(3_600_000)
   expect([chain.progress?.isRunning, chain.damaged.size]).toEqual([true, 0])
 })
+
+test('a scrub begins again if a member has missed some of its ranges', () => {
+  const chain = new ScrubbedChain(3)
+  const { world } = chain
+  const { members } = world.config
+  const publish = (isBack: boolean) => {
+    const next = members.map((member, i) => ({ ...member, serving: isBack || i < 2 }))
+    world.publish({ ...world.config, epoch: asEpoch(world.config.epoch + 1), members: next })
+    for (const server of world.servers) world.tellConfig(server)
+  }
+  chain.store('n3').tamperWithRow(keyAt(13), 'stale')
+  chain.tick(299_000)
+  publish(false)
+  for (let i = 0; i < 4; i++) chain.tick(1000)
+  expect(chain.progress).toMatchObject({ isRunning: true, readers: ['n1', 'n2'] })
+  publish(true)
+  for (let i = 0; i < 60; i++) chain.tick(400)
+  expect([...chain.damaged]).toEqual([['n3', expect.stringContaining('outvoted')]])
+})

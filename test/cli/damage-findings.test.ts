@@ -86,6 +86,26 @@ describe('catenary scrub', () => {
     expect(follower.findings).toEqual([expect.stringMatching(/^n2 had damaged data/)])
   })
 
+  test('names a server that does not answer, and waits for one that is out of its chain', () => {
+    const withOthers = (scrub: object): ServerStatus[] => {
+      const replicas = [replicaFields({ epoch: 4, holdsData: true, scrub: { ...ENDED, ...scrub } })]
+      return [
+        ...serversWith({ order: 'mine' }),
+        { server: 'n4', error: null, status: statusOfServer('n4', { replicas } as object) },
+        { server: 'n5', error: new Error('no answer'), status: null },
+      ]
+    }
+    const [answered, silent] = [follow(), follow()]
+    for (const follower of [answered, silent]) follower.look(withOthers({}), 0)
+    expect(answered.isOver).toBe(false)
+    answered.look(withOthers({ order: 'mine' }), 1)
+    expect(answered.skipped.join('\n')).toMatch(
+      /^n4 is out of c0, and has checked only.*\nn5 does not answer/,
+    )
+    silent.look(withOthers({}), 1000)
+    expect([silent.findings, silent.skipped[0]]).toEqual([[], expect.stringMatching(/^n4 .* was skipped/)])
+  })
+
   test('gives up only if the scrub makes no progress', () => {
     const follower = follow()
     for (const atMs of [0, 900, 1800])

@@ -21,6 +21,7 @@ import { HEALTH_STORIES, PROBATION_STORIES } from '../sim/failures/health-storie
 import { NARROW_LINK_STORIES } from '../sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../sim/failures/network-stories.ts'
 import { restoreStories } from '../sim/failures/restore-stories.ts'
+import { SCRUB_STORIES } from '../sim/failures/scrub-stories.ts'
 import { replayScenario, scenarioFiles } from '../support/scenario-file.ts'
 import { ScenarioWorld } from '../support/scenario-world.ts'
 
@@ -43,6 +44,7 @@ const stories = [
   NETWORK_STORIES,
   restoreStories('craq'),
   DAMAGE_STORIES,
+  SCRUB_STORIES,
   SESSION_STORIES,
   SLOW_DISK_STORIES,
   PRIMARY_BACKUP_STORIES,

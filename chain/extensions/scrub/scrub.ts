@@ -38,7 +38,8 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
   forgetStepsOfOldEpoch(replica)
   if (!leadsScrub(replica)) return
   if (scrub.round !== null && nowMs - scrub.round.sentAt >= limits.stallMs) scrub.round = null
-  const progress = planScrubSteps(replica, out.scrubConditions ?? ALONE_AND_IDLE)
+  const voters = [replica.self, ...otherVoters(replica)]
+  const progress = planScrubSteps(replica, out.scrubConditions ?? ALONE_AND_IDLE, voters)
   // The end of a scrub is repeated now and then, because members change and messages get lost.
   if (progress?.isRunning === false) announce(replica, progress, out)
 }

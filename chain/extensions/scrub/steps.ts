@@ -4,6 +4,7 @@
  * 2. If the members differ in a range, it halves the range until one row is left, and lists that row.
  * 3. At the end it reads the listed rows again, and only then accuses anybody. By then each member has checked
  *    its own checksums and its row count, so a member that can know of its damage does not vote.
+ * 4. If a member that serves now has missed a range, the next scrub begins at once.
  *
  * This file knows no messages, so it also serves a member that only checks itself.
  */
@@ -34,21 +35,28 @@ const NOBODY: ReadonlyMap<ServerId, string> = new Map()
 /**
  * Begins a scrub if one is due or ordered, and decides how many steps may follow. Called at each tick.
  *
+ * @param voters - the members that serve now.
  * @returns the progress, or null if it is too early for anything.
  */
-export function planScrubSteps(member: ScrubbedMember, conditions: ScrubConditions): ScrubProgress | null {
+export function planScrubSteps(
+  member: ScrubbedMember,
+  conditions: ScrubConditions,
+  voters: readonly ServerId[],
+): ScrubProgress | null {
   const { scrub, store, limits, nowMs, wallMs } = member
   const { order, isBusy, runningCount } = conditions
   scrub.stepsLeft = 0
   scrub.nextStepAtMs ??= nowMs + limits.scrubDelayMs
   const isNewOrder = order !== null && order !== scrub.order
-  if (nowMs < scrub.nextStepAtMs && !isNewOrder) return null
-  scrub.order = order
   let progress = store.meta.scrub
+  const mustRepeat = hasSkippedVoter(progress, voters)
+  if (nowMs < scrub.nextStepAtMs && !isNewOrder && !mustRepeat) return null
+  scrub.order = order
   const isOrdered = order !== null && order !== progress?.order
   // The difference is negative if the wall clock was set back.
   const isDue = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
-  if (progress === undefined || isOrdered || (isDue && !progress.isRunning)) progress = begin(member, order)
+  if (progress === undefined || isOrdered || mustRepeat || (isDue && !progress.isRunning))
+    progress = begin(member, order)
   const { isRunning, differences } = progress
   const isUrgent =
     (order !== null && order === progress.order) || differences.some((one) => !one.wasUndecided)
@@ -59,6 +67,13 @@ export function planScrubSteps(member: ScrubbedMember, conditions: ScrubConditio
   if (isRunning) scrub.stepsLeft = isUrgent && !isBusy ? URGENT_STEPS : 1
   else scrub.stepsLeft = differences.length
   return progress
+}
+
+/** Whether a scrub has ended without reading all rows of one of the voters, because that one was away. */
+// Mutant: scrub-skips-absent-member
+function hasSkippedVoter(progress: ScrubProgress | undefined, voters: readonly ServerId[]): boolean {
+  const readers = progress?.isRunning === false ? progress.readers : undefined
+  return readers !== undefined && voters.some((voter) => !readers.includes(voter))
 }
 
 function begin({ scrub, store, wallMs }: ScrubbedMember, order: string | null): ScrubProgress {
@@ -97,8 +112,11 @@ export function endScrubStep(
   const { scrub, store, wallMs } = member
   let progress = store.meta.scrub
   if (progress === undefined) return NOBODY
-  if (range.type === 'rows') progress = advance(member, progress, range, summaries)
-  else {
+  const voters = [...summaries.keys()].sort()
+  if (range.type === 'rows') {
+    const readers = (progress.readers ?? voters).filter((reader) => summaries.has(reader))
+    progress = { ...advance(member, progress, range, summaries), readers }
+  } else {
     const listed = progress.differences[scrub.rechecked.length]
     if (listed !== undefined) scrub.rechecked.push(compareRow(listed, summaries))
   }
@@ -113,6 +131,8 @@ export function endScrubStep(
     scrub.stepsLeft = 0
   }
   saveScrubProgress(member, progress)
+  // This does not wait for the next tick, so that an operator never sees an end that leaves a member out.
+  if (hasSkippedVoter(progress, voters)) begin(member, progress.order)
   return accused
 }
 
@@ -156,7 +176,7 @@ export function saveScrubProgress({ store }: ScrubbedMember, progress: ScrubProg
 }
 
 /**
- * Takes the steps that are due at a member whose protocol cannot compare members. Called at each tick.
+ * Takes the steps that are due at a replica that is compared with no other one. Called at each tick.
  *
  * @returns why the member is damaged, or null.
  */
@@ -165,7 +185,7 @@ export function scrubOwnRows(
   conditions: ScrubConditions,
   mayWork: () => boolean,
 ): string | null {
-  planScrubSteps(member, conditions)
+  planScrubSteps(member, conditions, [member.self])
   while (member.scrub.stepsLeft > 0 && mayWork()) {
     const range = takeNextScrubRange(member)
     if (range === null) break

@@ -312,6 +312,7 @@ const scrubProgress = fc.record({
   isRunning: fc.boolean(),
   cursor: orNull(fc.record({ table: scrubTable, after: orNull(scrubRow) })),
   rows: count,
+  readers: fc.subarray([asServerId('n1'), asServerId('n2')]),
   beganAtWallMs: count,
   endedAtWallMs: count,
   differences: fc.array(fc.record({ table: scrubTable, row: scrubRow, text, wasUndecided: fc.boolean() }), {

@@ -1,8 +1,10 @@
 /** A member meets a damaged row while clients work, in virtual time (docs/architecture/damage.md). */
+
 import { describe, expect, test } from 'vitest'
 import { asChainId } from '../../../protocol/ids.ts'
 import type { SimDataServer } from '../../../sim/server/sim-data-server.ts'
 import { Bench, POSITIONS, type Position } from './bench.ts'
+import { SCRUB_STORIES } from './scrub-stories.ts'
 
 const C0 = asChainId('c0')
 
@@ -64,3 +66,5 @@ test('a damaged server deletes its data if a spare has taken its place', async (
   expect(victim.stores.get(C0)?.keyCount ?? 0).toBe(0)
   await bench.check()
 })
+
+test.each(Object.entries(SCRUB_STORIES))('%s', (_, story) => story())

@@ -105,7 +105,6 @@ async function flipBit({ victims: [victim], cluster, rng, last }: FaultContext):
     .map(({ chain }) => join(serverPath, 'chains', chain))
   const text = lastingText(rng.below(LASTING_KEY_COUNT))
   if (rng.chance(0.6) && stores.some((store) => flipBitInStore(store, text, 0))) {
-    victim.hasHiddenDamage = true
     await last()
     // Nobody reads that row. The daily scrub would find it, so this one stands for it. It ends with status 1
     // as long as it finds something.

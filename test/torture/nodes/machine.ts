@@ -37,8 +37,6 @@ export class Machine {
   readonly dataPath: string
   /** The build that the next start runs. */
   entry: string
-  /** Whether a bit was flipped in a row here, and the node has not reported that yet. */
-  hasHiddenDamage = false
   readonly #options: MachineOptions
   #process: LocalProcess | null = null
   #logBytesRead = 0
@@ -108,7 +106,6 @@ export class Machine {
 
   erase(): void {
     rmSync(this.dataPath, { recursive: true })
-    this.hasHiddenDamage = false
   }
 
   /** Returns what the node has logged since the last call. */

@@ -158,11 +158,9 @@ export class Rounds {
       const log = machine.takeLog()
       const signs = [
         BUG,
-        // A scrub misses a node that another fault has taken out of its chains. It finds the row later.
-        ...(had('flipped-bit') || machine.hasHiddenDamage ? [] : [DAMAGE]),
+        ...(had('flipped-bit') ? [] : [DAMAGE]),
         ...(had('disk-full') ? [] : [COORDINATOR_ENDED]),
       ]
-      if (DAMAGE.test(log)) machine.hasHiddenDamage = false
       for (const line of signs.flatMap((sign) => sign.exec(log)?.[0] ?? [])) {
         this.problems.push(`${machine.name} has logged: ${line.slice(0, 500)}`)
         talk.say(`PROBLEM: ${this.problems.at(-1)}`)
