@@ -139,6 +139,7 @@ export class DataServer {
     const replicas = new HostedReplicas(context, wallClock)
     const damage = new DamageTracker({
       ...context,
+      view,
       iteration,
       replicas,
       tellDamaged: (chain, reason) => this.lifecycle.tellDamaged(chain, reason),

@@ -37,7 +37,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly outgoing: OutgoingMessageBatcher
   readonly shares: ChainSendQuotas
   readonly replicas: HostedReplicas
-  readonly damage: Pick<DamageTracker, 'tellReplicas'>
+  readonly damage: Pick<DamageTracker, 'tellReplicas' | 'onTick'>
   readonly space: Pick<SpaceMonitor, 'look' | 'lookIfDue'>
   readonly work: WorkSigns
   readonly health: Pick<HealthMonitor, 'onTick'>
@@ -161,6 +161,7 @@ export class ServerIterationDriver {
     for (const { store } of replicas.values()) store.catchUp()
     lifecycle.confirmDurable() // catches up if a slow store has delayed a confirmation
     scrubs.onTick(stepMs)
+    this.#server.damage.onTick()
     this.#server.space.look()
     replicas.stepAll({ type: 'tick' })
     replicas.forgetEntries()

@@ -39,6 +39,8 @@ export interface DamageStorage {
    * deletes the logs that lie aside.
    */
   clear(chain: ChainId): void
+  /** Deletes the logs that lie aside. */
+  deleteLogs(): void
   /**
    * Replaces a chain's store, open or not, by an empty one, and keeps it aside with `entries`.
    *
@@ -90,12 +92,16 @@ export class DamageFiles implements DamageStorage {
 
   /** The mark is deleted last. So a crash in between leaves no old files that nobody would delete. */
   clear(chain: ChainId): void {
-    const isLastMark = [...this.marks().keys()].every((marked) => marked === chain)
+    if ([...this.marks().keys()].every((marked) => marked === chain)) this.deleteLogs()
     for (const { path, cause, chain: owner } of this.listAside())
-      if (cause === 'log' ? isLastMark : owner === chain && cause !== 'diverged') this.#files.remove(path)
+      if (owner === chain && cause !== 'diverged') this.#files.remove(path)
     const folder = createFolder(this.#files, this.#options.path, MARKS)
     this.#files.remove(joinPath(folder, chain))
     syncPath(this.#files, folder)
+  }
+
+  deleteLogs(): void {
+    for (const { path, cause } of this.listAside()) if (cause === 'log') this.#files.remove(path)
   }
 
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[]): string | null {

@@ -74,7 +74,7 @@ export const describeRepair = (
 ): string => `${server} had damaged data of ${chain}, and was repaired at ${timeText(atWallMs)}: ${reason}`
 
 function describeFilesAside(
-  { server, damage }: DataServerStatus,
+  { server, damage, configurations }: DataServerStatus,
   { path, cause, chain, bytes }: FilesSetAside,
 ): string {
   const where = `aside in ${path} (${formatBinaryBytes(bytes)})`
@@ -83,9 +83,11 @@ function describeFilesAside(
   const what = cause === 'log' ? 'a damaged log' : `its damaged store of ${chain}`
   // An operator may have deleted the mark, and then no rebuild follows.
   const isMarked = damage?.marks.some((mark) => chain === null || mark.chain === chain)
-  const next = isMarked
-    ? 'it deletes that folder once it is rebuilt'
-    : 'save what you need, and remove that folder'
+  if (isMarked) return `${server} keeps ${what} ${where}: it deletes that folder once it is rebuilt`
+  const next =
+    cause === 'log' && configurations.every(({ wentOnAlone }) => wentOnAlone === undefined)
+      ? 'it deletes that folder once other servers serve all chains'
+      : 'save what you need, and remove that folder'
   return `${server} keeps ${what} ${where}: ${next}`
 }
 

@@ -3,11 +3,15 @@
  * damage calls `report`. The mark stays, also across restarts, until a checked snapshot replaces the data.
  */
 
+import { type ChainConfig, servingMembers } from '../../protocol/chain-config.ts'
+import { desiredChainLength } from '../../protocol/cluster.ts'
 import { decodeCollectionPartKey } from '../../protocol/collections.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
+import { ALL_SLOTS, mergeRanges, rangesContainRanges } from '../../protocol/slots.ts'
 import type { DamageStatus } from '../../protocol/status.ts'
 import type { SetAsideCause } from '../../storage/damage-files.ts'
+import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
 import type { CurrentIteration } from '../current-iteration.ts'
 import type { HostedReplicas } from './hosted-replicas.ts'
@@ -19,7 +23,8 @@ const LOGGED_KEYS_MAX = 1000
 
 export interface DataServerForDamage extends ServerContext {
   readonly iteration: Pick<CurrentIteration, 'schedule'>
-  readonly replicas: Pick<HostedReplicas, 'get' | 'has'>
+  readonly replicas: Pick<HostedReplicas, 'get' | 'has' | 'incarnation'>
+  readonly view: Pick<ClusterView, 'chains'>
   /** Tells an open replica that its data is damaged. */
   readonly tellDamaged: (chain: ChainId, reason: string) => void
 }
@@ -30,6 +35,8 @@ export class DamageTracker {
   /** The chains whose replicas have not heard of their mark yet. */
   readonly #untold = new Set<ChainId>()
   readonly #loggedKeys = new Map<ChainId, Set<Key>>()
+  /** Logs are set aside only at a start, so they need to be deleted only once. */
+  #mayHaveLogsAside = true
   #foundCount = 0
   #repairCount = 0
   #lastRepair: DamageStatus['lastRepair'] = null
@@ -133,6 +140,33 @@ export class DamageTracker {
     this.#onDisk(chain, 'clear the damage mark', () => this.#server.ports.damage?.clear(chain))
   }
 
+  /**
+   * Deletes the logs that lie aside, once other servers are known to have every acknowledged write. No rebuild
+   * does that on a server that had no replica. Nothing shows whose records a damaged log has, so all chains count.
+   */
+  onTick(): void {
+    if (!this.#mayHaveLogsAside || this.#marks.size > 0) return
+    const { view, ports } = this.#server
+    const chains = view.chains.filter(({ removed }) => !removed)
+    const areAllKnown = rangesContainRanges(mergeRanges(chains.flatMap(({ slots }) => slots)), ALL_SLOTS)
+    if (!areAllKnown || !chains.every((config) => this.#isSafeElsewhere(config))) return
+    this.#mayHaveLogsAside = false
+    this.#onDisk(null, 'delete the damaged logs', () => ports.damage?.deleteLogs())
+  }
+
+  /** Whether other servers serve a chain, and the chain has never gone on without an acknowledged write. */
+  #isSafeElsewhere(config: ChainConfig): boolean {
+    const { id, replicas, ports } = this.#server
+    const options = ports.memory?.options
+    if (!options || config.lastMembers !== undefined || config.wentOnAlone !== undefined) return false
+    const serving = servingMembers(config)
+    // A configuration that names an earlier incarnation may still rely on the records of the damaged log.
+    if (serving.some(({ server, incarnation }) => server === id && incarnation !== replicas.incarnation))
+      return false
+    const wanted = Math.min(2, desiredChainLength(options, config.chain))
+    return serving.length >= wanted && serving.some(({ server }) => server !== id)
+  }
+
   get status(): DamageStatus {
     return {
       marks: Array.from(this.#marks, ([chain, reason]) => ({ chain, reason })),
@@ -154,11 +188,11 @@ export class DamageTracker {
   }
 
   /** A failure is only logged: this server may have the last copy, and must go on serving its other keys. */
-  #onDisk<Result>(chain: ChainId, what: string, work: () => Result | undefined): Result | null {
+  #onDisk<Result>(chain: ChainId | null, what: string, work: () => Result | undefined): Result | null {
     try {
       return work() ?? null
     } catch (err) {
-      this.#server.ports.logger.error({ err, chain }, `${chain}: cannot ${what}`)
+      this.#server.ports.logger.error({ err, chain }, `${chain ?? 'this server'}: cannot ${what}`)
       return null
     }
   }

@@ -52,7 +52,10 @@ describe('health', () => {
     [serversWith({}, { n2: MARKED }), /^n2 has damaged data of c0: a bad row\. It is being rebuilt/],
     [serversWith({}, { n1: MARKED, n2: MARKED, n3: MARKED }), /cannot be rebuilt\. Do not empty/],
     [serversWith({}, { n3: { aside } }), /^n3 keeps .* in \/data\/aside\/x .* remove that folder/],
-    [serversWith({}, { n3: { aside: [log] } }), /^n3 keeps a damaged log .* remove that folder/],
+    [
+      serversWith({}, { n3: { aside: [log] } }),
+      /^n3 keeps a damaged log .* it deletes that folder once other/,
+    ],
     [serversWith({ differences: ['a key is odd'] }), /a key is odd\. Nothing shows which is right/],
     [serversWith({ endedAtWallMs: NOW_MS - 8 * DAY_MS }), /^no scrub of c0 has ended for 8 days/],
     [serversWith({ endedAtWallMs: 0, beganAtWallMs: NOW_MS - 9 * DAY_MS }), /for 9 days/],

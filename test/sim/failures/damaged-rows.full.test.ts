@@ -68,3 +68,16 @@ test('a damaged server deletes its data if a spare has taken its place', async (
 })
 
 test.each(Object.entries(SCRUB_STORIES))('%s', (_, story) => story())
+
+test('a spare deletes its damaged log by itself', async () => {
+  const { cluster } = await Bench.begin({ shape: { coordinators: 1 } })
+  const spare = cluster.servers.find((one) => !cluster.members().includes(one)) ?? expect.fail('no spare')
+  spare.crash()
+  spare.damageLog((log) => log.deleteLog('kept'))
+  spare.boot()
+  expect([spare.damage.listAside().map(({ cause }) => cause), spare.damage.marks().size]).toEqual([
+    ['log'],
+    0,
+  ])
+  expect(await cluster.until(() => spare.damage.listAside().length === 0, 5)).toBe(true)
+})

@@ -1,6 +1,6 @@
 /** README's three nodes and a spare, with all defaults, and the commands of their operator. */
 import { execFile } from 'node:child_process'
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConnectOptions } from '../../../client/connect.ts'
@@ -15,8 +15,6 @@ const NATIVE_PORT = 7001
 const REDIS_PORT = 6379
 const COMMAND_TIMEOUT_MS = 180_000
 const RECOVERY_TIMEOUT_MS = 180_000
-/** A spare has no chain to rebuild, so docs/OPERATIONS.md leaves its damaged log to the operator. */
-const LOG_TO_REMOVE = /^! \S+ keeps a damaged log aside in (\S+) .*remove that folder$/gm
 
 interface ClusterOptions {
   readonly machines: readonly Machine[]
@@ -164,7 +162,6 @@ export class NodeCluster {
         if (!/^\d+ to look at$/m.test(error.output)) throw error
         return error.output
       })
-      for (const [, folder = ''] of report.matchAll(LOG_TO_REMOVE)) rmSync(folder, { recursive: true })
       const problems = report.match(/^! (?!n\d+ was demoted from ).*/gm)
       if (problems !== null) throw new Error(`catenary health says: ${problems.join(' ')}`)
     })
