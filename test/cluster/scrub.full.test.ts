@@ -11,12 +11,17 @@ import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 /** Each key in the file begins with the byte 1 (see physical-keys.ts). */
 const rowKey = (key: string) => Buffer.concat([Buffer.of(1), Buffer.from(key)])
 
-/** Stops n2, lets `edit` use the items in its file, and starts it again. */
-async function editItems<Result>(cluster: LocalCluster, edit: (items: Database<Buffer, Buffer>) => Result) {
+/** Stops n2, lets `edit` use the items in its file, waits for `meanwhile`, and starts n2 again. */
+async function editItems<Result>(
+  cluster: LocalCluster,
+  edit: (items: Database<Buffer, Buffer>) => Result,
+  meanwhile = async () => {},
+) {
   await cluster.process('n2').stop()
   const root = open({ path: join(cluster.dataDirectory('n2'), 'chains', 'c0'), noSubdir: false })
   const result = edit(root.openDB({ name: 'items', encoding: 'binary', keyEncoding: 'binary' }))
   await root.close()
+  await meanwhile()
   cluster.process('n2').start()
   await until('n2 serves', async () => (await cluster.serverStatus('n2'))?.replicas[0]?.serving === true)
   await cluster.untilWhole()
@@ -59,6 +64,16 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
       expect(items.removeSync(rowKey('key 3'))).toBe(true)
     })
     await run('scrub')
+    await untilRepaired()
+
+    // This scrub skips n2. No further order is needed to find its row.
+    await editItems(
+      cluster,
+      (items) => items.putSync(rowKey('key 700'), oldRow),
+      async () => {
+        expect((await run('scrub')).stdout).toContain('n2 does not answer, and was skipped')
+      },
+    )
     await untilRepaired()
     expect(await run('scrub')).toMatchObject({ status: 0, stdout: expect.stringContaining('no damage') })
     const rows = await editItems(cluster, (items) =>
