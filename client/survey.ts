@@ -87,7 +87,7 @@ export async function surveyAddresses(
   return new Map(survey.all.flatMap(({ address, map }) => (map === null ? [] : [[address, map]])))
 }
 
-/** Asks these servers, and the others that they know, for their status, until all have answered or refused. */
+/** Asks these servers, and the others that they know, for their status, until each answers or refuses. */
 export async function surveyStatuses(
   peers: Peers,
   open: OpenTransport,

@@ -1,4 +1,4 @@
-/** Polls a node's status, and reports when the node is ready, and whenever the cluster's redundancy changes. */
+/** Polls a node's status, and reports when it is ready, and whenever the cluster's redundancy changes. */
 
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'

@@ -141,8 +141,9 @@ export class DamageTracker {
   }
 
   /**
-   * Deletes the logs that lie aside, once other servers are known to have every acknowledged write. No rebuild
-   * does that on a server that had no replica. Nothing shows whose records a damaged log has, so all chains count.
+   * Deletes the logs that lie aside, once other servers are known to have every acknowledged write. No
+   * rebuild does that on a server that had no replica. Nothing shows whose records a damaged log has, so all
+   * chains count.
    */
   onTick(): void {
     if (!this.#mayHaveLogsAside || this.#marks.size > 0) return

@@ -1,6 +1,6 @@
 /**
- * A server with a bad row is away during a scrub (docs/architecture/damage.md). damaged-rows.full.test.ts runs
- * these stories, and the mutants of sim/broken/scrub-rules.ts must fail them.
+ * A server with a bad row is away during a scrub (docs/architecture/damage.md). damaged-rows.full.test.ts
+ * runs these stories, and the mutants of sim/broken/scrub-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
@@ -11,7 +11,7 @@ import { scrubAllChains } from '../../../sim/scrub.ts'
 
 const C0 = asChainId('c0')
 
-/** Fills a chain of three, and crashes its tail. `restart` brings it back with a bad row that no checksum shows. */
+/** Fills a chain of three, and crashes its tail. `restart` brings it back with a bad row. */
 async function crashTailWithBadRow(servers: number, how: 'stale' | 'missing') {
   const cluster = new SimCluster({ rng: new Rng(1), shape: { coordinators: 1, servers, znodeClients: 0 } })
   const must = async (what: string, holds: () => boolean) =>
