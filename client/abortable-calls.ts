@@ -32,12 +32,12 @@ export class AbortableCalls {
   /** Submits an operation, unless its signal has aborted already. */
   submit(
     operation: SubmittedOperation,
-    waiter: OperationResultCallbacks,
+    callbacks: OperationResultCallbacks,
     signal: AbortSignal | undefined,
   ): void {
-    if (signal === undefined) return this.#engine.submit(operation, waiter)
+    if (signal === undefined) return this.#engine.submit(operation, callbacks)
     if (signal.aborted)
-      return waiter.failed(abortedStoreCallError(describeOperationForError(operation), signal))
+      return callbacks.failed(abortedStoreCallError(describeOperationForError(operation), signal))
     const { ids, stopListening } = this.#groups.get(signal) ?? this.#newGroup(signal)
     ids.add(operation.id)
     const ending =
@@ -50,8 +50,8 @@ export class AbortableCalls {
         }
         report(result)
       }
-    const done = ending((result: OperationResult) => waiter.done(result))
-    const failed = ending((error: StoreError) => waiter.failed(error))
+    const done = ending((result: OperationResult) => callbacks.done(result))
+    const failed = ending((error: StoreError) => callbacks.failed(error))
     this.#engine.submit(operation, { done, failed }, true)
   }
 

@@ -117,7 +117,7 @@ interface Covered {
  */
 export class SingleChainChangeFeed {
   readonly chain: ChainId
-  readonly #ports: SingleChainFeedSource
+  readonly #source: SingleChainFeedSource
   #items: readonly ChangeFeedItem[] = []
   #taken = 0
   #after: LogPosition | null
@@ -148,9 +148,9 @@ export class SingleChainChangeFeed {
    */
   position: number | null
 
-  constructor({ chain, fromSeq, snapshot }: ChainFeedStartPosition, ports: SingleChainFeedSource) {
+  constructor({ chain, fromSeq, snapshot }: ChainFeedStartPosition, source: SingleChainFeedSource) {
     this.chain = chain
-    this.#ports = ports
+    this.#source = source
     this.position = fromSeq
     this.#after = fromSeq === null ? null : { epoch: NO_EPOCH, seq: asSeq(fromSeq - 1) }
     this.#hasPages = snapshot
@@ -212,10 +212,11 @@ export class SingleChainChangeFeed {
 
   fill(): Promise<void> {
     const { chain, upTo } = this.#waitsFor ?? {}
-    if (chain !== undefined && upTo != null && !this.#ports.hasShown(chain, upTo)) return this.#ports.pause()
+    if (chain !== undefined && upTo != null && !this.#source.hasShown(chain, upTo))
+      return this.#source.pause()
     this.#waitsFor = null
     if (this.#collections.length > 0) return this.#nextMembers()
-    const end = this.#ports.map.endOf(this.chain)
+    const end = this.#source.map.endOf(this.chain)
     if (end !== null) return this.#endAt(end)
     return this.#hasPages ? this.#nextOfSnapshot() : this.#nextChanges()
   }
@@ -240,7 +241,7 @@ export class SingleChainChangeFeed {
 
   /** Returns the seq up to which the chain has committed now. */
   async commitPoint(): Promise<number> {
-    return this.#ports.map.endOf(this.chain) ?? (await this.#askChanges(null, AT_ONCE)).next.seq
+    return this.#source.map.endOf(this.chain) ?? (await this.#askChanges(null, AT_ONCE)).next.seq
   }
 
   /** Whether the caller has taken the snapshot, and all changes up to this seq. */
@@ -253,19 +254,25 @@ export class SingleChainChangeFeed {
   }
 
   #askChanges(after: LogPosition | null, waitMs: Millis): Promise<ChangefeedPage> {
-    const { prefix } = this.#ports
-    return this.#ports.askChanges(this.chain, { type: 'changes', prefix, after, limit: PAGE_CHANGES, waitMs })
+    const { prefix } = this.#source
+    return this.#source.askChanges(this.chain, {
+      type: 'changes',
+      prefix,
+      after,
+      limit: PAGE_CHANGES,
+      waitMs,
+    })
   }
 
   async #nextChanges(): Promise<void> {
-    const { changes, next, move } = await this.#askChanges(this.#after, this.#ports.waitMs())
+    const { changes, next, move } = await this.#askChanges(this.#after, this.#source.waitMs())
     const fresh = changes.map(readChange).filter((change) => !this.#isKnown(change))
     this.#put(fresh.map((change) => ({ chain: this.chain, change, snapshot: false })))
     if (this.#after === null) this.position = next.seq + 1
     this.#after = next
     if (this.#covered.every(({ at }) => at <= next.seq)) this.#covered = []
     if (move === undefined) return
-    if (move.upTo === null) this.#ports.onSlotsLeft(this.chain, move.chain)
+    if (move.upTo === null) this.#source.onSlotsLeft(this.chain, move.chain)
     else this.#waitsFor = move
   }
 
@@ -286,7 +293,7 @@ export class SingleChainChangeFeed {
    * those that a page already includes.
    */
   async #nextOfSnapshot(): Promise<void> {
-    const page = await this.#ports.readPage(this.chain, this.#cursor)
+    const page = await this.#source.readPage(this.chain, this.#cursor)
     const last = page.type === 'page' ? nextPageCursor(page) : null
     if (page.type !== 'page' || (page.more && last === null))
       throw new Error(`a page of a scan of ${this.chain} does not advance it`)
@@ -327,7 +334,7 @@ export class SingleChainChangeFeed {
     if (collection === undefined) return
     const items: ChangeFeedItem[] = []
     try {
-      this.#members ??= this.#ports.readMembers(collection.key, collection.type)
+      this.#members ??= this.#source.readMembers(collection.key, collection.type)
       while (items.length < PAGE_MEMBERS) {
         const next = await this.#members.next()
         if (next.done === true) break

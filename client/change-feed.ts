@@ -25,7 +25,7 @@ const isLasting = (error: unknown): boolean =>
 
 export class AllChainsChangeFeed {
   #feeds: SingleChainChangeFeed[] = []
-  readonly #ports: SingleChainFeedSource
+  readonly #source: SingleChainFeedSource
   readonly #snapshot: boolean
   #nextFeed = 0
   #error: unknown = null
@@ -34,12 +34,12 @@ export class AllChainsChangeFeed {
   #isHandling = false
   #wakers: (() => void)[] = []
 
-  constructor(starts: readonly ChainFeedStartPosition[], ports: AllChainsFeedSource) {
-    const { onUnknownChain = (_, to) => this.addNew(to) } = ports
-    this.#ports = {
-      ...ports,
+  constructor(starts: readonly ChainFeedStartPosition[], source: AllChainsFeedSource) {
+    const { onUnknownChain = (_, to) => this.addNew(to) } = source
+    this.#source = {
+      ...source,
       onSlotsLeft: (from, to) => {
-        if (ports.map.chains.includes(to)) this.addNew(to)
+        if (source.map.chains.includes(to)) this.addNew(to)
         else if (!this.has(to)) onUnknownChain(from, to)
       },
       hasShown: (chain, upTo) => this.#find(chain)?.hasShown(upTo) ?? true,
@@ -55,7 +55,7 @@ export class AllChainsChangeFeed {
   /** Starts to read the changes of a chain, unless this feed reads them already. */
   add(start: ChainFeedStartPosition): void {
     if (this.has(start.chain)) return
-    const feed = new SingleChainChangeFeed(start, this.#ports)
+    const feed = new SingleChainChangeFeed(start, this.#source)
     this.#feeds.push(feed)
     this.#ask(feed)
   }
@@ -103,9 +103,9 @@ export class AllChainsChangeFeed {
         return false
       }
     }
-    for (; !this.#closed && this.#error === null; await this.#ports.pause()) {
+    for (; !this.#closed && this.#error === null; await this.#source.pause()) {
       const reached = await Promise.all(this.#feeds.map(hasReached))
-      const hasAllChains = this.#ports.map.chains.every((chain) => this.has(chain))
+      const hasAllChains = this.#source.map.chains.every((chain) => this.has(chain))
       if (
         reached.every(Boolean) &&
         reached.length === this.#feeds.length &&
@@ -141,7 +141,7 @@ export class AllChainsChangeFeed {
       // and a new chain writes many entries while it copies keys from other chains. If we started later, its
       // first entries would already be deleted.
       if (this.#feeds.every((feed) => feed.isFollowing))
-        for (const chain of this.#ports.map.chains) this.addNew(chain)
+        for (const chain of this.#source.map.chains) this.addNew(chain)
       for (const feed of this.#feeds) if (!feed.asking && !feed.hasEnded) this.#ask(feed)
       await this.#news()
     }
@@ -194,11 +194,11 @@ export class AllChainsChangeFeed {
           if (!this.#closed && this.#feeds.includes(feed)) this.#error ??= error
           return
         }
-        await this.#ports.pause()
+        await this.#source.pause()
         // Keys have moved between chains while the feed was starting, perhaps to a chain that it does not
         // read yet. So add every chain of the current map.
         if (error instanceof StoreError && error.code === 'WRONG_CHAIN' && !feed.isFollowing)
-          for (const chain of this.#ports.map.chains)
+          for (const chain of this.#source.map.chains)
             this.add({ chain, fromSeq: null, snapshot: this.#snapshot })
       }
     }

@@ -472,13 +472,13 @@ export class Client extends EventEmitter<ClientEvents> {
    * const events = client.view('event:', { codec: msgpackr })
    */
   view<Value = unknown>(prefix = '', options: ViewOptions<Value> = NO_OPTIONS): View<Value> {
-    const ports = {
+    const environment = {
       store: this,
       startWatch: this.#watch.bind(this),
       engine: this.#engine,
       calls: this.#calls,
     }
-    return new View(prefix, options, ports)
+    return new View(prefix, options, environment)
   }
 
   /**
@@ -625,7 +625,7 @@ export class Client extends EventEmitter<ClientEvents> {
       fromSeq: toWatchStartSeq(fromSeq, chain),
       snapshot,
     }))
-    const ports: ChangeFeedReadFunctions = {
+    const source: ChangeFeedReadFunctions = {
       prefix: from,
       waitMs: () => watchWaitMs(this.#watchCount),
       askChanges: (chain, command) => {
@@ -644,7 +644,7 @@ export class Client extends EventEmitter<ClientEvents> {
     }
     this.#watchCount++
     requests.signal.addEventListener('abort', () => this.#watchCount--)
-    return new Watch(starts, ports, { toItem, signal, onClose: () => requests.abort() })
+    return new Watch(starts, source, { toItem, signal, onClose: () => requests.abort() })
   }
 
   /**

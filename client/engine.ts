@@ -274,11 +274,11 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
    *
    * @returns false if the caller must submit the read.
    */
-  beginFastRead(key: Key, waiter: FastReadCallbacks, options: FastReadOptions): boolean {
+  beginFastRead(key: Key, callbacks: FastReadCallbacks, options: FastReadOptions): boolean {
     const fastPath = this.#fastPath
     if (wantsDelegation(this.#state)) return false
     if (!fastPath.hasUnsent) fastPath.setNow(this.nowMs())
-    if (!fastPath.reads.begin(key, waiter, options)) return false
+    if (!fastPath.reads.begin(key, callbacks, options)) return false
     if (this.#state.cache !== null) this.#state.cache.misses++
     this.#startTicking()
     const count = ++this.#unsentReadCount
@@ -289,32 +289,32 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
     return true
   }
 
-  completeFastRead(waiter: FastReadCallbacks, found: VersionedValue | null): void {
+  completeFastRead(callbacks: FastReadCallbacks, found: VersionedValue | null): void {
     this.#answeredCount++
-    waiter.found(found)
+    callbacks.found(found)
   }
 
   /** Sends a put on the fast path. @returns false if the caller must submit it. */
-  beginFastPut(command: PutCommand, waiter: OperationResultCallbacks, timeoutMs: number): boolean {
+  beginFastPut(command: PutCommand, callbacks: OperationResultCallbacks, timeoutMs: number): boolean {
     const fastPath = this.#fastPath
     if (!fastPath.hasUnsent) fastPath.setNow(this.nowMs())
-    if (!fastPath.puts.begin(command, waiter, timeoutMs)) return false
+    if (!fastPath.puts.begin(command, callbacks, timeoutMs)) return false
     this.#startTicking()
     return true
   }
 
-  completeFastPut(waiter: OperationResultCallbacks, result: WriteResult): void {
-    waiter.done(result)
+  completeFastPut(callbacks: OperationResultCallbacks, result: WriteResult): void {
+    callbacks.done(result)
   }
 
-  register(waiter: OperationResultCallbacks): RequestId {
+  register(callbacks: OperationResultCallbacks): RequestId {
     const id = this.newId()
-    this.#waiters.set(id, waiter)
+    this.#waiters.set(id, callbacks)
     return id
   }
 
-  submit(operation: SubmittedOperation, waiter: OperationResultCallbacks, isAbortable = false): void {
-    this.#waiters.set(operation.id, waiter)
+  submit(operation: SubmittedOperation, callbacks: OperationResultCallbacks, isAbortable = false): void {
+    this.#waiters.set(operation.id, callbacks)
     this.#fastPath.step({ type: 'submit', nowMs: this.nowMs(), operation, isAbortable })
     if (this.#ticker === null && this.#waiters.size > 0) this.#startTicking()
   }
@@ -376,15 +376,15 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
   }
 
   complete(id: RequestId, result: OperationResult): void {
-    const waiter = this.#waiters.get(id)
+    const callbacks = this.#waiters.get(id)
     this.#waiters.delete(id)
-    waiter?.done(result)
+    callbacks?.done(result)
   }
 
   fail(id: RequestId, error: StoreError): void {
-    const waiter = this.#waiters.get(id)
+    const callbacks = this.#waiters.get(id)
     this.#waiters.delete(id)
-    waiter?.failed(error)
+    callbacks?.failed(error)
   }
 
   #endIteration(): void {

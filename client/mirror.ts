@@ -52,7 +52,7 @@ export interface MirrorEvents<Value> {
   close: [error: StoreError]
 }
 
-interface MirrorPorts<Value> {
+interface MirrorEnvironment<Value> {
   readonly engine: ClientEngine
   readonly calls: OperationSubmitter
   /** Decodes a value as the view does. */
@@ -78,22 +78,22 @@ const ASCII = /^[\0-\x7f]+$/
  */
 export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   readonly #prefix: string
-  readonly #ports: MirrorPorts<Value>
+  readonly #environment: MirrorEnvironment<Value>
   readonly #engine: ClientEngine
   readonly #state: ClientMirror
   #hits = 0
   #misses = 0
   #listed: { items: readonly MirrorItem[]; entries: readonly (readonly [string, Value])[] } | null = null
 
-  private constructor(prefix: string, bytesMax: number, ports: MirrorPorts<Value>) {
+  private constructor(prefix: string, bytesMax: number, environment: MirrorEnvironment<Value>) {
     super()
     this.#prefix = prefix
-    this.#ports = ports
-    this.#engine = ports.engine
+    this.#environment = environment
+    this.#engine = environment.engine
     const handle = { prefix: parsePrefixArgument(prefix), bytesMax }
     // Listeners are called later, so that one that throws or uses the client cannot interrupt the engine.
-    const { loop } = ports.engine
-    this.#state = ports.engine.openMirror(handle, {
+    const { loop } = environment.engine
+    this.#state = environment.engine.openMirror(handle, {
       onChange: (key, item) => {
         if (this.listenerCount('change') > 0) loop.nextIteration(() => this.#emitChange(key, item))
       },
@@ -108,16 +108,16 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   static async open<Value>(
     prefix: string,
     options: MirrorOptions,
-    ports: MirrorPorts<Value>,
+    environment: MirrorEnvironment<Value>,
   ): Promise<Mirror<Value>> {
     checkOptionFields('mirror', options, OPTIONS)
     const { bytesMax = BYTES_MAX, ...call } = options
     if (!(bytesMax > 0)) throw badArgumentError(`mirror: bytesMax ${bytesMax}: use a positive number`)
-    if (!ports.engine.hasDelegations)
+    if (!environment.engine.hasDelegations)
       throw badArgumentError(`mirror: ${unsupportedFeatureMessage('delegations')}`)
-    if (ports.engine.configs.some((config) => !config.removed && mayGoBackToRelease03(config)))
+    if (environment.engine.configs.some((config) => !config.removed && mayGoBackToRelease03(config)))
       throw badArgumentError(describeWaitForUpgrade('A mirror'))
-    const mirror = new Mirror(prefix, bytesMax, ports)
+    const mirror = new Mirror(prefix, bytesMax, environment)
     try {
       await mirror.#list(call)
     } catch (error) {
@@ -152,7 +152,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.#misses++
     const whole = asKey(this.#state.handle.prefix + name)
     const result = await runTracedOperation('get', this.#prefix + key, () =>
-      this.#ports.calls.askMirror(this.#state.handle, { type: 'get', keys: [whole] }, options),
+      this.#environment.calls.askMirror(this.#state.handle, { type: 'get', keys: [whole] }, options),
     )
     const found = result.type === 'values' ? (result.values[0] ?? null) : null
     return found === null ? null : this.#decode(whole, found)
@@ -181,9 +181,11 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   async #list(options: CallOptions): Promise<readonly MirrorItem[]> {
     this.#throwIfEnded()
     const scan = { type: 'scan', prefix: this.#state.handle.prefix, after: null, limit: Infinity } as const
-    const result = await this.#ports.calls.askMirror(this.#state.handle, scan, options).catch((error) => {
-      throw this.#state.error ?? error
-    })
+    const result = await this.#environment.calls
+      .askMirror(this.#state.handle, scan, options)
+      .catch((error) => {
+        throw this.#state.error ?? error
+      })
     return result.type === 'mirrored' ? result.items : []
   }
 
@@ -243,7 +245,9 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   #decode(key: Key, { value }: VersionedValue): Value {
     const type = decodeCollectionRoot(value)?.type ?? null
     // The codec gets a copy, because its result may be a view of the bytes, which the caller could modify.
-    return freezeDeeply(this.#ports.decode(this.#prefix + this.#textOf(key), type, new Uint8Array(value)))
+    return freezeDeeply(
+      this.#environment.decode(this.#prefix + this.#textOf(key), type, new Uint8Array(value)),
+    )
   }
 
   #emitChange(whole: Key, item: MirrorItem | null): void {

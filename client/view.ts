@@ -84,7 +84,7 @@ type StartWatch = <Item>(
   toItem: (change: Change) => Item,
 ) => Watch<Item>
 
-interface ViewPorts {
+interface ViewEnvironment {
   readonly store: Store
   readonly startWatch: StartWatch
   readonly engine: ClientEngine
@@ -109,17 +109,17 @@ export class View<Value> {
   /** The text with which all keys of this view begin. */
   readonly prefix: string
   readonly #store: Store
-  readonly #ports: ViewPorts
+  readonly #environment: ViewEnvironment
   readonly #codec: Codec<Value>
 
   /** Applications do not call this constructor. They call `client.view`. @internal */
-  constructor(prefix: string, options: ViewOptions<Value>, ports: ViewPorts) {
+  constructor(prefix: string, options: ViewOptions<Value>, environment: ViewEnvironment) {
     if (typeof prefix !== 'string')
       throw badArgumentError(`view: the prefix must be a string, not ${typeof prefix}`)
     checkOptionFields('view', options, VIEW)
     this.prefix = prefix
-    this.#store = ports.store
-    this.#ports = ports
+    this.#store = environment.store
+    this.#environment = environment
     this.#codec = toCodec(options.codec ?? 'json')
   }
 
@@ -218,7 +218,7 @@ export class View<Value> {
    * for await (const { key, value } of users.watch('', { snapshot: true })) console.log(key, value?.name)
    */
   watch(prefix = '', options: WatchOptions = {}): Watch<ViewChange<Value>> {
-    return this.#ports.startWatch(this.#whole(prefix), options, (change): ViewChange<Value> => {
+    return this.#environment.startWatch(this.#whole(prefix), options, (change): ViewChange<Value> => {
       const { key, type, value, chain, seq, epoch, snapshot, expiresAt } = change
       const common = { key: key.slice(this.prefix.length), chain, seq, epoch, snapshot, expiresAt }
       checkNotCollection(key, type)
@@ -245,7 +245,7 @@ export class View<Value> {
    * flags.on('change', ({ key, value }) => console.log(key, value?.isOn))
    */
   mirror(options: MirrorOptions = {}): Promise<Mirror<Value>> {
-    const { engine, calls } = this.#ports
+    const { engine, calls } = this.#environment
     return Mirror.open(this.prefix, options, { engine, calls, decode: this.#decode.bind(this) })
   }
 

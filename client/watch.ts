@@ -159,7 +159,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
   /** Applications do not call this constructor. They call `client.watch`. @internal */
   constructor(
     starts: readonly ChainFeedStartPosition[],
-    ports: ChangeFeedReadFunctions,
+    source: ChangeFeedReadFunctions,
     options: {
       readonly toItem?: (change: Change) => Item
       readonly signal?: AbortSignal | undefined
@@ -167,7 +167,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
     } = {},
   ) {
     const { toItem = (change) => change as Item, signal, onClose = () => {} } = options
-    this.#feed = new AllChainsChangeFeed(starts, ports)
+    this.#feed = new AllChainsChangeFeed(starts, source)
     this.#toItem = toItem
     this.#onClose = onClose
     this.#stopListening = onAbort(signal, (aborted) => {

@@ -11,8 +11,8 @@ import type { ReplicationProtocolName } from '../protocol/replication.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import { checkClusterNodeOrSiteName, type TransportEvents } from '../protocol/transport.ts'
 import { createRedisAuthenticator } from '../redis/access/user-logins.ts'
+import { nodeJsRedisListenerEnvironment } from '../redis/listener/node-environment.ts'
 import { openRedisListener, type TcpRedisListener } from '../redis/listener/node-listener.ts'
-import { nodeJsRedisListenerRuntime } from '../redis/listener/node-ports.ts'
 import { createProgramRunner } from '../redis/programs/program.ts'
 import { SharedProgramServices } from '../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../redis/routing/local-store.ts'
@@ -168,20 +168,25 @@ async function startParts(
   const source =
     options.coordinatorSource ?? ownClusterSource(options.coordinators, () => data.clusterId, logger)
   const signs = signThreadFor(options, tls)
-  const ports = nodeControlPlaneEnvironment(logger, access, source, tls === null ? undefined : signs.dial)
-  const { cluster, memory } = await findCluster(options, ports, data)
+  const environment = nodeControlPlaneEnvironment(
+    logger,
+    access,
+    source,
+    tls === null ? undefined : signs.dial,
+  )
+  const { cluster, savedState } = await findCluster(options, environment, data)
   const { durability, replication } = cluster
   const maySetAside = options.protocolNamed(replication).rebuildsDamagedMembers === true
   await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
   const incarnation = data.nextIncarnation()
   const wiring = new MembershipWiring()
   let redis: TcpRedisListener | null = null
-  const programs = new SharedProgramServices(nodeJsRedisListenerRuntime, faultLines(logger))
+  const programs = new SharedProgramServices(nodeJsRedisListenerEnvironment, faultLines(logger))
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
     id: asServerId(id),
     data,
-    memory,
+    savedState,
     incarnation,
     clusterName: options.clusterName,
     clusterId: cluster.clusterId,
@@ -224,7 +229,7 @@ async function startParts(
     syncTimes,
     logger,
   })
-  const takesPlain = () => options.isNode === true && !tls?.mutual && memory.options?.plainRedis !== false
+  const takesPlain = () => options.isNode === true && !tls?.mutual && savedState.options?.plainRedis !== false
   redis = await openRedis(options, server, cluster.chainCount, { guard, tls, takesPlain, programs })
   const compactor = new Compactor(server)
   const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
@@ -232,7 +237,7 @@ async function startParts(
   wiring.join(incarnation, {
     server,
     data,
-    memory,
+    savedState,
     coordinators: options.coordinators,
     sessionTimeoutMs: options.sessionTimeoutMs,
     registration: registrationOf(options, { server, redis, copyId: copy.copyId }),
@@ -250,7 +255,7 @@ async function startParts(
     onOptions: ({ plainRedis }) => {
       if (plainRedis === false) redis?.closePlainConnections()
     },
-    ports,
+    environment,
   })
   const membership = wiring.agent
   logger.info(
@@ -260,7 +265,7 @@ async function startParts(
   return {
     ports: { native: server.address?.port ?? null, http: http.port, redis: redis?.port ?? null },
     status: () => server.status(),
-    stop: () => stopAll({ server, membership, compactor, redis, http, signs, tls, data, memory, logger }),
+    stop: () => stopAll({ server, membership, compactor, redis, http, signs, tls, data, savedState, logger }),
   }
 }
 
@@ -325,12 +330,12 @@ interface Parts {
   readonly signs: SignThread
   readonly tls: ProcessTlsCertificates | null
   readonly data: DataDirectory
-  readonly memory: SavedClusterState
+  readonly savedState: SavedClusterState
   readonly logger: Logger
 }
 
 async function stopAll(parts: Parts): Promise<void> {
-  const { server, membership, compactor, redis, http, signs, tls, data, memory, logger } = parts
+  const { server, membership, compactor, redis, http, signs, tls, data, savedState, logger } = parts
   compactor.stop()
   // The next head cannot begin while a client caches keys of this one. So go on serving until none does.
   await server.delegations.end()
@@ -338,7 +343,7 @@ async function stopAll(parts: Parts): Promise<void> {
   await membership?.stop()
   await redis?.close()
   await server.stop()
-  if (server.storageError === null) await memory.flush()
+  if (server.storageError === null) await savedState.flush()
   recordCleanStop(data.path)
   await http.close()
   await signs.close()
@@ -388,7 +393,9 @@ async function openRedis(
     openClientTransport({ transport, self, cluster, events, ...security })
   return openRedisListener({
     programs,
-    store: redisProxy ? new ProxyingRedisStore({ local, address, site, ports: programs.ports, dial }) : local,
+    store: redisProxy
+      ? new ProxyingRedisStore({ local, address, site, environment: programs.environment, dial })
+      : local,
     ...boundAddress(binding, { host, port: redisPort }),
     replicaPort: chainCount > 1 ? replica.port : null,
     proxies: redisProxy,
@@ -418,15 +425,15 @@ function faultLines(logger: Logger): (error: unknown) => void {
 /** @throws if the directory belongs to another cluster and remembers nothing of this one. */
 async function findCluster(
   options: ServerProcessOptions,
-  ports: ControlPlaneEnvironment,
+  environment: ControlPlaneEnvironment,
   data: DataDirectory,
 ) {
-  const memory = openSavedClusterState(data)
-  const cluster = await clusterOptions(options, ports, memory.options)
+  const savedState = openSavedClusterState(data)
+  const cluster = await clusterOptions(options, environment, savedState.options)
   data.adoptCluster(cluster.clusterId)
-  memory.learnOptions(cluster)
-  await memory.flush()
-  return { cluster, memory }
+  savedState.learnOptions(cluster)
+  await savedState.flush()
+  return { cluster, savedState }
 }
 
 const sessionOf = ({ coordinators, sessionTimeoutMs }: ServerProcessOptions) => ({

@@ -24,11 +24,11 @@ type Flag =
   | 'allow_busy'
 
 /**
- * The implementation of a command. It reads and changes the keys in `space`, and writes the reply. It throws
- * `ReplyError` to answer with an error.
+ * The implementation of a command. It reads and changes the keys in `keyspace`, and writes the reply. It
+ * throws `ReplyError` to answer with an error.
  */
 export type KeyspaceCommandHandler = (
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   reply: ReplyWriter,
 ) => void
@@ -38,7 +38,7 @@ export type KeyspaceCommandHandler = (
  * returns the steps that are left to do.
  */
 export type PausableCommandHandler = (
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   reply: ReplyWriter,
 ) => IterableIterator<void>
@@ -97,8 +97,8 @@ export const definePausableCommand = (
   steps: PausableCommandHandler,
 ): Pick<RedisCommand, 'run' | 'steps'> => ({
   steps,
-  run: (space, args, reply) => {
-    for (const _ of steps(space, args, reply));
+  run: (keyspace, args, reply) => {
+    for (const _ of steps(keyspace, args, reply));
   },
 })
 

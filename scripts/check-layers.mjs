@@ -67,7 +67,7 @@ const CORES = [
 
 /**
  * Folders of code that runs both in real processes and in the simulator. It may use promises. It may not use
- * clocks, random numbers, timers or Node.js modules directly, but gets them through interfaces (ports) that
+ * clocks, random numbers, timers or Node.js modules directly, but gets them from an environment that
  * the simulator can replace. The same applies to everything that it imports.
  */
 const PORTABLE = [

@@ -26,7 +26,7 @@ export class ClusterView {
   /** Counts the configurations that have changed the head or the tail of a chain. */
   endChanges = 0
   readonly #clusterId: string
-  readonly #memory: DataServerEnvironment['memory']
+  readonly #savedState: DataServerEnvironment['savedState']
   readonly #chains = new Map<ChainId, ChainConfig>()
   readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
   /** Addresses of the Redis listeners. */
@@ -41,11 +41,11 @@ export class ClusterView {
   constructor(
     protocol: ReplicationProtocolTraits,
     clusterId: string,
-    memory?: DataServerEnvironment['memory'],
+    savedState?: DataServerEnvironment['savedState'],
   ) {
     this.protocol = protocol
     this.#clusterId = clusterId
-    this.#memory = memory
+    this.#savedState = savedState
   }
 
   /** Keeps the newest configuration of each chain. @returns whether this one is newer. */
@@ -176,7 +176,7 @@ export class ClusterView {
    * The newest configuration of each chain that this server has seen, including those from before a restart.
    */
   get newestConfigs(): readonly ChainConfig[] {
-    const newest = new Map(this.#memory?.configurations.map((config) => [config.chain, config]))
+    const newest = new Map(this.#savedState?.configurations.map((config) => [config.chain, config]))
     for (const config of this.#chains.values())
       if (config.epoch >= (newest.get(config.chain)?.epoch ?? 0)) newest.set(config.chain, config)
     return [...newest.values()]
@@ -184,12 +184,14 @@ export class ClusterView {
 
   /** Whether this server has recorded on disk that a chain was removed. It never hosts that chain again. */
   isRemoved(chain: ChainId): boolean {
-    return this.#memory?.configurations.some((config) => config.chain === chain && config.removed) === true
+    return (
+      this.#savedState?.configurations.some((config) => config.chain === chain && config.removed) === true
+    )
   }
 
   get map(): ClusterMap {
     // Servers of 0.3.0 name no generation, so a client that had seen one would ignore them.
-    const options = this.#memory?.options
+    const options = this.#savedState?.options
     const generation = options && !mayGoBackToRelease03(options) ? options.generation : undefined
     if (this.#map?.generation !== generation) this.#map = null
     this.#map ??= {

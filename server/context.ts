@@ -14,7 +14,7 @@ export interface ServerContext {
   readonly id: ServerId
   readonly options: ServerSettings
   /** Clock, timers, disk and logger: real ones, or those of the simulator. */
-  readonly ports: DataServerEnvironment
+  readonly environment: DataServerEnvironment
   readonly hasStorageFailed: () => boolean
   /**
    * Leaves every chain, because this server can no longer store anything durably. The process stays up to

@@ -6,15 +6,15 @@ const BACKGROUND_MS = 10
 
 /** Collects the work that `ServerIterationDriver` does at the end of this iteration of the event loop. */
 export class CurrentIteration {
-  readonly #ports: DataServerEnvironment
+  readonly #environment: DataServerEnvironment
   readonly #end: () => void
   /** The replicas that had events in this iteration. */
   #touched: ReplicaHost[] = []
   #isScheduled = false
   #flushingSinceMs = 0
 
-  constructor(ports: DataServerEnvironment, end: () => void) {
-    this.#ports = ports
+  constructor(environment: DataServerEnvironment, end: () => void) {
+    this.#environment = environment
     this.#end = end
   }
 
@@ -36,14 +36,14 @@ export class CurrentIteration {
    * the background work deletes them.
    */
   get hasTime(): boolean {
-    return this.#ports.clock.nowMs() - this.#flushingSinceMs < BACKGROUND_MS
+    return this.#environment.clock.nowMs() - this.#flushingSinceMs < BACKGROUND_MS
   }
 
   /** Makes sure that `end` runs at the end of this event loop iteration, even if no replica had an event. */
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    this.#ports.atIterationEnd(this.#end)
+    this.#environment.atIterationEnd(this.#end)
   }
 
   // Methods for the driver.
@@ -65,6 +65,6 @@ export class CurrentIteration {
 
   /** Starts the time for background work. */
   beginFlushing(): void {
-    this.#flushingSinceMs = this.#ports.clock.nowMs()
+    this.#flushingSinceMs = this.#environment.clock.nowMs()
   }
 }

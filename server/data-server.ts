@@ -1,7 +1,7 @@
 /**
  * A data server hosts replicas of one or more chains in one process (docs/architecture/server.md). This file
  * creates the server's parts, and passes updates from the coordinators to them. Clock, disk and network come
- * through ports: `openDataServer` provides real ones, and the simulator virtual ones.
+ * from its environment: `openDataServer` provides the real one, and the simulator a virtual one.
  */
 
 import { CHAIN_LIMITS } from '../chain/extensions/limits.ts'
@@ -34,7 +34,7 @@ import type { ReplicaHost } from './hosting/replica-host.ts'
 import { ReplicaLifecycle } from './hosting/replica-lifecycle.ts'
 import { ScrubDriver } from './hosting/scrub-driver.ts'
 import { ServerIterationDriver } from './iteration.ts'
-import type { RegistrationState } from './membership/membership-ports.ts'
+import type { RegistrationState } from './membership/membership-options.ts'
 import { IncomingMessageDispatcher } from './network/incoming.ts'
 import { OutgoingMessageBatcher } from './network/outgoing.ts'
 import { PeerRouter } from './network/peers.ts'
@@ -51,7 +51,7 @@ export interface DataServerOptions extends ServerSettings {
 export class DataServer {
   readonly id: ServerId
   readonly options: DataServerOptions
-  readonly ports: DataServerEnvironment
+  readonly environment: DataServerEnvironment
   /** The configurations and addresses that this server knows. */
   readonly view: ClusterView
   /** Collects the work for the end of this event loop iteration. */
@@ -61,7 +61,7 @@ export class DataServer {
   /** Collects the messages of one event loop iteration, and sends them as one batch to each receiver. */
   readonly outgoing: OutgoingMessageBatcher
   /** Limits the bytes that all chains together have in flight to another server. */
-  readonly shares: ChainSendQuotas
+  readonly sendQuotas: ChainSendQuotas
   /** The replicas here, by chain. */
   readonly replicas: HostedReplicas
   /** Knows which replicas here are damaged. Whoever finds damage reports it there. */
@@ -115,26 +115,26 @@ export class DataServer {
    *
    * @throws if the log cannot be read, or a store cannot be opened.
    */
-  constructor(options: DataServerOptions, ports: DataServerEnvironment) {
+  constructor(options: DataServerOptions, environment: DataServerEnvironment) {
     this.id = options.id
     this.options = options
-    this.ports = ports
+    this.environment = environment
     const context: ServerContext = {
       id: options.id,
       options,
-      ports,
+      environment,
       hasStorageFailed: () => this.#storageError !== null,
       failStorage: (error) => this.failStorage(error),
     }
-    const view = new ClusterView(options.protocol, options.clusterId, ports.memory)
-    const iteration = new CurrentIteration(ports, () => this.driver.end())
+    const view = new ClusterView(options.protocol, options.clusterId, environment.savedState)
+    const iteration = new CurrentIteration(environment, () => this.driver.end())
     const scheduler = new ClientWorkScheduler({
-      nowMs: ports.stopwatchMs ?? (() => ports.clock.nowMs()),
+      nowMs: environment.stopwatchMs ?? (() => environment.clock.nowMs()),
       needsEnd: () => iteration.schedule(),
       beforeWork: () => this.tellTime(),
     })
     const outgoing = new OutgoingMessageBatcher((bytes) => scheduler.spendBytes(bytes))
-    const shares = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
+    const sendQuotas = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
     const wallClock = new WallClockSensor(() => this.health.clockSamples)
     const replicas = new HostedReplicas(context, wallClock)
     const damage = new DamageTracker({
@@ -200,7 +200,7 @@ export class DataServer {
       native,
     })
     const scrubs = new ScrubDriver({ ...context, replicas, damage, local, native })
-    const { wal, writer, records } = ports.openWal({
+    const { wal, writer, records } = environment.openWal({
       onDurable: () => this.lifecycle.confirmDurable(),
       beginSync: () => health.beginSync(),
       onDamage: (chain, reason) => damage.report(chain, reason),
@@ -218,7 +218,7 @@ export class DataServer {
       iteration,
       scheduler,
       outgoing,
-      shares,
+      sendQuotas,
       replicas,
       damage,
       space,
@@ -250,7 +250,7 @@ export class DataServer {
     this.iteration = iteration
     this.scheduler = scheduler
     this.outgoing = outgoing
-    this.shares = shares
+    this.sendQuotas = sendQuotas
     this.replicas = replicas
     this.damage = damage
     this.space = space
@@ -272,8 +272,8 @@ export class DataServer {
    * Connects the server to the network, and starts the ticks. @param address - the server's own address, or
    * null if the transport needs none.
    */
-  listen(carrier: MessageSender, address: Address | null): void {
-    this.outgoing.carrier = carrier
+  listen(sender: MessageSender, address: Address | null): void {
+    this.outgoing.sender = sender
     this.#address = address
     this.space.look()
     this.driver.startTicks()
@@ -287,7 +287,7 @@ export class DataServer {
     this.configs.close()
     this.driver.endLast()
     this.#isClosed = true
-    await this.outgoing.carrier.close()
+    await this.outgoing.sender.close()
     // After a failure, a store may be unable to write its changes. The log still has them.
     const onError = (error: unknown) => {
       if (this.#storageError === null) throw error
@@ -321,7 +321,7 @@ export class DataServer {
     if (this.#storageError !== null || this.#isClosed) return
     this.#storageError = error
     this.configs.close()
-    this.ports.logger.error({ err: error }, 'the disk failed: leaving every chain')
+    this.environment.logger.error({ err: error }, 'the disk failed: leaving every chain')
     this.replicas.stepAll({ type: 'storage-failed', reason: error.message })
     this.options.onStorageFailed(error)
   }
@@ -349,7 +349,7 @@ export class DataServer {
     if (!this.view.learnServer(registration) || server === this.id) return
     this.native.mapHolders.onAddressesChanged()
     this.iteration.schedule()
-    this.outgoing.carrier.setAddress(server, { host, port })
+    this.outgoing.sender.setAddress(server, { host, port })
     this.options.workSignCarrier?.setAddress(server, { host, port })
   }
 
@@ -361,8 +361,8 @@ export class DataServer {
     this.replicas.dropLease()
   }
 
-  setStanding(standing: RegistrationState): void {
-    this.replicas.standing = standing
+  setStanding(registrationState: RegistrationState): void {
+    this.replicas.registrationState = registrationState
   }
 
   meetCluster(other: string | null): void {
@@ -378,7 +378,7 @@ export class DataServer {
   }
 
   get clock(): DataServerEnvironment['clock'] {
-    return this.ports.clock
+    return this.environment.clock
   }
 
   get seen(): ServerRegistration['seen'] {
@@ -420,7 +420,7 @@ export class DataServer {
       clusterId: this.options.clusterId,
       otherCluster: this.#otherCluster,
       cutOff: this.health.cutOff,
-      wallMs: this.ports.clock.wallMs,
+      wallMs: this.environment.clock.wallMs,
       address: this.#address,
       httpPort: this.httpPort,
       ...(this.options.coordinators && { coordinators: this.options.coordinators() }),
@@ -438,8 +438,8 @@ export class DataServer {
       damage: this.damage.status,
       storage: this.#storageError === null ? 'ok' : this.#storageError.message,
       health: this.health.report,
-      ...this.ports.resources(),
-      cluster: this.ports.memory?.options ?? null,
+      ...this.environment.resources(),
+      cluster: this.environment.savedState?.options ?? null,
       configurations: this.view.newestConfigs,
       replicas: this.replicas.statuses,
     }

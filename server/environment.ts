@@ -56,7 +56,7 @@ export interface DataServerEnvironment {
   /** The CPU time that this process has used so far, in milliseconds. Default: none. */
   cpuMs?(): number
   /** Stores on disk what this server knows about the cluster. If absent, nothing is stored. */
-  readonly memory?: {
+  readonly savedState?: {
     readonly options: ClusterOptions | null
     readonly configurations: readonly ChainConfig[]
     /**

@@ -35,7 +35,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly iteration: CurrentIteration
   readonly scheduler: ClientWorkScheduler
   readonly outgoing: OutgoingMessageBatcher
-  readonly shares: ChainSendQuotas
+  readonly sendQuotas: ChainSendQuotas
   readonly replicas: HostedReplicas
   readonly damage: Pick<DamageTracker, 'tellReplicas' | 'onTick'>
   readonly space: Pick<SpaceMonitor, 'look' | 'lookIfDue'>
@@ -115,19 +115,19 @@ export class ServerIterationDriver {
 
   /** Lets each replica batch this iteration's output into one message for each neighbour. */
   #flushReplicas(touched: readonly ReplicaHost[]): void {
-    const { replicas, shares, iteration } = this.#server
+    const { replicas, sendQuotas, iteration } = this.#server
     iteration.beginFlushing()
     for (const hosted of touched) hosted.flush()
-    for (let next = shares.next(); next !== null; next = shares.next()) replicas.get(next)?.flush()
+    for (let next = sendQuotas.next(); next !== null; next = sendQuotas.next()) replicas.get(next)?.flush()
   }
 
   #send(): void {
-    const { outgoing, native, local, ports } = this.#server
+    const { outgoing, native, local, environment } = this.#server
     if (native.mapHolders.sendNews()) this.#server.iteration.schedule()
     outgoing.flush()
     native.endIteration()
-    if (local.times.hasAnswers) local.times.endIteration(ports.clock.nowMs())
-    if (native.times.hasAnswers) native.times.endIteration(ports.clock.nowMs())
+    if (local.times.hasAnswers) local.times.endIteration(environment.clock.nowMs())
+    if (native.times.hasAnswers) native.times.endIteration(environment.clock.nowMs())
   }
 
   /**
@@ -141,7 +141,7 @@ export class ServerIterationDriver {
   #tickEvery(factor: number): void {
     this.#ticker?.cancel()
     this.#tickMs = factor * this.#usualTickMs
-    this.#ticker = this.#server.ports.timers.every(this.#tickMs, this.#onTick)
+    this.#ticker = this.#server.environment.timers.every(this.#tickMs, this.#onTick)
   }
 
   get #usualTickMs(): number {

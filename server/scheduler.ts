@@ -70,7 +70,7 @@ export interface WorkQueue {
 }
 
 export class ClientWorkScheduler {
-  readonly #ports: SchedulerEnvironment
+  readonly #environment: SchedulerEnvironment
   /**
    * The queues that have work to do. `#sparse` has those with priority, which were idle and whose last run
    * was short. `#waiting` has the others. In both lists, the last element runs next.
@@ -97,8 +97,8 @@ export class ClientWorkScheduler {
   #budgetEndMs: number | null = null
   #isBehind = false
 
-  constructor(ports: SchedulerEnvironment) {
-    this.#ports = ports
+  constructor(environment: SchedulerEnvironment) {
+    this.#environment = environment
   }
 
   /**
@@ -149,7 +149,7 @@ export class ClientWorkScheduler {
   endIteration(): void {
     this.#budgetEndMs = null
     this.#isBehind = this.#hasWaiting
-    if (this.#isBehind) this.#ports.needsEnd()
+    if (this.#isBehind) this.#environment.needsEnd()
   }
 
   get #hasWaiting(): boolean {
@@ -157,7 +157,7 @@ export class ClientWorkScheduler {
   }
 
   #nowMs(): number {
-    return this.#ports.nowMs() + this.#countedMs
+    return this.#environment.nowMs() + this.#countedMs
   }
 
   /**
@@ -171,13 +171,13 @@ export class ClientWorkScheduler {
   #serve(queue: Queue, beganMs: number, isSparse: boolean): void {
     if (this.#budgetEndMs === null) {
       this.#budgetEndMs = beganMs + BUDGET_MS
-      this.#ports.needsEnd()
+      this.#environment.needsEnd()
     }
     if (!isSparse) this.#virtualMs = Math.max(this.#virtualMs, queue.usedMs)
     queue.sliceEndMs = beganMs + SLICE_MS
     this.#current = queue
     try {
-      this.#ports.beforeWork()
+      this.#environment.beforeWork()
       queue.serve()
     } finally {
       this.#current = null
@@ -210,7 +210,7 @@ export class ClientWorkScheduler {
     queue.isWaiting = true
     this.#limitCredit(queue)
     insert(list, queue)
-    this.#ports.needsEnd()
+    this.#environment.needsEnd()
   }
 
   #limitCredit(queue: Queue): void {

@@ -16,22 +16,22 @@ import type { DataServerOptions } from './data-server.ts'
 import { DataServer } from './data-server.ts'
 import type { DataServerEnvironment, WalCallbacks } from './environment.ts'
 import { ClusterMembershipAgent } from './membership/membership.ts'
-import type { MembershipOptions } from './membership/membership-ports.ts'
+import type { MembershipOptions } from './membership/membership-options.ts'
 import { SavedClusterState } from './membership/saved-cluster-state.ts'
 
 export interface WiredServerOptions extends DataServerOptions {
   readonly data: DataDirectory
   /** Stores what the server knows about its cluster. Default: none. */
-  readonly memory?: SavedClusterState
+  readonly savedState?: SavedClusterState
   /** Records the duration of each fdatasync of the log. */
   readonly syncTimes?: { add(ms: number): void }
 }
 
-/** The ports of a server that do not follow from its data directory. */
+/** The parts of a server's environment that do not follow from its data directory. */
 export interface ServerMachine
   extends Omit<
     DataServerEnvironment,
-    'openWal' | 'damage' | 'logBytes' | 'probeDisk' | 'memory' | 'resources'
+    'openWal' | 'damage' | 'logBytes' | 'probeDisk' | 'savedState' | 'resources'
   > {
   readonly storeFiles: StoreFiles
   /** @param syncs - the number of syncs of the log so far. */
@@ -46,19 +46,20 @@ const ENDLESS_DISK: DiskSpace = { freeBytes: Number.POSITIVE_INFINITY, reserveBy
 
 /** Reads what a data directory knows about its cluster. */
 export function openSavedClusterState(data: DataDirectory): SavedClusterState {
-  const memory = new SavedClusterState(data.environment, data.path)
-  memory.beforeStoring = (stored) => data.raiseFormatFor(stored)
-  return memory
+  const savedState = new SavedClusterState(data.environment, data.path)
+  savedState.beforeStoring = (stored) => data.raiseFormatFor(stored)
+  return savedState
 }
 
 /** Recovers a server from its data directory. @throws if the log or a store cannot be opened. */
 export function recoverDataServer(options: WiredServerOptions, machine: ServerMachine): DataServer {
-  const { data, memory } = options
-  const { environment, path } = data
+  const { data, savedState } = options
+  const { path } = data
+  const { files } = data.environment
   const disk = () => machine.disk?.() ?? ENDLESS_DISK
-  const damage = new DamageFiles({ environment, path, stores: machine.storeFiles, disk })
+  const damage = new DamageFiles({ environment: data.environment, path, stores: machine.storeFiles, disk })
   let wal: Wal | null = null
-  const ports: DataServerEnvironment = {
+  const environment: DataServerEnvironment = {
     ...machine,
     openWal: (events) => {
       const opened = openServerWal(options, machine, damage, events)
@@ -66,21 +67,23 @@ export function recoverDataServer(options: WiredServerOptions, machine: ServerMa
       return opened
     },
     damage,
-    logBytes: () => directoryBytes(environment.files, data.wal.directory),
+    logBytes: () => directoryBytes(files, data.wal.directory),
     probeDisk: (onEnded) => {
       const written = overwriteFileStartAsync(
-        environment.files,
+        files,
         joinPath(path, PROBE_FILE),
-        `${environment.wallMs()}\n`,
+        `${data.environment.wallMs()}\n`,
       )
       // A failure is left to the next real write, which reports it.
       written.then(onEnded, onEnded).catch(machine.onBug)
     },
-    ...(memory !== undefined && { memory }),
+    ...(savedState !== undefined && { savedState }),
     resources: () => machine.resources(wal?.syncs ?? 0),
   }
-  const server = data.read(() => new DataServer({ logLagBytes: data.wal.segmentBytesMax, ...options }, ports))
-  if (memory !== undefined) memory.onFailure = (error) => server.failStorage(error)
+  const server = data.read(
+    () => new DataServer({ logLagBytes: data.wal.segmentBytesMax, ...options }, environment),
+  )
+  if (savedState !== undefined) savedState.onFailure = (error) => server.failStorage(error)
   return server
 }
 
@@ -122,10 +125,13 @@ function openServerWal(
 }
 
 interface JoinOptions
-  extends Omit<MembershipOptions, 'server' | 'clusterId' | 'memory' | 'registration' | 'nextIncarnation'> {
+  extends Omit<
+    MembershipOptions,
+    'server' | 'clusterId' | 'savedState' | 'registration' | 'nextIncarnation'
+  > {
   readonly server: DataServer
   readonly data: DataDirectory
-  readonly memory: SavedClusterState
+  readonly savedState: SavedClusterState
   /** The fields of the registration that only the caller knows, such as ports. */
   readonly registration: Omit<MembershipOptions['registration'], 'server' | 'dataId' | 'bytes' | 'durability'>
   /** Called after every change of the cluster's options. */
@@ -160,7 +166,7 @@ export class MembershipWiring {
 
   /** Begins to register the server with the coordinators. */
   join(incarnation: Incarnation, { data, registration, onOptions, ...options }: JoinOptions): void {
-    const { server, memory } = options
+    const { server, savedState } = options
     this.#agent = new ClusterMembershipAgent({
       ...options,
       clusterId: server.options.clusterId,
@@ -183,7 +189,7 @@ export class MembershipWiring {
       },
       nextIncarnation: () => data.nextIncarnationAside(),
     })
-    memory.onOptions = (changed) => {
+    savedState.onOptions = (changed) => {
       server.durability.follow(changed)
       onOptions?.(changed)
     }

@@ -169,7 +169,10 @@ function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing', except
 /** The newest configuration of a chain that a data server has on its disk, or would report to an operator. */
 function newestRemembered({ servers }: SimCluster, chain: string): ChainConfig | null {
   const all = servers
-    .flatMap(({ memory, server }) => [...memory.configurations, ...(server?.view.newestConfigs ?? [])])
+    .flatMap(({ savedState, server }) => [
+      ...savedState.configurations,
+      ...(server?.view.newestConfigs ?? []),
+    ])
     .filter((one) => one.chain === chain)
   return all.reduce<ChainConfig | null>((best, one) => (one.epoch > (best?.epoch ?? 0) ? one : best), null)
 }

@@ -123,7 +123,7 @@ interface SimClusterOptions {
    * Creates an extension, such as the Redis listener, for each data server. The servers then run the
    * extension's programs instead of `runKvOperationProgram`.
    */
-  readonly extend?: (site: SimProcessAndNetwork) => SimServerExtension
+  readonly extend?: (processAndNetwork: SimProcessAndNetwork) => SimServerExtension
   /**
    * If given, receives each violation that the observer finds, and the run continues. For runs that are meant
    * to demonstrate a violation.

@@ -26,8 +26,8 @@ export class UnrelatedSimCluster {
     const { network, diskModel } = ours
     this.#ours = ours
     this.#process = ours.addProcess(COORDINATOR)
-    const site = { network, process: this.#process }
-    this.#coordinator = new SimCoordinator({ ...site, members: [COORDINATOR], diskModel })
+    const processAndNetwork = { network, process: this.#process }
+    this.#coordinator = new SimCoordinator({ ...processAndNetwork, members: [COORDINATOR], diskModel })
     const process = ours.addProcess(SERVER)
     this.#server = new SimDataServer({
       network,

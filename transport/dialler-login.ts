@@ -26,23 +26,23 @@ interface DiallerProofEvents {
 
 /** Runs SCRAM authentication for the side that opened the connection. This side sends the first message. */
 export class OutboundConnectionLogin {
-  readonly #prover: ScramCredentials
+  readonly #scramCredentials: ScramCredentials
   readonly #connection: TcpConnection
   readonly #events: DiallerProofEvents
   readonly #scram: ScramClient
   #waitsFor: 'challenge' | 'key' | 'verdict' = 'challenge'
 
   constructor(options: {
-    readonly prover: ScramCredentials
+    readonly scramCredentials: ScramCredentials
     readonly connection: TcpConnection
     readonly hellos: HandshakeHelloFrames
     readonly tls: ConnectionTls
     readonly events: DiallerProofEvents
   }) {
-    this.#prover = options.prover
+    this.#scramCredentials = options.scramCredentials
     this.#connection = options.connection
     this.#events = options.events
-    const { user, iterationsMin } = options.prover
+    const { user, iterationsMin } = options.scramCredentials
     const binding = computeScramChannelBinding(options.hellos)
     this.#scram = new ScramClient({
       primitives: NODE_SCRAM_CRYPTO,
@@ -75,7 +75,7 @@ export class OutboundConnectionLogin {
     this.#waitsFor = 'key'
     // This promise has no error handler on purpose. No input from the network can make it fail, so a failure
     // is a bug and should end the process.
-    void this.#prover.salted(challenge).then((salted) => {
+    void this.#scramCredentials.salted(challenge).then((salted) => {
       this.#waitsFor = 'verdict'
       this.#connection.restartHandshakeTimer() // the verdict takes another round trip
       this.#connection.sendProof(this.#scram.proof(salted))

@@ -43,7 +43,7 @@ interface InboundOptions {
   readonly flusher: PerIterationOutputFlusher
   readonly helloTimeoutMs: number
   readonly frameTimeoutMs?: number
-  readonly held: BufferMemoryLimit
+  readonly memoryLimit: BufferMemoryLimit
   /** Checks the passwords of incoming connections. Null if no password is required. */
   readonly gate: ScramAuthenticator | null
   /**
@@ -66,14 +66,14 @@ export class InboundConnection {
   #visit: InboundConnectionLogin | null = null
 
   constructor(options: InboundOptions) {
-    const { socket, limits, flusher, helloTimeoutMs, frameTimeoutMs, held, events, receiver } = options
+    const { socket, limits, flusher, helloTimeoutMs, frameTimeoutMs, memoryLimit, events, receiver } = options
     this.#options = options
     this.connection = new TcpConnection(socket, {
       limits,
       flusher,
       helloTimeoutMs,
       ...(frameTimeoutMs !== undefined && { frameTimeoutMs }),
-      held,
+      memoryLimit,
       receiver,
       events: {
         onHello: (hello) => this.#onHello(hello),

@@ -106,7 +106,7 @@ export class TcpConnection {
   readonly #frameTimeoutMs: number
   /** The timeout for the frame that is being received. */
   #frameTimer: NodeJS.Timeout | null = null
-  readonly #held: BufferMemoryLimit | null
+  readonly #memoryLimit: BufferMemoryLimit | null
   /** Bytes read since reading was last paused to let other connections run. */
   #readBytes = 0
   /** The time spent on handling payloads since reading was last paused to let other connections run. */
@@ -141,7 +141,7 @@ export class TcpConnection {
       limits: TransportLimits
       helloTimeoutMs: number
       frameTimeoutMs?: number
-      held?: BufferMemoryLimit
+      memoryLimit?: BufferMemoryLimit
       flusher: PerIterationOutputFlusher
       events: TcpConnectionEvents
       receiver: Pick<TransportEvents, 'onPayload'>
@@ -153,7 +153,7 @@ export class TcpConnection {
     this.#receiver = options.receiver
     this.#flusher = options.flusher
     this.#frameTimeoutMs = options.frameTimeoutMs ?? FRAME_TIMEOUT_MS
-    this.#held = options.held ?? null
+    this.#memoryLimit = options.memoryLimit ?? null
     this.#helloTimer = setTimeout(
       () => this.#fail(`no ${this.#hello === null ? 'hello' : 'proof'} within ${options.helloTimeoutMs} ms`),
       options.helloTimeoutMs,
@@ -234,7 +234,7 @@ export class TcpConnection {
     if (this.#queue.length === 0) this.#flusher.add(this)
     this.#queue.push(payload)
     this.#queueBytes += payload.length + FRAME_HEADER_BYTES
-    this.#held?.look(this)
+    this.#memoryLimit?.look(this)
     return this.#failure === ''
   }
 
@@ -360,7 +360,7 @@ export class TcpConnection {
       }
       this.#takeBreak(chunk.length, performance.now() - beganMs)
       this.#timeFrame(payloads > 0)
-      if (this.#splitter.partialBytes !== partialBytes) this.#held?.look(this)
+      if (this.#splitter.partialBytes !== partialBytes) this.#memoryLimit?.look(this)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       this.refuse((this.#hello === null ? adviceIfPeerUsesTls(chunk) : null) ?? error.message)
@@ -462,6 +462,6 @@ export class TcpConnection {
     clearTimeout(this.#helloTimer)
     if (this.#frameTimer !== null) clearTimeout(this.#frameTimer)
     this.#activity?.stop()
-    this.#held?.forget(this)
+    this.#memoryLimit?.forget(this)
   }
 }

@@ -65,7 +65,7 @@ interface Dialler extends TcpTransportOptions {
   readonly versions: ProtocolVersionRange
   readonly flusher: PerIterationOutputFlusher
   /** Holds the name and password with which this node logs in at its peers. Null if it does not log in. */
-  readonly prover: ScramCredentials | null
+  readonly scramCredentials: ScramCredentials | null
 }
 
 /** A connection that a link has opened. */
@@ -100,7 +100,7 @@ export class OutboundTcpTransport implements Transport {
       limits: { ...TRANSPORT_LIMITS, ...options.limits },
       versions: options.versions ?? SUPPORTED_PROTOCOL_VERSIONS,
       flusher: new PerIterationOutputFlusher(),
-      prover: options.credentials === undefined ? null : new ScramCredentials(options.credentials),
+      scramCredentials: options.credentials === undefined ? null : new ScramCredentials(options.credentials),
     }
   }
 
@@ -265,7 +265,17 @@ class TcpLink {
   }
 
   #dial(): void {
-    const { self, cluster, listens, prover, tls = null, limits, versions, flusher, events } = this.#dialler
+    const {
+      self,
+      cluster,
+      listens,
+      scramCredentials,
+      tls = null,
+      limits,
+      versions,
+      flusher,
+      events,
+    } = this.#dialler
     const peer = this.#peer
     const to = isAlias(peer) ? '' : peer
     const own: Hello = {
@@ -274,14 +284,14 @@ class TcpLink {
       cluster,
       listens,
       versions,
-      auth: prover === null ? 'none' : 'scram',
+      auth: scramCredentials === null ? 'none' : 'scram',
     }
     const remote = formatAddress(this.address)
     this.#dialledMs = performance.now()
     const tlsOptions = typeof tls === 'function' ? tls() : tls
     // A client that has a password and names no CA knows the server by its proof instead.
     const acceptsUnverified =
-      prover !== null &&
+      scramCredentials !== null &&
       !listens &&
       tlsOptions?.ca === undefined &&
       tlsOptions?.unit === undefined &&
@@ -315,7 +325,7 @@ class TcpLink {
   }
 
   #onHello({ connection, socket, tlsOptions }: Dialled, own: Hello, hello: Hello): void {
-    const { prover } = this.#dialler
+    const { scramCredentials } = this.#dialler
     if (hello.cluster !== own.cluster)
       return connection.refuse(`belongs to cluster "${hello.cluster}", not "${own.cluster}"`)
     if (own.to !== '' && hello.from !== own.to)
@@ -327,7 +337,7 @@ class TcpLink {
     const refuseLogin = (reason: string) =>
       this.#refuse(connection, reason, 'UNAUTHENTICATED', isProvedByClusterCa(socket, tlsOptions))
     if (hello.auth !== own.auth) return refuseLogin(authMismatch(hello))
-    if (prover === null) return this.#accept(connection)
+    if (scramCredentials === null) return this.#accept(connection)
     // A verified server needs no binding, so a proxy with a trusted certificate may end TLS for it.
     const needsBinding =
       isUnverified(socket) || (tlsOptions?.isPinned === true && tlsOptions.ca !== undefined)
@@ -340,12 +350,12 @@ class TcpLink {
       )
     this.#proof = new OutboundConnectionLogin({
       tls,
-      prover,
+      scramCredentials,
       connection,
       hellos: { dialler: own, listener: hello },
       events: {
         onProved: () => this.#accept(connection),
-        onRefused: (reason) => refuseLogin(`as user "${prover.user}": ${reason}`),
+        onRefused: (reason) => refuseLogin(`as user "${scramCredentials.user}": ${reason}`),
       },
     })
   }
@@ -360,7 +370,7 @@ class TcpLink {
     // servers have such records. So after a login, the peer is known to be one of those servers (`MEMBER`).
     connection.accept(
       this.#peer,
-      this.#dialler.prover === null ? UNRESTRICTED_PRINCIPAL : CLUSTER_MEMBER_PRINCIPAL,
+      this.#dialler.scramCredentials === null ? UNRESTRICTED_PRINCIPAL : CLUSTER_MEMBER_PRINCIPAL,
       silenceLimitMs(performance.now() - this.#dialledMs),
     )
     this.#proof = null

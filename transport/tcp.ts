@@ -82,7 +82,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   readonly #users: UserQuotas
   /** Whether everybody must authenticate. */
   readonly #asks: boolean
-  readonly #held: BufferMemoryLimit
+  readonly #memoryLimit: BufferMemoryLimit
 
   constructor(options: TcpServerTransportOptions) {
     super({ ...(options.secure && { tls: options.secure.dial }), ...options, listens: true })
@@ -100,7 +100,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     const { connectionsPerAddressMax = Math.ceil(MAIN_CONNECTION_SHARE * connectionsMax) } = options
     this.#addresses = new PerAddressConnectionLimiter(connectionsPerAddressMax, connectionsMax)
     this.#users = new UserQuotas(connectionsMax, MAIN_CONNECTION_SHARE)
-    this.#held = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
+    this.#memoryLimit = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
     this.#gate = gate === undefined ? null : new ScramAuthenticator(gate)
     this.#forgetChanges =
       (gate?.users ?? certificates?.users)?.onChange?.((principal, change) => {
@@ -169,7 +169,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
       flusher: this.dialler.flusher,
       helloTimeoutMs,
       ...(frameTimeoutMs !== undefined && { frameTimeoutMs }),
-      held: this.#held,
+      memoryLimit: this.#memoryLimit,
       gate: this.#gate,
       certificates,
       receiver: events,

@@ -103,10 +103,10 @@ export async function restoreSettings(
   if (options === null) return warn('the backup has no settings')
   const old = { options, hasNodes: savedAt(saved, CLUSTER_ZNODE_PATHS.nodes) !== undefined }
   const warnings = await repeatUntilAnswered(async () => {
-    const tree = await readClusterMetadata(client)
-    const servers = [...tree.servers.values()].filter(({ server }) => !tree.drains.includes(server))
+    const metadata = await readClusterMetadata(client)
+    const servers = [...metadata.servers.values()].filter(({ server }) => !metadata.drains.includes(server))
     const hasNodes = (await client.exists(CLUSTER_ZNODE_PATHS.nodes)) !== null
-    const plan = planSettings(old, { options: tree.options, servers, hasNodes, usesTls: tls !== null })
+    const plan = planSettings(old, { options: metadata.options, servers, hasNodes, usesTls: tls !== null })
     await changeClusterOptions(client, () => plan.change)
     // The access list of the cluster's znodes is derived from its secret.
     const { acl } = await client.getAcl(CLUSTER_ZNODE_PATHS.cluster)

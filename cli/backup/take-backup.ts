@@ -102,10 +102,10 @@ async function takeOnce(
   look: () => Promise<BackupClusterInfo>,
   { authorization = null, tls = null, znodes = null, told = {} }: TakeOptions,
 ): Promise<Omit<BackupResult, 'path'>> {
-  const tree = await look()
-  const chains = tree.chains.map(({ chain }) => chain)
+  const metadata = await look()
+  const chains = metadata.chains.map(({ chain }) => chain)
   if (chains.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
-  const { clusterId } = tree.options
+  const { clusterId } = metadata.options
   const head: BackupHeader = {
     format: BACKUP_FORMAT_VERSION,
     clusterId,
@@ -147,9 +147,9 @@ async function copyChain(writer: BackupWriter, copy: Copy): Promise<BackupChainH
   let problem = 'none of its members is serving'
   for (let tries = 0; tries < TRIES; tries++) {
     if (tries > 0) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (tries - 1)))
-    const tree = await look()
-    if (!tree.chains.some((one) => one.chain === chain)) throw new SlotsMovedError(`${chain} was removed`)
-    for (const server of listBackupSourceServers(tree, chain)) {
+    const metadata = await look()
+    if (!metadata.chains.some((one) => one.chain === chain)) throw new SlotsMovedError(`${chain} was removed`)
+    for (const server of listBackupSourceServers(metadata, chain)) {
       try {
         return await copyFrom(writer, server, copy)
       } catch (error) {

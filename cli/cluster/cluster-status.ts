@@ -144,9 +144,9 @@ export function formatReplicaTable(
   chains: readonly ReportedChain[],
   servers: readonly ServerStatus[],
 ): string {
-  const rows = chains.flatMap((picture) => [
-    ...picture.rows.map((row) => replicaRow(picture, row, servers)),
-    ...silentMembers(picture).map((server) => silentRow(picture.chain, server, servers)),
+  const rows = chains.flatMap((reportedChain) => [
+    ...reportedChain.rows.map((row) => replicaRow(reportedChain, row, servers)),
+    ...silentMembers(reportedChain).map((server) => silentRow(reportedChain.chain, server, servers)),
   ])
   const shown = new Set(rows.map((row) => row[1]))
   const others = servers.filter(({ server }) => !shown.has(server))
@@ -179,17 +179,17 @@ function silentRow(chain: string, server: string, servers: readonly ServerStatus
 }
 
 function replicaRow(
-  picture: ReportedChain,
+  reportedChain: ReportedChain,
   { server, replica }: ReplicaRow,
   servers: readonly ServerStatus[],
 ): Row {
   const { role, epoch, commit = '', dirty = '', keys, file, leaseMs = 0 } = replica
-  const lag = replicaLagInEntries(picture, replica)
+  const lag = replicaLagInEntries(reportedChain, replica)
   const { storage, hearsCoordinators = false } =
     servers.find((other) => other.server === server)?.status ?? {}
-  const remarks = remarksOf(picture, server, replica)
+  const remarks = remarksOf(reportedChain, server, replica)
   if (storage !== undefined && storage !== 'ok') remarks.push(`storage: ${storage}`)
-  const { chain } = picture
+  const { chain } = reportedChain
   const space = file === undefined ? ['', ''] : [formatBinaryBytes(file.bytes), percentText(file.freeShare)]
   return [
     chain,
@@ -206,16 +206,16 @@ function replicaRow(
   ]
 }
 
-function remarksOf(picture: ReportedChain, server: string, replica: HostedReplicaStatus): string[] {
+function remarksOf(reportedChain: ReportedChain, server: string, replica: HostedReplicaStatus): string[] {
   const compactedShare = replica.file?.compactedShare ?? null
-  const member = picture.members.find((other) => other.server === server)
-  const isJoining = picture.joining?.server === server
+  const member = reportedChain.members.find((other) => other.server === server)
+  const isJoining = reportedChain.joining?.server === server
   return [
     ...(member === undefined && !isJoining ? ['not a member'] : []),
     ...(isJoining ? ['joining'] : []),
     ...(member !== undefined && !replica.serving ? ['not serving'] : []),
     ...(member?.leaving || replica.leaving ? ['leaving'] : []),
-    ...(replica.epoch < picture.epoch ? ['does not know the newest epoch yet'] : []),
+    ...(replica.epoch < reportedChain.epoch ? ['does not know the newest epoch yet'] : []),
     ...(replica.receivingSnapshot ? ['receives a snapshot'] : []),
     ...(compactedShare === null ? [] : [`compacting: ${percentText(compactedShare)}`]),
     ...(replica.suspects ? [`suspects ${replica.suspects}`] : []),
@@ -277,10 +277,12 @@ function withoutCoordinators(
   running: readonly DataServerStatus[],
 ): string[] {
   if (running.length === 0 || running.some(({ hearsCoordinators }) => hearsCoordinators)) return []
-  const stuck = chains.flatMap((picture) => {
-    const silent = silentMembers(picture)
+  const stuck = chains.flatMap((reportedChain) => {
+    const silent = silentMembers(reportedChain)
     if (silent.length === 0) return []
-    return [`${picture.chain} takes no writes until ${silent.join(' and ')}, or the coordinators, are back`]
+    return [
+      `${reportedChain.chain} takes no writes until ${silent.join(' and ')}, or the coordinators, are back`,
+    ]
   })
   return [
     'no server reaches a majority of the coordinators: no member can be replaced, and servers that were restarted serve nothing. `catenary coordinator list` shows which ones answer',
@@ -303,11 +305,11 @@ export function clusterStatusToJson(
   servers: readonly ServerStatus[],
 ): object {
   return {
-    chains: chains.map((picture) => {
-      const { chain, epoch, wanted, members, joining, rows } = picture
+    chains: chains.map((reportedChain) => {
+      const { chain, epoch, wanted, members, joining, rows } = reportedChain
       const replicas = rows.map(({ server, replica }) => ({
         server,
-        lag: replicaLagInEntries(picture, replica),
+        lag: replicaLagInEntries(reportedChain, replica),
         ...replica,
       }))
       return { chain, epoch, wanted, members, joining, replicas }

@@ -131,7 +131,7 @@ export const describeChainProgress = (
   return `${chain}: ${formatChainMembers(members, joining)}${why.join('')}`
 }
 
-export const describeRegisteredServers = (tree: ClusterMetadata): string =>
-  tree.servers.size === 0
+export const describeRegisteredServers = (metadata: ClusterMetadata): string =>
+  metadata.servers.size === 0
     ? 'no servers are registered'
-    : `registered servers: ${[...tree.servers.keys()].join(', ')}`
+    : `registered servers: ${[...metadata.servers.keys()].join(', ')}`

@@ -24,13 +24,13 @@ export async function rebalanceSlots(
   by: keyof typeof MEASURES,
   args: { readonly plan: boolean; readonly wait: boolean },
 ): Promise<void> {
-  const tree = await readClusterMetadata(client)
-  checkSlotsMayMove(tree)
-  const weights = await MEASURES[by].weigh(target, tree)
+  const metadata = await readClusterMetadata(client)
+  checkSlotsMayMove(metadata)
+  const weights = await MEASURES[by].weigh(target, metadata)
   const text = (slots: readonly SlotRange[]) => MEASURES[by].text(sumOverSlots(slots, weights))
-  const configs = tree.chains
+  const configs = metadata.chains
     .flatMap(({ config }) => config ?? [])
-    .filter(({ chain }) => isChainMeantToExist(tree.options, chain))
+    .filter(({ chain }) => isChainMeantToExist(metadata.options, chain))
   const moves = planLoadBalancingSlotMoves(
     new Map(configs.map(({ chain, slots }) => [chain, slots])),
     weights,

@@ -31,9 +31,9 @@ export async function requestChainCount(
   count: number,
   acl: readonly Acl[] = OPEN_ACL,
 ): Promise<ChainId[]> {
-  const tree = await readClusterMetadata(client)
-  checkSlotsMayMove(tree)
-  const countMax = SLOT_COUNT - tree.removed.length
+  const metadata = await readClusterMetadata(client)
+  checkSlotsMayMove(metadata)
+  const countMax = SLOT_COUNT - metadata.removed.length
   if (count > countMax)
     throw new Error(
       `a cluster has ${SLOT_COUNT} chain names, and the names of removed chains are not reused, so this one can have at most ${countMax} chains: nothing was changed`,
@@ -43,7 +43,7 @@ export async function requestChainCount(
   } catch (error) {
     // Check the size of our request here. The coordinators do not report their size limit, and just close the
     // connection if a request exceeds it.
-    const [added, addedMax] = [count - tree.chains.length, addedAtOnceMax(tree, acl)]
+    const [added, addedMax] = [count - metadata.chains.length, addedAtOnceMax(metadata, acl)]
     if (!isCoordinatorError(error, 'CONNECTION_LOSS') || added <= addedMax) throw error
     throw new Error(
       `the order for ${added} new chains is too long for the coordinators, which take requests of at most ${DEFAULT_PACKET_BYTES_MAX} bytes by default (--jute-max-buffer): add at most ${addedMax} chains at a time`,
@@ -69,8 +69,8 @@ function addedAtOnceMax({ options }: ClusterMetadata, acl: readonly Acl[]): numb
 }
 
 /** @throws if slots cannot be redistributed now. The message says why. */
-export function checkSlotsMayMove(tree: ClusterMetadata): void {
-  const obstacle = whySlotsCannotMove(buildChainManagerView(tree)) ?? workUnderWay(tree)
+export function checkSlotsMayMove(metadata: ClusterMetadata): void {
+  const obstacle = whySlotsCannotMove(buildChainManagerView(metadata)) ?? workUnderWay(metadata)
   if (obstacle !== null) throw new Error(`${obstacle}: nothing was changed`)
 }
 
@@ -103,14 +103,17 @@ export function describePendingChainCountChange({
  * first call. That function throws if the orders have ended although slots have not arrived, as after
  * `slots cancel`.
  */
-export function createPendingSlotMovesDescriber(): (tree: ClusterMetadata) => string | null {
+export function createPendingSlotMovesDescriber(): (metadata: ClusterMetadata) => string | null {
   let orders: ClusterMetadata['slotOrders'] | null = null
-  return (tree) => {
-    orders ??= tree.slotOrders
-    const story = describePendingChainCountChange(tree)
+  return (metadata) => {
+    orders ??= metadata.slotOrders
+    const story = describePendingChainCountChange(metadata)
     if (story !== null) return story
     for (const { to, slots } of orders) {
-      const left = subtractRanges(slots, tree.chains.find(({ chain }) => chain === to)?.config?.slots ?? [])
+      const left = subtractRanges(
+        slots,
+        metadata.chains.find(({ chain }) => chain === to)?.config?.slots ?? [],
+      )
       if (left.length > 0)
         throw new Error(`the order was cancelled: ${to} lacks slots ${formatSlotRanges(left)}`)
     }

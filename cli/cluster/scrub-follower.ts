@@ -48,34 +48,39 @@ export class ScrubFollower {
     const configs = statusesOfAnsweringServers(servers).flatMap(({ configurations }) => configurations)
     for (const [name, scrub] of this.#chains) {
       if (configs.some(({ chain, removed }) => chain === name && removed)) scrub.findings ??= []
-      const picture = reported.find(({ chain }) => chain === name)
-      if (scrub.findings === null) scrub.findings = this.#follow({ name, scrub, picture }, servers, nowMs)
+      const reportedChain = reported.find(({ chain }) => chain === name)
+      if (scrub.findings === null)
+        scrub.findings = this.#follow({ name, scrub, reportedChain }, servers, nowMs)
       if (scrub.findings !== null) scrub.share = 1
     }
   }
 
   /** @returns null while the chain's scrub runs, and then its findings. */
   #follow(
-    { name, scrub, picture }: { name: string; scrub: ChainScrub; picture: ReportedChain | undefined },
+    {
+      name,
+      scrub,
+      reportedChain,
+    }: { name: string; scrub: ChainScrub; reportedChain: ReportedChain | undefined },
     servers: readonly ServerStatus[],
     nowMs: number,
   ): string[] | null {
     const { order, patienceMs } = this.#options
     const serving =
-      picture?.members.filter((member) => member.serving).map(({ server }): string => server) ?? []
+      reportedChain?.members.filter((member) => member.serving).map(({ server }): string => server) ?? []
     const isDamaged = (member: string) =>
       servers.some(
         ({ server, status }) =>
           server === member && status?.damage?.marks.some(({ chain }) => chain === name),
       )
     const stateAt = (server: string) => {
-      const state = picture?.rows.find((row) => row.server === server)?.replica.scrub
+      const state = reportedChain?.rows.find((row) => row.server === server)?.replica.scrub
       return state?.order === order ? state : null
     }
     const isRunningAt = (server: string) => stateAt(server)?.isRunning !== false
     const members = serving.filter((server) => !isDamaged(server))
     // A replica that is out of its chain checks its own rows.
-    const outsiders = (picture?.rows ?? [])
+    const outsiders = (reportedChain?.rows ?? [])
       .filter(({ server, replica }) => replica.holdsData && !serving.includes(server) && !isDamaged(server))
       .map(({ server }) => server)
     const begun = members.flatMap((server) => stateAt(server) ?? [])
@@ -87,7 +92,7 @@ export class ScrubFollower {
     if (allRows !== scrub.allRows || scrub.progressAtMs === null) scrub.progressAtMs = nowMs
     scrub.allRows = allRows
     const running = members.filter(isRunningAt)
-    const hasEnded = picture !== undefined && serving.length > 0 && running.length === 0
+    const hasEnded = reportedChain !== undefined && serving.length > 0 && running.length === 0
     const isPatient = nowMs - scrub.progressAtMs < patienceMs
     if (isPatient && (!hasEnded || outsiders.some(isRunningAt))) return null
     for (const server of outsiders) {
@@ -96,7 +101,7 @@ export class ScrubFollower {
     }
     for (const { server, status } of servers)
       if (status === null) this.#skipped.add(`${server} does not answer, and was skipped: ${ON_RETURN}`)
-    if (hasEnded) return describeDifferences(picture)
+    if (hasEnded) return describeDifferences(reportedChain)
     const where = running.length === 0 ? '' : ` at ${running.join(' and ')}`
     return [`the scrub of ${name} makes no progress${where}, and did not end: see \`catenary health\``]
   }

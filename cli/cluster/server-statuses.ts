@@ -37,12 +37,12 @@ export const isPermanentError = (error: Error & { code?: unknown }): boolean =>
 /** Completes a target that names only coordinators with the data servers that are registered there. */
 export async function completeTargetWithDataServers(target: ClusterTarget): Promise<ClusterTarget> {
   if (target.servers.length > 0) return target
-  const tree = await treeOf(target)
-  if (tree.servers.size === 0)
+  const metadata = await treeOf(target)
+  if (metadata.servers.size === 0)
     throw new Error(
       `no data server is registered at the coordinators ${target.coordinators.join(',')}: are they running?`,
     )
-  return { ...target, servers: registeredIn(tree, target) }
+  return { ...target, servers: registeredIn(metadata, target) }
 }
 
 const treeOf = async (target: ClusterTarget) =>
@@ -59,15 +59,18 @@ async function askOneByOne(target: ClusterTarget, failure: Error): Promise<Serve
   if (isPermanentError(failure) || failure instanceof RefusedError) throw failure
   const asked = await askServersForStatus(toConnectOptions(target))
   if (asked.some(({ status }) => status !== null)) return statusesIn(asked)
-  const tree = await treeOf(target).catch(() => null)
-  if (tree === null) throw failure
-  const others = registeredIn(tree, target).filter((address) => !target.servers.includes(address))
+  const metadata = await treeOf(target).catch(() => null)
+  if (metadata === null) throw failure
+  const others = registeredIn(metadata, target).filter((address) => !target.servers.includes(address))
   const found = await askServersForStatus(toConnectOptions({ ...target, servers: others }))
   if (found.some(({ status }) => status !== null)) return statusesIn(found)
-  if (tree.notes.length === 0) throw failure
-  throw new Error([failure.message, 'The manager says:', ...formatChainStatusNotes(tree.notes)].join('\n'), {
-    cause: failure,
-  })
+  if (metadata.notes.length === 0) throw failure
+  throw new Error(
+    [failure.message, 'The manager says:', ...formatChainStatusNotes(metadata.notes)].join('\n'),
+    {
+      cause: failure,
+    },
+  )
 }
 
 /** Lists each server once, under its id if any server knows that. A server may have several addresses. */

@@ -31,11 +31,11 @@ async function ask<Answer>(
  */
 export async function fetchChainSlotSizes(
   target: DiscoveredClusterTarget,
-  tree: ClusterMetadata,
+  metadata: ClusterMetadata,
   chain: string,
 ): Promise<SlotSizes> {
   let problem = 'none of its members is serving'
-  for (const source of listBackupSourceServers(tree, chain)) {
+  for (const source of listBackupSourceServers(metadata, chain)) {
     try {
       return await ask(target, source, `/slot-sizes?chain=${chain}`, slotSizesSchema)
     } catch (error) {
@@ -47,11 +47,11 @@ export async function fetchChainSlotSizes(
 
 export async function fetchBytesPerSlot(
   target: DiscoveredClusterTarget,
-  tree: ClusterMetadata,
+  metadata: ClusterMetadata,
 ): Promise<number[]> {
   let all = zeroForEachSlot()
-  for (const { chain, config } of tree.chains) {
-    const { bytes } = await fetchChainSlotSizes(target, tree, chain)
+  for (const { chain, config } of metadata.chains) {
+    const { bytes } = await fetchChainSlotSizes(target, metadata, chain)
     all = all.map((known, slot) =>
       rangesContainSlot(config?.slots ?? [], slot) ? (bytes[slot] ?? 0) : known,
     )

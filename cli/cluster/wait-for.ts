@@ -12,7 +12,7 @@ const LOOK_EVERY_MS = 250
  */
 export async function waitForClusterState(
   client: CoordinatorClient,
-  reason: (tree: ClusterMetadata) => string | null,
+  reason: (metadata: ClusterMetadata) => string | null,
   ifInterrupted: string,
 ): Promise<void> {
   waitForInterrupt().then((signal) => {
@@ -31,7 +31,7 @@ export async function waitForClusterState(
 
 async function look(
   client: CoordinatorClient,
-  reason: (tree: ClusterMetadata) => string | null,
+  reason: (metadata: ClusterMetadata) => string | null,
 ): Promise<string | null> {
   try {
     return reason(await readClusterMetadata(client))

@@ -114,15 +114,15 @@ function summaryOf(results: readonly Outcome[]): string {
  * @throws if the options select none.
  */
 function storesOf(
-  tree: ClusterMetadata,
+  metadata: ClusterMetadata,
   only: { chain: string | undefined; server: string | undefined },
 ): Store[] {
-  if (only.server !== undefined && !tree.servers.has(only.server))
-    throw new Error(`no server ${only.server} is registered; ${describeRegisteredServers(tree)}`)
-  const chains = only.chain === undefined ? tree.chains : [requireChainByName(tree, only.chain)]
+  if (only.server !== undefined && !metadata.servers.has(only.server))
+    throw new Error(`no server ${only.server} is registered; ${describeRegisteredServers(metadata)}`)
+  const chains = only.chain === undefined ? metadata.chains : [requireChainByName(metadata, only.chain)]
   const stores = chains.flatMap(({ chain, config }) => {
     const keeps = ({ bytes = {} }: ServerRegistration) => Object.hasOwn(bytes, chain)
-    const holders = [...(config?.members ?? []), ...[...tree.servers.values()].filter(keeps)]
+    const holders = [...(config?.members ?? []), ...[...metadata.servers.values()].filter(keeps)]
     return [...new Set(holders.map(({ server }) => server))].map((server) => ({ chain, server }))
   })
   const selected = stores.filter(({ server }) => server === (only.server ?? server))

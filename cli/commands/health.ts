@@ -63,7 +63,7 @@ export async function collectHealthForLiveView(target: ClusterTarget): Promise<L
   }
 }
 
-function rowsOf({ coordinators, servers, certificates, tree, nodes = [] }: CollectedClusterState) {
+function rowsOf({ coordinators, servers, certificates, metadata, nodes = [] }: CollectedClusterState) {
   const nodeOf = (client: string) => nodeNameOfCoordinator(nodes, client)
   const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
@@ -87,7 +87,7 @@ function rowsOf({ coordinators, servers, certificates, tree, nodes = [] }: Colle
       version: status?.version ?? null,
       freeMiB: status?.disk ? Math.round(status.disk.freeBytes / MIB) : null,
       memoryMiB: status === null ? null : Math.round(status.residentBytes / MIB),
-      sessionMs: tree?.servers.get(server)?.sessionTimeoutMs ?? null,
+      sessionMs: metadata?.servers.get(server)?.sessionTimeoutMs ?? null,
       certificateDays: certificates.get(server) ?? null,
     }))
   return [...ofCoordinators, ...ofServers]

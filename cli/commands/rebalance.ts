@@ -42,10 +42,10 @@ export const rebalanceCommand = defineCommand({
     if (plan) refuseOptionsIfGiven(['wait'], 'has no effect with --plan, which changes nothing')
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client, target) => {
       if (by !== undefined) return rebalanceSlots(client, target, by, args)
-      const tree = await readClusterMetadata(client)
-      if (hasFixedMembers(tree.options.replication))
+      const metadata = await readClusterMetadata(client)
+      if (hasFixedMembers(metadata.options.replication))
         throw new Error('the members of a quorum are fixed when the cluster is created: nothing can be moved')
-      if (plan) return printToStdout(formatRebalancePlan(tree))
+      if (plan) return printToStdout(formatRebalancePlan(metadata))
       await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
       await submitChainManagerOrder(client, BALANCE_ORDER_PATH, null)
       if (!wait)
@@ -62,22 +62,22 @@ export const rebalanceCommand = defineCommand({
  * Returns a progress message while the request to rebalance is pending, or null once the chain manager has
  * finished with it.
  */
-function stillUneven(tree: ClusterMetadata): string | null {
-  if (!tree.orders.balance) return null
+function stillUneven(metadata: ClusterMetadata): string | null {
+  if (!metadata.orders.balance) return null
   return (
-    describePendingReplicaScaling(tree, undefined) ??
-    movesOf(tree)[0]?.reason ??
+    describePendingReplicaScaling(metadata, undefined) ??
+    movesOf(metadata)[0]?.reason ??
     'waiting for the manager to check again'
   )
 }
 
 /** Predicts all changes that the chain manager would make if it were asked to rebalance the cluster now. */
-const movesOf = (tree: ClusterMetadata) =>
-  predictBalancingMoves(buildChainManagerView({ ...tree, orders: { ...tree.orders, balance: true } }))
+const movesOf = (metadata: ClusterMetadata) =>
+  predictBalancingMoves(buildChainManagerView({ ...metadata, orders: { ...metadata.orders, balance: true } }))
 
-export function formatRebalancePlan(tree: ClusterMetadata): string {
-  const moves = movesOf(tree).map(({ reason }, i) => `${i + 1}. ${reason}`)
-  const first = describePendingReplicaScaling(tree, undefined)
+export function formatRebalancePlan(metadata: ClusterMetadata): string {
+  const moves = movesOf(metadata).map(({ reason }, i) => `${i + 1}. ${reason}`)
+  const first = describePendingReplicaScaling(metadata, undefined)
   return [
     ...(first === null ? [] : [`nothing is moved until all chains are healthy: ${first}`]),
     ...(moves.length === 0 ? ['nothing to move: the servers are as balanced as possible'] : moves),

@@ -104,18 +104,22 @@ async function scaleMembers(
   { replicas, chain, wait, yes }: Arguments & { readonly replicas: number },
   placed: Pick<ClusterOptions, 'placement'>,
 ): Promise<void> {
-  const tree = await readClusterMetadata(client)
-  if (hasFixedMembers(tree.options.replication))
+  const metadata = await readClusterMetadata(client)
+  if (hasFixedMembers(metadata.options.replication))
     throw new Error(
-      `the members of a quorum (--replication ${tree.options.replication}) are fixed when the cluster is created: nothing was changed`,
+      `the members of a quorum (--replication ${metadata.options.replication}) are fixed when the cluster is created: nothing was changed`,
     )
-  if (chain !== undefined) requireChainByName(tree, chain)
-  const after = { ...tree.options, ...withReplicationFactor(tree.options, replicas, chain), ...placed }
+  if (chain !== undefined) requireChainByName(metadata, chain)
+  const after = {
+    ...metadata.options,
+    ...withReplicationFactor(metadata.options, replicas, chain),
+    ...placed,
+  }
   checkPlacementFitsReplicaCount(after)
-  refuseUnconfirmedWeakerDurability(tree.options, after, yes)
+  refuseUnconfirmedWeakerDurability(metadata.options, after, yes)
   await changeClusterOptions(client, (now) => ({ ...withReplicationFactor(now, replicas, chain), ...placed }))
   printToStdout(`${chain ?? 'every chain'} will have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
-  const usable = [...tree.servers.keys()].filter((server) => !tree.drains.includes(server)).length
+  const usable = [...metadata.servers.keys()].filter((server) => !metadata.drains.includes(server)).length
   if (usable < replicas)
     printToStderr(
       `only ${usable} ${usable === 1 ? 'server runs' : 'servers run'}: the manager continues when you start more with catenary server`,
@@ -143,18 +147,18 @@ export function withReplicationFactor(
 
 /** Describes the chains that do not have their wanted members yet, or returns null if all do. */
 export function describePendingReplicaScaling(
-  tree: ClusterMetadata,
+  metadata: ClusterMetadata,
   only: string | undefined,
 ): string | null {
-  const stories = tree.chains.flatMap(({ chain, config }) => {
+  const stories = metadata.chains.flatMap(({ chain, config }) => {
     if (only !== undefined && chain !== only) return []
     if (config === null) return [`${chain}: its znode has no valid configuration`]
     const { members, joining } = config
     const isWell = joining === null && members.every(({ serving, leaving }) => serving && !leaving)
-    const wanted = desiredChainLength(tree.options, config.chain)
+    const wanted = desiredChainLength(metadata.options, config.chain)
     return isWell && members.length === wanted
       ? []
-      : [`${describeChainProgress(tree, config)} (${wanted} are wanted)`]
+      : [`${describeChainProgress(metadata, config)} (${wanted} are wanted)`]
   })
   return stories.length === 0 ? null : stories.join('; ')
 }

@@ -119,9 +119,9 @@ export const settingsCommand = defineCommand({
             'Running servers apply the change by themselves',
           )
       }
-      const tree = await readClusterMetadata(client)
-      if (args.json) printJson(tree.options)
-      else printToStdout(formatClusterSettings(tree, hasNodes))
+      const metadata = await readClusterMetadata(client)
+      if (args.json) printJson(metadata.options)
+      else printToStdout(formatClusterSettings(metadata, hasNodes))
     })
   },
 })
@@ -155,44 +155,50 @@ function checkPortChange(
  * Describes the servers that do not use the cluster's durability setting yet, or returns null if all running
  * servers do.
  */
-export function describePendingDurabilityChange(tree: ClusterMetadata): string | null {
-  const others = [...tree.servers.values()].flatMap(({ server, durability }) =>
-    durability === undefined || durability === tree.options.durability ? [] : [`${server} has ${durability}`],
+export function describePendingDurabilityChange(metadata: ClusterMetadata): string | null {
+  const others = [...metadata.servers.values()].flatMap(({ server, durability }) =>
+    durability === undefined || durability === metadata.options.durability
+      ? []
+      : [`${server} has ${durability}`],
   )
-  return others.length === 0 ? null : `${others.join(', ')}, not ${tree.options.durability} yet`
+  return others.length === 0 ? null : `${others.join(', ')}, not ${metadata.options.durability} yet`
 }
 
 /** Names the sites that have too few servers for the placement, so that a misspelt site is seen at once. */
-const placementRemarks = (tree: ClusterMetadata): string =>
-  underfilledSites(buildChainManagerView(tree), toServerIds([...tree.servers.values()]))
+const placementRemarks = (metadata: ClusterMetadata): string =>
+  underfilledSites(buildChainManagerView(metadata), toServerIds([...metadata.servers.values()]))
     .map(({ site, wanted, count }) => `site ${site} has ${count} of ${wanted} servers`)
     .join(', ')
 
-export function formatClusterSettings(tree: ClusterMetadata, hasNodes = false): string {
+export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = false): string {
   const {
     replicationFactor,
     chainReplicas = {},
     placement = [],
     autoBalance = false,
     durability,
-  } = tree.options
-  const aloneMs = goOnAloneAfterMs(tree.options)
+  } = metadata.options
+  const aloneMs = goOnAloneAfterMs(metadata.options)
   const single = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
   const ofNodes = [
-    ['plain-redis', tree.options.plainRedis === false ? 'off' : 'on', ''],
-    ['zookeeper-apps', tree.options.zookeeperApps ?? 'off', ''],
+    ['plain-redis', metadata.options.plainRedis === false ? 'off' : 'on', ''],
+    ['zookeeper-apps', metadata.options.zookeeperApps ?? 'off', ''],
   ]
   return formatTable(
     ['setting', 'value', 'remarks'],
     [
       ['replicas', replicationFactor, single.join(', ')],
-      ['placement', placementToText(placement), placementRemarks(tree)],
+      ['placement', placementToText(placement), placementRemarks(metadata)],
       ['auto-balance', autoBalance ? 'on' : 'off', ''],
-      ['demote-slow', tree.options.demoteSlow === false ? 'off' : 'on', ''],
-      ['auto-compact', tree.options.autoCompact === false ? 'off' : 'on', ''],
-      ['durability', durability, describePendingDurabilityChange(tree) ?? ''],
-      ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, describeSessionTimeoutMismatches(tree)],
-      ['silence-timeout', `${serverSilenceTimeoutMs(tree.options)} ms`, ''],
+      ['demote-slow', metadata.options.demoteSlow === false ? 'off' : 'on', ''],
+      ['auto-compact', metadata.options.autoCompact === false ? 'off' : 'on', ''],
+      ['durability', durability, describePendingDurabilityChange(metadata) ?? ''],
+      [
+        'session-timeout',
+        `${metadata.options.sessionTimeoutMs} ms`,
+        describeSessionTimeoutMismatches(metadata),
+      ],
+      ['silence-timeout', `${serverSilenceTimeoutMs(metadata.options)} ms`, ''],
       ['alone-after', Number.isFinite(aloneMs) ? `${aloneMs} ms` : 'never', ''],
       ...(hasNodes ? ofNodes : []),
     ],

@@ -21,13 +21,13 @@ const finishUpgradeCommand = defineCommand({
   handler: async (args) => {
     const findings = await collectClusterState(resolveClusterTarget(args))
     await withDiscoveredCoordinatorSession(args, async (client) => {
-      if (findings.tree === undefined)
+      if (findings.metadata === undefined)
         throw new Error(
           'the registered servers could not be read: nothing was changed. This command needs an admin; if you are one, see `catenary health`',
         )
       const progress = assessUpgrade(findings)
       const target = Math.max(progress.newest, SUPPORTED_PROTOCOL_VERSIONS.newest)
-      if (protocolVersionOf(findings.tree.options) >= target)
+      if (protocolVersionOf(findings.metadata.options) >= target)
         return printToStdout('There is nothing to finish: the cluster uses the newest formats.')
       const obstacle = whyUpgradeCannotFinish(progress, target)
       if (obstacle !== null) throw new Error(`${obstacle}. Nothing was changed`)

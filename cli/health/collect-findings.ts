@@ -55,7 +55,7 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
   }
   const hasLeader = coordinators.some(({ serves }) => serves)
   const read = async (client: CoordinatorClient) => ({
-    tree: await readClusterMetadata(client),
+    metadata: await readClusterMetadata(client),
     clones: await readRefusedClones(client),
     nodes: await readClusterNodes(client).catch(() => []), // Apache ZooKeeper may list no members
   })

@@ -39,9 +39,11 @@ export function describeRepairsAndScrubs({ chains, servers }: ReportedCluster): 
     const others = damage.repairs > 1 ? `. It has had ${damage.repairs} repairs since its start` : ''
     return describeRepair(server, damage.lastRepair) + others
   })
-  const running = chains.flatMap((picture) => {
-    const scrub = scrubsOfMembers(picture)[0]
-    return scrub?.isRunning ? `${picture.chain} is being scrubbed: ${Math.floor(100 * scrub.share)} %` : []
+  const running = chains.flatMap((reportedChain) => {
+    const scrub = scrubsOfMembers(reportedChain)[0]
+    return scrub?.isRunning
+      ? `${reportedChain.chain} is being scrubbed: ${Math.floor(100 * scrub.share)} %`
+      : []
   })
   return [...repairs, ...running, ...describeLastScrub(chains)]
 }
@@ -56,7 +58,7 @@ export function describeDamageMark(
   const traits: ReplicationProtocolTraits = REPLICATION_PROTOCOLS[replication]
   if (!traits.rebuildsDamagedMembers)
     return `${found}. The replication ${replication} does not repair that: see ${GUIDE}`
-  const members = chains.find((picture) => picture.chain === chain)?.members ?? []
+  const members = chains.find((reportedChain) => reportedChain.chain === chain)?.members ?? []
   const hasGoodMember = statusesOfAnsweringServers(servers).some(
     ({ server: other, damage }) =>
       members.some((member) => member.server === other && member.serving) &&
@@ -92,9 +94,9 @@ function describeFilesAside(
 }
 
 /** Returns one sentence if a scrub has found rows in which the members differ. */
-export function describeDifferences(picture: ReportedChain): string[] {
-  const { chain, members } = picture
-  const { differences = [], isRunning = false } = scrubsOfMembers(picture)[0] ?? {}
+export function describeDifferences(reportedChain: ReportedChain): string[] {
+  const { chain, members } = reportedChain
+  const { differences = [], isRunning = false } = scrubsOfMembers(reportedChain)[0] ?? {}
   if (differences.length === 0) return []
   const count = differences.length > 1 ? ` in at least ${differences.length} rows` : ''
   const found = `the members of ${chain} differ${count}: ${differences[0]}`
@@ -104,23 +106,27 @@ export function describeDifferences(picture: ReportedChain): string[] {
   ]
 }
 
-function describeOverdueScrub(picture: ReportedChain, servers: readonly ServerStatus[], wallMs: number) {
-  const ages = memberRows(picture).map(({ server, replica }) => {
+function describeOverdueScrub(
+  reportedChain: ReportedChain,
+  servers: readonly ServerStatus[],
+  wallMs: number,
+) {
+  const ages = memberRows(reportedChain).map(({ server, replica }) => {
     const uptimeMs = servers.find((other) => other.server === server)?.status?.uptimeMs ?? 0
     return msWithoutScrub(replica, { uptimeMs, wallMs })
   })
   const days = Math.min(...ages) / DAY_MS
   if (ages.length === 0 || days <= DAYS_WITHOUT_SCRUB_MAX) return []
-  return `no scrub of ${picture.chain} has ended for ${Math.floor(days)} days: run \`catenary scrub\``
+  return `no scrub of ${reportedChain.chain} has ended for ${Math.floor(days)} days: run \`catenary scrub\``
 }
 
 /** Describes all chains in one sentence, which names the chain that has waited longest. */
 function describeLastScrub(chains: readonly ReportedChain[]): string[] {
   const [oldest] = chains
-    .filter((picture) => memberRows(picture).length > 0)
-    .map((picture) => ({
-      chain: picture.chain,
-      atWallMs: Math.max(0, ...scrubsOfMembers(picture).map(({ endedAtWallMs }) => endedAtWallMs)),
+    .filter((reportedChain) => memberRows(reportedChain).length > 0)
+    .map((reportedChain) => ({
+      chain: reportedChain.chain,
+      atWallMs: Math.max(0, ...scrubsOfMembers(reportedChain).map(({ endedAtWallMs }) => endedAtWallMs)),
     }))
     .sort((a, b) => a.atWallMs - b.atWallMs)
   if (oldest === undefined) return []
@@ -133,7 +139,7 @@ const memberRows = ({ rows, members }: ReportedChain) =>
   rows.filter(({ server }) => members.some((member) => member.server === server))
 
 /** Returns what each member knows of the chain's scrub, the head first. */
-const scrubsOfMembers = (picture: ReportedChain) =>
-  memberRows(picture).flatMap(({ replica }) => replica.scrub ?? [])
+const scrubsOfMembers = (reportedChain: ReportedChain) =>
+  memberRows(reportedChain).flatMap(({ replica }) => replica.scrub ?? [])
 
 const timeText = (wallMs: number): string => `${new Date(wallMs).toISOString().slice(0, 19)}Z`

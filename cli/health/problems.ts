@@ -46,7 +46,7 @@ export interface CollectedClusterState {
   /** The given addresses at which another cluster answers. Absent if there are none. */
   readonly foreignAddresses?: readonly string[]
   /** Settings and registrations. Absent if they could not be read from the coordinators. */
-  readonly tree?: Pick<ClusterMetadata, 'options' | 'servers' | 'drains'>
+  readonly metadata?: Pick<ClusterMetadata, 'options' | 'servers' | 'drains'>
 }
 
 /**
@@ -130,11 +130,16 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
 const SHORT_CHAIN = /^\S+ is \d+ short of \d+ members; /
 
 /** Returns the nodes of which no process answers. A spare counts, too, until it is removed. */
-function nodesThatAreDown({ nodes = [], servers, coordinators, tree }: CollectedClusterState): ClusterNode[] {
+function nodesThatAreDown({
+  nodes = [],
+  servers,
+  coordinators,
+  metadata,
+}: CollectedClusterState): ClusterNode[] {
   const serverRuns = (name: string) => {
     const asked = servers.find(({ server }) => server === name)
     // A spare that has just registered may not have been asked.
-    return asked === undefined ? tree?.servers.has(name) === true : asked.error === null
+    return asked === undefined ? metadata?.servers.has(name) === true : asked.error === null
   }
   const answers = ({ name, coordinator }: ClusterNode) =>
     serverRuns(name) || coordinators.some((one) => one.client === coordinator && one.answers)
@@ -142,10 +147,10 @@ function nodesThatAreDown({ nodes = [], servers, coordinators, tree }: Collected
 }
 
 /** Returns the running servers that only a drain keeps out of a chain that lacks members. */
-function drainedServersThatAreNeeded({ chains, tree, nodes = [] }: CollectedClusterState): string[] {
-  return (tree?.drains ?? []).filter(
+function drainedServersThatAreNeeded({ chains, metadata, nodes = [] }: CollectedClusterState): string[] {
+  return (metadata?.drains ?? []).filter(
     (server) =>
-      tree?.servers.has(server) &&
+      metadata?.servers.has(server) &&
       !nodes.some(({ name, isRemoved }) => name === server && isRemoved) &&
       chains.some((chain) => lacksMembers(chain) && !chain.members.some((one) => one.server === server)),
   )
@@ -154,10 +159,10 @@ function drainedServersThatAreNeeded({ chains, tree, nodes = [] }: CollectedClus
 /** A refused clone has stopped, so nothing shows when it is gone. It is reported for this long. */
 const CLONE_REPORT_MS = 10 * 60_000
 
-function cloneProblems({ clones = [], tree, nodes = [] }: CollectedClusterState): string[] {
+function cloneProblems({ clones = [], metadata, nodes = [] }: CollectedClusterState): string[] {
   // The server may since have moved to the clone's machine. The directory there is then the real one.
   const hasMovedThere = ({ server, host, original }: RefusedClone) => {
-    const registered = tree?.servers.get(server)
+    const registered = metadata?.servers.get(server)
     const now = registered ?? nodes.find(({ name }) => name === server)
     return now?.host === host && registered?.copyId !== original
   }
@@ -292,16 +297,16 @@ function versionProblems({ coordinators, servers, nodes = [] }: CollectedCluster
 }
 
 /** Tells a short chain once. The manager's note is preferred, because it says why no server joins. */
-function shortageProblem(picture: ReportedChain, note: string | undefined): string {
-  const shortage = note ?? `${picture.chain} has fewer than ${picture.wanted} serving members`
-  const danger = servingCount(picture) === 1 ? '. It is not redundant' : ''
+function shortageProblem(reportedChain: ReportedChain, note: string | undefined): string {
+  const shortage = note ?? `${reportedChain.chain} has fewer than ${reportedChain.wanted} serving members`
+  const danger = servingCount(reportedChain) === 1 ? '. It is not redundant' : ''
   return `${shortage}${danger}: if this lasts, start another server`
 }
 
-function laggingMembers(picture: ReportedChain): string[] {
-  const { chain, members, rows } = picture
+function laggingMembers(reportedChain: ReportedChain): string[] {
+  const { chain, members, rows } = reportedChain
   return rows.flatMap(({ server, replica }) => {
-    const lag = replicaLagInEntries(picture, replica)
+    const lag = replicaLagInEntries(reportedChain, replica)
     return lag > LAG_MAX && members.some((member) => member.server === server)
       ? `${server} lacks ${lag} entries of ${chain}: look at its disk, its network and its load`
       : []

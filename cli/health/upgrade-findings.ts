@@ -14,7 +14,7 @@ export interface UpgradeProgress {
 
 /** Compares the versions of all nodes, registered servers, members of chains, and coordinators. */
 export function assessUpgrade({
-  tree,
+  metadata,
   chains,
   coordinators,
   nodes = [],
@@ -22,12 +22,12 @@ export function assessUpgrade({
   const servers = new Set<string>([
     ...nodes.flatMap(({ name, isRemoved }) => (isRemoved ? [] : name)),
     ...chains.flatMap(({ members }) => toServerIds(members)),
-    ...(tree?.servers.keys() ?? []),
+    ...(metadata?.servers.keys() ?? []),
   ])
   // Apache ZooKeeper reports no version of ours, and needs no upgrade.
   const areOurs = nodes.length > 0 || coordinators.some(({ version }) => version !== null)
   const processes = [
-    ...[...servers].map((name) => ({ name, speaks: tree?.servers.get(name) })),
+    ...[...servers].map((name) => ({ name, speaks: metadata?.servers.get(name) })),
     ...(areOurs ? coordinators : []).map((one) => ({
       name: coordinatorText(nodes, one.client),
       speaks: one.version === null ? undefined : one,
@@ -49,7 +49,7 @@ export function assessUpgrade({
  */
 export function describeUnfinishedUpgrade(findings: CollectedClusterState): string[] {
   const { newest, older } = assessUpgrade(findings)
-  if (findings.tree === undefined || newest <= protocolVersionOf(findings.tree.options)) return []
+  if (findings.metadata === undefined || newest <= protocolVersionOf(findings.metadata.options)) return []
   const next =
     older.length === 0 ? 'When the new release has proved itself' : `Upgrade ${older.join(', ')}. Then`
   return [

@@ -35,8 +35,8 @@ export async function openCatenaryLoadTarget(
     newId: () => engine.newId(),
     chains: () => engine.chains,
     submit: (operation, done) => {
-      const waiter = waiterOf(done)
-      if (!beginsFastRead(engine, operation, waiter)) engine.submit(operation, waiter)
+      const callbacks = waiterOf(done)
+      if (!beginsFastRead(engine, operation, callbacks)) engine.submit(operation, callbacks)
     },
   }
   return {
@@ -49,11 +49,11 @@ export async function openCatenaryLoadTarget(
 function beginsFastRead(
   engine: ClientEngine,
   operation: SubmittedOperation,
-  waiter: FastReadCallbacks,
+  callbacks: FastReadCallbacks,
 ): boolean {
   const key = keyOfStrongGet(operation)
   if (key === null || operation.type !== 'read' || engine.cached(key) !== null) return false
-  return engine.beginFastRead(key, waiter, operation)
+  return engine.beginFastRead(key, callbacks, operation)
 }
 
 /**

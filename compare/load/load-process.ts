@@ -25,7 +25,7 @@ export type LoadProcessReply =
 const tell = (message: LoadProcessReply) => void process.send?.(message, undefined, undefined, () => {})
 
 let connected = { key: '', targets: [] as readonly LoadTarget[] }
-let streaming: { key: string; stream: WorkloadOperationGenerator } | null = null
+let streaming: { key: string; generator: WorkloadOperationGenerator } | null = null
 
 async function disconnect(): Promise<void> {
   await Promise.all(connected.targets.map((target) => target.close()))
@@ -44,8 +44,8 @@ async function targetsOf(clients: readonly LoadTargetSpec[]): Promise<readonly L
 function streamOf({ workload, seed }: LoadSpec): WorkloadOperationGenerator {
   const key = JSON.stringify(workload)
   if (streaming?.key !== key)
-    streaming = { key, stream: new WorkloadOperationGenerator(workload, new Rng(seed)) }
-  return streaming.stream
+    streaming = { key, generator: new WorkloadOperationGenerator(workload, new Rng(seed)) }
+  return streaming.generator
 }
 
 async function work(request: LoadProcessRequest): Promise<LoadResult | null> {
@@ -55,7 +55,7 @@ async function work(request: LoadProcessRequest): Promise<LoadResult | null> {
     return null
   }
   const result = await runLoad(request.load, targets, {
-    stream: streamOf(request.load),
+    generator: streamOf(request.load),
     onBegin: () => tell({ type: 'began' }),
     onEnd: () => tell({ type: 'ended' }),
   })

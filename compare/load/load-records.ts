@@ -21,12 +21,12 @@ export function insertInitialRecords(
   workload: WorkloadSpec,
   signal?: AbortSignal,
 ): Promise<void> {
-  const stream = new WorkloadOperationGenerator(workload, new Rng(1))
+  const generator = new WorkloadOperationGenerator(workload, new Rng(1))
   const fitting = Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes)
   const outstanding = Math.max(1, Math.min(OUTSTANDING, fitting))
   let next = 0
   const inserter = async () => {
-    while (next < workload.recordCount) await insert(target, stream.insertOf(next++))
+    while (next < workload.recordCount) await insert(target, generator.insertOf(next++))
   }
   return new Promise((resolve, reject) => {
     const fail = (error: unknown) => {

@@ -34,7 +34,7 @@ export interface LoadClock {
 
 export interface LoadRunnerOptions {
   /** The source of the operations. Default: a new one from the load's workload and seed. */
-  readonly stream?: WorkloadOperationGenerator
+  readonly generator?: WorkloadOperationGenerator
   /** Called when the lead-in ends. */
   readonly onBegin?: () => void
   /** Called when the measurement ends. Some requests are still in flight then. */
@@ -76,7 +76,7 @@ export class TimeSliceLoadRunner {
   readonly #targets: readonly LoadTarget[]
   readonly #clock: LoadClock
   readonly #options: LoadRunnerOptions
-  readonly #stream: WorkloadOperationGenerator
+  readonly #generator: WorkloadOperationGenerator
   readonly #tally: RequestStatisticsCollector
   readonly #slots: Slot[] = []
   readonly #lanes: Lane[] = []
@@ -103,7 +103,7 @@ export class TimeSliceLoadRunner {
     this.#targets = targets
     this.#clock = clock
     this.#options = options
-    this.#stream = options.stream ?? new WorkloadOperationGenerator(load.workload, new Rng(load.seed))
+    this.#generator = options.generator ?? new WorkloadOperationGenerator(load.workload, new Rng(load.seed))
     this.#tally = new RequestStatisticsCollector(load)
   }
 
@@ -172,7 +172,7 @@ export class TimeSliceLoadRunner {
   #issueFirst(nowMs: number): void {
     const { startGapMs = 0 } = this.#load
     for (const [i, slot] of this.#slots.entries())
-      if (i * startGapMs < 1) this.#issue(slot, this.#stream.next(), nowMs)
+      if (i * startGapMs < 1) this.#issue(slot, this.#generator.next(), nowMs)
       else this.#clock.after(i * startGapMs, () => this.#goOn(slot, this.#clock.now()))
   }
 
@@ -216,7 +216,7 @@ export class TimeSliceLoadRunner {
     while (arrivals.dueMs <= nowMs && arrivals.dueMs < this.#tally.endMs) {
       const slot = free.pop()
       if (slot === undefined) return
-      this.#issue(slot, this.#stream.nextOfKind(isWrite), arrivals.take())
+      this.#issue(slot, this.#generator.nextOfKind(isWrite), arrivals.take())
     }
   }
 
@@ -255,7 +255,7 @@ export class TimeSliceLoadRunner {
     if (error === null) {
       this.succeeded++
       this.#tally.succeeded(slot, nowMs)
-      if (slot.type === 'insert') this.#stream.inserted()
+      if (slot.type === 'insert') this.#generator.inserted()
     } else {
       this.firstError ??= error
       this.#tally.failed(slot, nowMs)
@@ -271,7 +271,8 @@ export class TimeSliceLoadRunner {
   }
 
   #goOn(slot: Slot, nowMs: number): void {
-    if (nowMs < this.#tally.endMs && this.#phase !== 'drained') this.#issue(slot, this.#stream.next(), nowMs)
+    if (nowMs < this.#tally.endMs && this.#phase !== 'drained')
+      this.#issue(slot, this.#generator.next(), nowMs)
   }
 
   #beginNow(nowMs = this.#clock.now()): void {

@@ -83,14 +83,14 @@ export class SimulatedBenchmarkRun {
 
   async #loadRecords(): Promise<void> {
     const { workload } = this.#options.point
-    const stream = new WorkloadOperationGenerator(workload, this.#rng.fork('records'))
+    const generator = new WorkloadOperationGenerator(workload, this.#rng.fork('records'))
     const count = Math.min(WAVE.records, Math.ceil(WAVE.bytes / workload.valueBytes))
     const targets = this.#targets().slice(0, 1)
     for (let first = 0; first < workload.recordCount; first += count) {
       const length = Math.min(count, workload.recordCount - first)
       await this.#sendWave(
         targets,
-        Array.from({ length }, (_, i) => stream.insertOf(first + i)),
+        Array.from({ length }, (_, i) => generator.insertOf(first + i)),
       )
     }
   }
@@ -101,9 +101,9 @@ export class SimulatedBenchmarkRun {
    * @returns how long a request takes at most, while there is no load.
    */
   async #prime({ workload, replicas }: MeasurementConditions): Promise<number> {
-    const stream = new WorkloadOperationGenerator(workload, this.#rng.fork('priming'))
+    const generator = new WorkloadOperationGenerator(workload, this.#rng.fork('priming'))
     const share = workloadReadFraction(workload)
-    const records = Array.from({ length: replicas }, (_, i) => stream.insertOf(i % workload.recordCount))
+    const records = Array.from({ length: replicas }, (_, i) => generator.insertOf(i % workload.recordCount))
     const writes = share < 1 ? records : []
     const reads = share > 0 ? records.map(({ key }) => ({ type: 'read', key }) as const) : []
     const targets = this.#targets()
@@ -136,7 +136,7 @@ export class SimulatedBenchmarkRun {
     const before = this.#statuses()
     let beganMs = testbed.nowMs + load.leadInMs
     const slice = new TimeSliceLoadRunner(load, this.#targets(), this.#clock, {
-      stream: this.#streamOf(load),
+      generator: this.#streamOf(load),
       onBegin: () => {
         beganMs = testbed.nowMs
         testbed.startFaults()
@@ -178,11 +178,11 @@ export class SimulatedBenchmarkRun {
 
   /** Slices of the same workload share their stream, so that no insert is repeated. */
   #streamOf({ workload }: LoadSpec): WorkloadOperationGenerator {
-    const stream =
+    const generator =
       this.#streams.get(workload.name) ??
       new WorkloadOperationGenerator(workload, this.#rng.fork(workload.name))
-    this.#streams.set(workload.name, stream)
-    return stream
+    this.#streams.set(workload.name, generator)
+    return generator
   }
 
   async #step(share: number): Promise<void> {

@@ -193,10 +193,10 @@ export class SimulatedTestbed {
       name,
       policy: contender.readsAt === 'any' ? choice : contender.readsAt,
       processes: parts.map(({ process }) => process),
-      submit: (operation, waiter) => {
+      submit: (operation, callbacks) => {
         const part = parts[turn++ % parts.length]
         // Without batching, this is an iteration of its own, so the request travels alone.
-        part?.process.run(() => part.submit(operation, waiter))
+        part?.process.run(() => part.submit(operation, callbacks))
       },
     }
   }

@@ -67,7 +67,7 @@ export interface ManagerOptions {
   readonly roundEveryMs?: number
 }
 
-interface ManagerPorts extends ControlPlaneEnvironment {
+interface ManagerEnvironment extends ControlPlaneEnvironment {
   /** Returns a cluster id that no other cluster has ever had. */
   readonly newClusterId: () => string
   /** The ACL for the cluster's znodes, or null if everybody may do everything. */
@@ -132,8 +132,8 @@ const DONE = Promise.resolve()
 
 export class ManagerLoop implements Manager {
   readonly #options: ManagerOptions
-  readonly #ports: ManagerPorts
-  readonly #logger: ManagerPorts['logger']
+  readonly #environment: ManagerEnvironment
+  readonly #logger: ManagerEnvironment['logger']
   #client: CoordinatorClient
   readonly #done: Promise<void>
   #term: Term | null = null
@@ -156,19 +156,19 @@ export class ManagerLoop implements Manager {
   /** The Raft term in which the coordinator in this process leads, or null. */
   #hostLeadsIn: number | null = null
 
-  constructor(options: ManagerOptions, ports: ManagerPorts) {
+  constructor(options: ManagerOptions, environment: ManagerEnvironment) {
     this.#options = options
-    this.#ports = ports
-    this.#logger = ports.logger
-    this.#pace = new PlanScheduler(ports.timers)
+    this.#environment = environment
+    this.#logger = environment.logger
+    this.#pace = new PlanScheduler(environment.timers)
     this.#client = this.#openSession()
     // An error from the coordinators only ends one pass of the loop. Any other error is a bug, such as a
     // violated invariant.
-    this.#done = this.#run().catch(ports.onBug)
+    this.#done = this.#run().catch(environment.onBug)
   }
 
   #openSession(): CoordinatorClient {
-    const client = this.#ports.openSession({
+    const client = this.#environment.openSession({
       servers: this.#options.coordinator,
       sessionTimeoutMs: this.#options.options.sessionTimeoutMs,
       renewExpired: true,
@@ -210,7 +210,7 @@ export class ManagerLoop implements Manager {
   }
 
   #onState(state: CoordinatorState): void {
-    const nowMs = this.#ports.timers.nowMs()
+    const nowMs = this.#environment.timers.nowMs()
     if (state !== 'connected') this.#isBehind = true
     // Coordinators stay down for the longest lease before they start from old copies. Those may know our
     // session.
@@ -253,7 +253,7 @@ export class ManagerLoop implements Manager {
    * we are elected, because a candidate must create a znode.
    */
   async #onQuotaExceeded({ message }: CoordinatorError): Promise<void> {
-    const { treeAcl } = this.#ports
+    const { treeAcl } = this.#environment
     if (treeAcl === null)
       return this.#complain(
         `the coordinators refused a request of the manager: ${message}. Delete the quota of /catenary`,
@@ -287,7 +287,7 @@ export class ManagerLoop implements Manager {
       // The previous manager's writes may not have reached our coordinator yet.
       this.#isBehind = true
       const state = newPlannerState(this.#options.limits)
-      term.office = { electedAtMs: this.#ports.timers.nowMs(), state }
+      term.office = { electedAtMs: this.#environment.timers.nowMs(), state }
       this.#logger.info({ name: this.#options.name }, 'elected: this is the manager now')
     }
     await this.#closeTree(term)
@@ -296,7 +296,7 @@ export class ManagerLoop implements Manager {
 
   /** Runs once per session: restricts the ACLs of znodes that were open before the cluster had a secret. */
   async #closeTree(term: Term): Promise<void> {
-    const { treeAcl } = this.#ports
+    const { treeAcl } = this.#environment
     if (term.isTreeClosed || treeAcl === null) return
     const { closed, refused } = await setAclRecursively(this.#client, CLUSTER_ROOT_PATH, treeAcl)
     await this.#guardQuota(treeAcl)
@@ -333,7 +333,7 @@ export class ManagerLoop implements Manager {
       client,
       name: this.#options.name,
       onChange,
-      onBug: this.#ports.onBug,
+      onBug: this.#environment.onBug,
     })
     return {
       candidacy,
@@ -342,7 +342,7 @@ export class ManagerLoop implements Manager {
       isClusterStale: true,
       isTreeClosed: false,
       notes: null,
-      foundAtMs: asMillis(this.#ports.timers.nowMs()),
+      foundAtMs: asMillis(this.#environment.timers.nowMs()),
       office: null,
     }
   }
@@ -386,7 +386,7 @@ export class ManagerLoop implements Manager {
 
   async #createCluster(term: Term): Promise<VersionedClusterOptions | null> {
     const mine: ClusterOptions = {
-      clusterId: this.#ports.newClusterId(),
+      clusterId: this.#environment.newClusterId(),
       protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
       ...this.#options.options,
     }
@@ -419,7 +419,7 @@ export class ManagerLoop implements Manager {
     const tree = withoutOtherClustersChains(await term.mirror.refresh(), cluster.options)
     // The session may have expired while we read the tree. Then another manager leads.
     if (term !== this.#term || this.#client.state !== 'connected') return 'time passes'
-    const nowMs = asMillis(this.#ports.timers.nowMs())
+    const nowMs = asMillis(this.#environment.timers.nowMs())
     if ([...tree.chains.values()].every(({ dataVersion }) => dataVersion === -1)) term.foundAtMs = null
     const view = {
       ...tree,
@@ -429,7 +429,7 @@ export class ManagerLoop implements Manager {
       ...(term.foundAtMs !== null && { foundAtMs: term.foundAtMs }),
     }
     const next = planClusterChanges(view, office.state)
-    this.#ports.onPlan?.(view, office.state, next)
+    this.#environment.onPlan?.(view, office.state, next)
     this.#tell(next)
     this.#move = next.move
     const progress = next.move?.isStalled === false ? [{ ...next.move, isProgress: true }] : []

@@ -34,8 +34,8 @@ export async function startManagerProcess(
   const addresses = [options.coordinator].flat()
   const source = ownClusterSource(addresses, () => manager.clusterId, options.logger)
   const manager: Manager = startManager({ ...managerOptions, access, source })
-  const ports = nodeControlPlaneEnvironment(options.logger, access, source)
-  const session = openUserWatchSession(guard, addresses, ports)
+  const environment = nodeControlPlaneEnvironment(options.logger, access, source)
+  const session = openUserWatchSession(guard, addresses, environment)
   const stop = async () => {
     await manager.stop()
     await session?.close()

@@ -25,6 +25,6 @@ export function startManager({
   readonly access?: CoordinatorSecurityOptions
   readonly source?: CoordinatorSource
 }): Manager {
-  const ports = nodeControlPlaneEnvironment(logger, access, source)
-  return new ManagerLoop(options, { ...ports, newClusterId: randomUUID, treeAcl: access.acl ?? null })
+  const environment = nodeControlPlaneEnvironment(logger, access, source)
+  return new ManagerLoop(options, { ...environment, newClusterId: randomUUID, treeAcl: access.acl ?? null })
 }

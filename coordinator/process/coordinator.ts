@@ -199,7 +199,7 @@ class MemberHost implements Coordinator {
       slotsMax: Math.min(DEFAULT_OUTSIDE_CONNECTION_BOUNDS.slotsMax, CLIENT_DESCRIPTORS_MAX),
       trialsMax: unidentifiedConnectionsMax(DEFAULT_OUTSIDE_CONNECTION_BOUNDS.trialsMax),
     }
-    return new CoordinatorMember({ outsideConnections, ...this.#options }, this.#ports, {
+    return new CoordinatorMember({ outsideConnections, ...this.#options }, this.#environment, {
       storage,
       stored,
       snapshot,
@@ -247,7 +247,7 @@ class MemberHost implements Coordinator {
     }
   }
 
-  get #ports(): CoordinatorMemberEnvironment {
+  get #environment(): CoordinatorMemberEnvironment {
     const { data, logger } = this.#options
     return {
       timers: nodeTimers,

@@ -25,7 +25,7 @@ const ADDRESS_TICKS = 10
 
 interface LeaderParts {
   readonly settings: CoordinatorMemberSettings
-  readonly ports: CoordinatorMemberEnvironment
+  readonly environment: CoordinatorMemberEnvironment
   readonly machine: CoordinatorStateMachine
   readonly sessions: LeaderSessionExpirer
   readonly forwarder: CommandForwarder
@@ -64,12 +64,12 @@ export class LeaderBackgroundTasks {
     this.#expiryDue = true
     if (++this.#ticks % ADDRESS_TICKS === 0) this.#tellAddress()
     this.#raiseZxid()
-    const { settings, ports, machine, forwarder, raftHost } = this.#parts
+    const { settings, environment, machine, forwarder, raftHost } = this.#parts
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings
     if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedMs < containerCheckMs) return
     this.#reapedMs = nowMs
     forwarder.reap(
-      expiredZnodePaths(machine.tree, ports.wallMs(), TREE_AND_CONNECTION_LIMITS.reapedPerCheckMax),
+      expiredZnodePaths(machine.tree, environment.wallMs(), TREE_AND_CONNECTION_LIMITS.reapedPerCheckMax),
     )
   }
 
@@ -92,7 +92,7 @@ export class LeaderBackgroundTasks {
     const own = [...members, ...(memberships.at(-2)?.members ?? [])].find(({ id }) => id === self)
     for (const [follower, { match }] of role.progress)
       if (own !== undefined && match < index)
-        this.#parts.ports.peers.send(follower, { type: 'address', address: own.address })
+        this.#parts.environment.peers.send(follower, { type: 'address', address: own.address })
   }
 
   /**
@@ -110,14 +110,14 @@ export class LeaderBackgroundTasks {
 
   /** Proposes the founding entry of a new ensemble, with the random secret that all members share. */
   #foundEnsemble(): void {
-    const { machine, ports, forwarder, raftHost } = this.#parts
+    const { machine, environment, forwarder, raftHost } = this.#parts
     const { role, commit, term } = raftHost.raft
     if (machine.ensemble !== null || role.type !== 'leader') return
     // Wait until the first entry of our own term is committed. Only then have we applied all earlier entries,
     // and know that no earlier leader has already chosen the ensemble's id and secret.
     if (commit < role.noopIndex || this.#foundedInTerm === term) return
     this.#foundedInTerm = term
-    forwarder.found(ports.secrets.newEnsemble())
+    forwarder.found(environment.secrets.newEnsemble())
   }
 
   #changeMembers(nowMs: number): void {

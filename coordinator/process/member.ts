@@ -1,7 +1,7 @@
 /**
  * One member of the coordinator ensemble (docs/ARCHITECTURE.md), without the process that it runs in: the
- * Raft core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks are
- * ports, so that the simulator runs the same code.
+ * Raft core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks come
+ * from its environment, so that the simulator runs the same code.
  *
  * Everything that arrives in one iteration of the event loop is fed to the cores. At the end of the iteration
  * the leader proposes all collected commands as one batch. Each peer then gets one payload, each client one
@@ -69,7 +69,7 @@ export class CoordinatorMember {
   /** Accepts the connections of clients. */
   readonly listener: ZookeeperListener
   readonly #settings: CoordinatorMemberSettings
-  readonly #ports: CoordinatorMemberEnvironment
+  readonly #environment: CoordinatorMemberEnvironment
   readonly #self: RaftMemberId
   readonly #machine = new CoordinatorStateMachine()
   readonly #watches = new ConnectionWatchRegistry()
@@ -116,18 +116,18 @@ export class CoordinatorMember {
    */
   constructor(
     settings: CoordinatorMemberSettings,
-    ports: CoordinatorMemberEnvironment,
+    environment: CoordinatorMemberEnvironment,
     recovered: OpenedRaftStorageAndSnapshot,
   ) {
     this.#settings = settings
-    this.#ports = ports
-    this.#startedMs = ports.timers.nowMs()
+    this.#environment = environment
+    this.#startedMs = environment.timers.nowMs()
     this.#overload = new LeaderOverloadDetector(settings.tickMs ?? TICK_MS)
     this.#self = asRaftMemberId(settings.id)
     const number = parseMemberNumber(settings.id)
     if (recovered.snapshot !== null) this.#machine.restore(recovered.snapshot)
-    if (this.#machine.ensemble !== null) ports.identity.adoptCluster(this.#machine.ensemble.id)
-    this.#numbers = new ConnectionNumberAllocator(ports.identity)
+    if (this.#machine.ensemble !== null) environment.identity.adoptCluster(this.#machine.ensemble.id)
+    this.#numbers = new ConnectionNumberAllocator(environment.identity)
     this.#forwarder = new CommandForwarder({ self: this.#self, number, services: this.#ways })
     this.#queue = new RequestQueue({
       member: number,
@@ -137,28 +137,28 @@ export class CoordinatorMember {
     })
     this.listener = new ZookeeperListener({
       limits: zookeeperListenerLimits(settings),
-      ports,
-      logger: ports.logger,
+      environment,
+      logger: environment.logger,
       services: this.#listenerServices,
     })
     const founders = settings.joins ? [] : settings.members.map(initialRaftMember)
     this.#raftHost = new RaftHost({
       self: this.#self,
       voters: founders.map(({ id }) => id),
-      directory: ports.identity.dataId,
+      directory: environment.identity.dataId,
       founders,
       membership: this.#machine.membership,
       limits: settings.raftLimits ?? {},
       ...recovered.stored,
       storage: recovered.storage,
-      snapshots: ports.snapshots,
-      rng: ports.rng,
+      snapshots: environment.snapshots,
+      rng: environment.rng,
       user: this.#raftUser,
     })
-    this.#admission = new AdmissionGuard(this.raft, ports.logger)
+    this.#admission = new AdmissionGuard(this.raft, environment.logger)
     this.#duties = new LeaderBackgroundTasks({
       settings,
-      ports,
+      environment,
       machine: this.#machine,
       sessions: this.#sessions,
       forwarder: this.#forwarder,
@@ -166,7 +166,7 @@ export class CoordinatorMember {
     })
     this.#snapshots = new SnapshotTaker({
       settings,
-      ports,
+      environment,
       machine: this.#machine,
       taken: (meta) => this.#raftHost.onCompacted(meta),
       failed: (error) => this.fail(error),
@@ -180,7 +180,7 @@ export class CoordinatorMember {
   start(): void {
     this.#leaderlessMs = this.#nowMs
     this.#learnMembers()
-    this.#ticker = this.#ports.timers.every(this.#settings.tickMs ?? TICK_MS, () => this.#onTick())
+    this.#ticker = this.#environment.timers.every(this.#settings.tickMs ?? TICK_MS, () => this.#onTick())
   }
 
   /**
@@ -201,7 +201,7 @@ export class CoordinatorMember {
   }
 
   get #nowMs(): number {
-    return this.#ports.timers.nowMs()
+    return this.#environment.timers.nowMs()
   }
 
   // Inputs.
@@ -212,7 +212,7 @@ export class CoordinatorMember {
     const { ensembleId } = batch
     const isMember = this.#knows(from)
     // Reject members of another ensemble: one of them could win an election here, with its foreign log.
-    const own = this.#ports.identity.clusterId ?? ''
+    const own = this.#environment.identity.clusterId ?? ''
     if (ensembleId !== '' && own !== '' && ensembleId !== own)
       throw new FrameError(`it belongs to ensemble ${ensembleId}, not ${own}`)
     // Accept an unknown sender from our own ensemble, because it may have been added by a log entry that we
@@ -230,14 +230,14 @@ export class CoordinatorMember {
     for (const message of screened.messages)
       if (isMember || message.type === 'raft' || message.type === 'address')
         this.#onPeerMessage(from, message, screened.isRefraining)
-    if (screened.needsGreeting) this.#ports.peers.send(from, GREETING)
+    if (screened.needsGreeting) this.#environment.peers.send(from, GREETING)
     if (from === this.#leader) this.#redials = 0
     this.#touched()
   }
 
   /** Returns the header for a payload that is sent to this peer now. */
   headerFor(peer: RaftMemberId): CoordinatorPayloadHeader {
-    const { clusterId, dataId } = this.#ports.identity
+    const { clusterId, dataId } = this.#environment.identity
     const directories = { sender: dataId, receiver: admittedDirectory(this.raft, peer) }
     return { ensembleId: clusterId ?? '', directories }
   }
@@ -264,7 +264,7 @@ export class CoordinatorMember {
         // Only a leader is believed. A clone cannot become one, because no vote reaches its address.
         // Until we are admitted, we follow no leader, but must be able to tell it our directory.
         if (from === this.raft.leader || (isRefraining && this.raft.log.last === 0))
-          this.#ports.peers.learn?.([{ id: from, voter: true, address: message.address }])
+          this.#environment.peers.learn?.([{ id: from, voter: true, address: message.address }])
         break
       default:
         unreachable(message)
@@ -285,7 +285,7 @@ export class CoordinatorMember {
     else if (this.#redials < REDIALS_MAX) {
       this.#redials += 1
       // A transport dials only when it has something to send.
-      this.#ports.peers.send(peer, GREETING)
+      this.#environment.peers.send(peer, GREETING)
       this.#touched()
     }
   }
@@ -305,7 +305,7 @@ export class CoordinatorMember {
       this.#sayHeard(nowMs)
       // A member of an existing ensemble answers, so that two emptied members do not found a second one.
       if (this.#admission.mayFound)
-        for (const peer of otherVoters(this.raft)) this.#ports.peers.send(peer, GREETING)
+        for (const peer of otherVoters(this.raft)) this.#environment.peers.send(peer, GREETING)
     }
     this.#sendClientsAway(nowMs)
     this.#duties.onTick(nowMs)
@@ -315,18 +315,18 @@ export class CoordinatorMember {
 
   #giveWay(): void {
     if (this.raft.voters.length < 2) return
-    this.#ports.logger.warn(
+    this.#environment.logger.warn(
       {},
       'this coordinator gets too little CPU time to lead, and asks another to take over',
     )
     // Mutant: overloaded-leader-stays
-    handOverLeadership(this.#raftHost, this.#ports.timers, () => {})
+    handOverLeadership(this.#raftHost, this.#environment.timers, () => {})
   }
 
   #sayHeard(nowMs: number): void {
     const sessions = this.#queue.takeTouched()
     if (sessions.length === 0 || this.#leader === null) return
-    if (this.#leader !== this.#self) this.#ports.peers.send(this.#leader, { type: 'heard', sessions })
+    if (this.#leader !== this.#self) this.#environment.peers.send(this.#leader, { type: 'heard', sessions })
     else for (const session of sessions) this.#sessions.heard(session, nowMs)
   }
 
@@ -349,7 +349,7 @@ export class CoordinatorMember {
   #touched(): void {
     if (this.#iterationEnds) return
     this.#iterationEnds = true
-    this.#ports.atIterationEnd(this.#onIterationEnd)
+    this.#environment.atIterationEnd(this.#onIterationEnd)
   }
 
   readonly #onIterationEnd = (): void => {
@@ -366,7 +366,7 @@ export class CoordinatorMember {
     this.#snapshots.takeIfDue()
     this.#learnMembers()
     this.#endsTurn = false
-    for (const peer of this.#ports.peers.flush()) this.onLinkLost(peer)
+    for (const peer of this.#environment.peers.flush()) this.onLinkLost(peer)
     this.listener.flush()
   }
 
@@ -378,14 +378,14 @@ export class CoordinatorMember {
     const { memberships } = this.raft
     if (memberships === this.#learnt) return
     this.#learnt = memberships
-    this.#ports.peers.learn?.(newestMembership(memberships).members)
+    this.#environment.peers.learn?.(newestMembership(memberships).members)
   }
 
   // Callbacks that carry out the effects of Raft and of the request queue.
 
   readonly #raftUser: RaftHostCallbacks = {
     send: (to, message) => {
-      this.#ports.peers.send(to, { type: 'raft', message })
+      this.#environment.peers.send(to, { type: 'raft', message })
       if (!this.#endsTurn) this.#touched()
     },
     commit: (entries) => {
@@ -398,7 +398,7 @@ export class CoordinatorMember {
     readReady: (token) => this.#queue.step({ type: 'read-index-reached', token }),
     readRefused: (id) => this.#refusedReads.push(id),
     roleChanged: (role, term, leader) => {
-      this.#ports.logger.info({ role, term, leader }, 'role')
+      this.#environment.logger.info({ role, term, leader }, 'role')
       if (leader === null) this.#leaderlessMs ??= this.#nowMs
       else this.#leaderlessMs = null
       if (role === 'leader') this.#sessions.becomeLeader(this.#nowMs)
@@ -406,7 +406,7 @@ export class CoordinatorMember {
       if (leader !== null && leader !== this.#leader) this.#elections += 1
       this.#leader = leader
       this.#forwarder.onRole(leader, term)
-      this.#ports.onLeading?.(role === 'leader' ? term : null)
+      this.#environment.onLeading?.(role === 'leader' ? term : null)
     },
     touched: () => this.#touched(),
     failed: (error) => this.fail(error),
@@ -465,7 +465,7 @@ export class CoordinatorMember {
    * belongs to another ensemble, because their data must never mix.
    */
   #updateIdentity(): void {
-    const { identity } = this.#ports
+    const { identity } = this.#environment
     const { ensemble, tree } = this.#machine
     try {
       if (ensemble !== null) identity.adoptCluster(ensemble.id)
@@ -476,12 +476,13 @@ export class CoordinatorMember {
   }
 
   readonly #ways: CommandForwarderDependencies = {
-    sendCommand: (leader, command) => this.#ports.peers.send(leader, { type: 'forward', command }),
-    sendRejected: (member, connection) => this.#ports.peers.send(member, { type: 'rejected', connection }),
+    sendCommand: (leader, command) => this.#environment.peers.send(leader, { type: 'forward', command }),
+    sendRejected: (member, connection) =>
+      this.#environment.peers.send(member, { type: 'rejected', connection }),
     heard: (session) => this.#sessions.heard(session, this.#nowMs),
     closeClient: (connection) => this.listener.drop(connection),
     touched: () => this.#touched(),
-    wallMs: () => this.#ports.wallMs(),
+    wallMs: () => this.#environment.wallMs(),
   }
 
   readonly #queueOutbox: RequestQueueOutbox = {
@@ -514,14 +515,15 @@ export class CoordinatorMember {
     sessionCount: () => this.#machine.tree.sessions.size,
     znodeData: (path) => this.#machine.tree.nodes.get(path)?.data ?? null,
     nextConnection: () => this.#nextConnection(),
-    passwordOf: (session) => this.#ports.secrets.passwordOf(this.#ensemble, session),
-    isPasswordOf: (session, password) => this.#ports.secrets.isPasswordOf(this.#ensemble, session, password),
+    passwordOf: (session) => this.#environment.secrets.passwordOf(this.#ensemble, session),
+    isPasswordOf: (session, password) =>
+      this.#environment.secrets.isPasswordOf(this.#ensemble, session, password),
     view: () => ({
       facts: collectZookeeperServerStats(this.#view),
-      processFacts: this.#ports.processFacts ?? EMPTY_PROCESS_DIAGNOSTICS,
+      processFacts: this.#environment.processFacts ?? EMPTY_PROCESS_DIAGNOSTICS,
       sessions: [...this.#machine.tree.sessions.values()],
       watches: this.#watches,
-      wallOffsetMs: this.#ports.wallMs() - this.#nowMs,
+      wallOffsetMs: this.#environment.wallMs() - this.#nowMs,
     }),
     touched: () => this.#touched(),
   }
@@ -530,7 +532,7 @@ export class CoordinatorMember {
     const { treeBytesMax = TREE_BYTES_MAX } = this.#settings
     const isFull = treeMemoryBytes(this.#machine.tree) >= treeBytesMax
     if (isFull && !this.#wasFull)
-      this.#ports.logger.error(
+      this.#environment.logger.error(
         { treeBytesMax, znodes: this.#machine.tree.nodes.size },
         'the tree has reached its memory limit: only the cluster itself can add to it. Delete znodes, or raise --max-tree-bytes at all members',
       )
@@ -605,9 +607,9 @@ export class CoordinatorMember {
   fail(error: Error): void {
     if (this.#failure !== null || this.#stopped) return
     this.#failure = error
-    this.#ports.logger.error({ err: error }, 'this member no longer takes part')
+    this.#environment.logger.error({ err: error }, 'this member no longer takes part')
     this.#end()
-    this.#ports.onFailure(error)
+    this.#environment.onFailure(error)
   }
 
   /**
@@ -615,7 +617,7 @@ export class CoordinatorMember {
    * second.
    */
   handOver(done: () => void): void {
-    handOverLeadership(this.#raftHost, this.#ports.timers, done)
+    handOverLeadership(this.#raftHost, this.#environment.timers, done)
     this.#touched()
   }
 
@@ -631,6 +633,6 @@ export class CoordinatorMember {
     this.#raftHost.stop()
     this.#snapshots.stop()
     this.listener.stop()
-    this.#ports.onLeading?.(null)
+    this.#environment.onLeading?.(null)
   }
 }

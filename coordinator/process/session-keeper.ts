@@ -16,7 +16,7 @@ import type { Session } from '../znodes/tree.ts'
 const STALL_MS = 500
 
 export class LeaderSessionExpirer {
-  readonly #clock = new SessionActivityTracker()
+  readonly #activity = new SessionActivityTracker()
   readonly #sessions: () => Iterable<Session>
   #leads = false
   #lookedMs = 0
@@ -29,7 +29,7 @@ export class LeaderSessionExpirer {
     this.#leads = true
     this.#lookedMs = nowMs
     // Mutant: new-leader-keeps-no-clocks
-    this.#clock.restartAll(this.#sessions(), nowMs)
+    this.#activity.restartAll(this.#sessions(), nowMs)
   }
 
   stopLeading(): void {
@@ -37,13 +37,13 @@ export class LeaderSessionExpirer {
   }
 
   heard(session: bigint, nowMs: number): void {
-    if (this.#leads) this.#clock.touch(session, nowMs)
+    if (this.#leads) this.#activity.touch(session, nowMs)
   }
 
   onApplied({ op }: ZnodeCommand, { opened, closed }: ZnodeCommandResult, nowMs: number): void {
     if (!this.#leads) return
-    if (opened !== 0n && 'timeoutMs' in op) this.#clock.open(opened, op.timeoutMs, nowMs)
-    for (const session of closed) this.#clock.close(session)
+    if (opened !== 0n && 'timeoutMs' in op) this.#activity.open(opened, op.timeoutMs, nowMs)
+    for (const session of closed) this.#activity.close(session)
   }
 
   /** Returns the sessions that should be expired now. Call it often, and after the sockets have been read. */
@@ -51,7 +51,7 @@ export class LeaderSessionExpirer {
     if (!this.#leads) return []
     const stoodMs = nowMs - this.#lookedMs
     this.#lookedMs = nowMs
-    if (stoodMs > STALL_MS) this.#clock.stoodStill(2 * stoodMs, nowMs)
-    return this.#clock.expired(nowMs)
+    if (stoodMs > STALL_MS) this.#activity.stoodStill(2 * stoodMs, nowMs)
+    return this.#activity.expired(nowMs)
   }
 }

@@ -8,7 +8,7 @@ const SNAPSHOT_BYTES = 64 * 1024 * 1024
 
 interface SnapshotTakerOptions {
   readonly settings: CoordinatorMemberSettings
-  readonly ports: CoordinatorMemberEnvironment
+  readonly environment: CoordinatorMemberEnvironment
   readonly machine: CoordinatorStateMachine
   /** Called when the snapshot is durable, so that the entries that it covers may be deleted. */
   readonly taken: (meta: SnapshotMeta) => void
@@ -50,13 +50,13 @@ export class SnapshotTaker {
     else if (slice === null) this.#write(snapshot.meta, parts)
     else {
       parts.push(slice)
-      this.#options.ports.timers.after(0, () => this.#copySlice(snapshot, parts))
+      this.#options.environment.timers.after(0, () => this.#copySlice(snapshot, parts))
     }
   }
 
   #write(meta: SnapshotMeta, parts: readonly Uint8Array[]): void {
-    const { ports, taken, failed } = this.#options
-    ports.writeSnapshot(meta, parts, (error) => {
+    const { environment, taken, failed } = this.#options
+    environment.writeSnapshot(meta, parts, (error) => {
       this.#isBusy = false
       if (error === null) taken(meta)
       else failed(error)

@@ -101,10 +101,10 @@ export class ClientConnection {
   timeoutMs = 0
   readonly traffic = new ConnectionTrafficCounters()
   readonly #socket: ClientSocket
-  readonly #ports: ListenerEnvironment
+  readonly #environment: ListenerEnvironment
   readonly #events: ClientConnectionCallbacks
   readonly #splitter: PacketSplitter
-  readonly #held: BufferMemoryLimit
+  readonly #memoryLimit: BufferMemoryLimit
   #head: Uint8Array | null = new Uint8Array(0)
   /**
    * Packets that were received but are not handled yet, because the connection is paused. The list stays
@@ -127,25 +127,25 @@ export class ClientConnection {
     readonly socket: ClientSocket
     /** Identities that the client has without logging in, such as the one from its TLS certificate. */
     readonly shown: readonly AclIdentity[]
-    readonly ports: ListenerEnvironment
+    readonly environment: ListenerEnvironment
     readonly events: ClientConnectionCallbacks
     /** Maximum size of a packet from the client. */
     readonly packetBytesMax: number
     /** Tracks the buffer memory of all connections together. */
-    readonly held: BufferMemoryLimit
+    readonly memoryLimit: BufferMemoryLimit
   }) {
-    const { socket, ports, events } = options
+    const { socket, environment, events } = options
     this.#socket = socket
     this.shown = options.shown
     this.#splitter = new PacketSplitter(options.packetBytesMax)
-    this.#ports = ports
+    this.#environment = environment
     this.#events = events
-    this.#held = options.held
+    this.#memoryLimit = options.memoryLimit
     this.address = (socket.remoteAddress ?? '').replace(/^::ffff:/, '')
     const { remoteAddress = '' } = socket
     this.isLocal = /^127\.|^::1$/.test(this.address) || remoteAddress === socket.localAddress
     this.remote = formatRemoteAddress({ remoteAddress: this.address, remotePort: socket.remotePort })
-    this.openedMs = ports.timers.nowMs()
+    this.openedMs = environment.timers.nowMs()
   }
 
   get #blocked(): boolean {
@@ -189,7 +189,7 @@ export class ClientConnection {
       if (bytes === null) return
       for (const packet of this.#splitter.push(bytes)) this.#packets.push(packet)
       this.#take()
-      this.#held.look(this)
+      this.#memoryLimit.look(this)
     } catch (error) {
       this.#onError(error, chunk)
     }
@@ -205,7 +205,7 @@ export class ClientConnection {
    * it.
    */
   giveUp(reason: string): void {
-    this.#ports.atIterationEnd(() => {
+    this.#environment.atIterationEnd(() => {
       if (!this.#ended) this.#events.malformed(this, reason)
     })
   }
@@ -213,7 +213,7 @@ export class ClientConnection {
   /** Called exactly once, as the last event. */
   onClosed(): void {
     this.#ended = true
-    this.#held.forget(this)
+    this.#memoryLimit.forget(this)
     this.#events.closed(this)
   }
 
@@ -245,7 +245,7 @@ export class ClientConnection {
     if (this.#taking || this.#resting) return // a reply can end a pause and re-enter this method
     this.#taking = true
     let taken = 0
-    const endMs = this.#ports.timers.nowMs() + TAKE_MS
+    const endMs = this.#environment.timers.nowMs() + TAKE_MS
     try {
       for (const packet of this.#packets) {
         if (this.#blocked) break
@@ -253,7 +253,7 @@ export class ClientConnection {
         if (this.#isPostponed) break
         taken += 1
         this.#events.packet(this, packet)
-        if (this.#ports.timers.nowMs() >= endMs) break
+        if (this.#environment.timers.nowMs() >= endMs) break
       }
     } finally {
       this.#taking = false
@@ -265,7 +265,7 @@ export class ClientConnection {
 
   #rest(): void {
     this.#resting = true
-    this.#ports.atIterationEnd(() => {
+    this.#environment.atIterationEnd(() => {
       this.#resting = false
       this.#goOn()
     })
@@ -289,7 +289,7 @@ export class ClientConnection {
    */
   resume(): void {
     this.#pausedByQueue = false
-    this.#ports.atIterationEnd(() => this.#goOn())
+    this.#environment.atIterationEnd(() => this.#goOn())
   }
 
   /** Offers a packet again that `mayTake` has refused. */
@@ -328,11 +328,11 @@ export class ClientConnection {
   flush(): void {
     const isSecure = this.isEncrypted
     if (this.#outputBytes === 0 || this.#ended || (isSecure && this.#writtenBytes > 0)) return
-    if (this.#writtenBytes === 0) this.#progressMs = this.#ports.timers.nowMs()
+    if (this.#writtenBytes === 0) this.#progressMs = this.#environment.timers.nowMs()
     const last = isSecure && this.#output.length > 1 ? this.#output.pop() : undefined
     this.#write(this.#takeOutput())
     if (last !== undefined) this.#write(last)
-    this.#held.look(this)
+    this.#memoryLimit.look(this)
     this.#readOrWait()
   }
 
@@ -340,7 +340,7 @@ export class ClientConnection {
     this.#writtenBytes += bytes.length
     this.#socket.write(bytes, () => {
       this.#writtenBytes -= bytes.length
-      this.#progressMs = this.#ports.timers.nowMs()
+      this.#progressMs = this.#environment.timers.nowMs()
       if (this.isEncrypted) this.flush()
       if (this.#packets.length > 0 || this.#socket.isPaused()) this.#goOn()
     })
@@ -368,7 +368,7 @@ export class ClientConnection {
 
   destroy(): void {
     this.#ended = true
-    this.#held.forget(this)
+    this.#memoryLimit.forget(this)
     this.#packets = []
     this.#output = []
     this.#outputBytes = 0

@@ -134,7 +134,7 @@ export interface ListenerLimits {
 
 interface ListenerOptions {
   readonly limits: ListenerLimits
-  readonly ports: ListenerEnvironment
+  readonly environment: ListenerEnvironment
   readonly logger: Logger
   readonly services: ZookeeperListenerDependencies
 }
@@ -165,7 +165,7 @@ export class ZookeeperListener {
   /** Closed connections that still have unsent bytes, and the deadline at which each is destroyed. */
   readonly #closing = new Map<ClientConnection, number>()
   readonly #slots: ClientConnectionLimiter
-  readonly #held: BufferMemoryLimit
+  readonly #memoryLimit: BufferMemoryLimit
   /** Connections with output that is to be sent at the end of this event loop iteration. */
   readonly #dirty = new Set<ClientConnection>()
   readonly #sweeper: TimerHandle
@@ -177,17 +177,17 @@ export class ZookeeperListener {
   constructor(options: ListenerOptions) {
     this.#options = options
     this.#services = options.services
-    this.#held = new BufferMemoryLimit(options.limits.heldBytesMax)
+    this.#memoryLimit = new BufferMemoryLimit(options.limits.heldBytesMax)
     this.#slots = new ClientConnectionLimiter(
       options.limits.maxClientConnections,
       options.limits.outsideConnections,
     )
-    const { timers } = options.ports
+    const { timers } = options.environment
     this.#sweeper = timers.every(SWEEP_MS, () => this.#sweep(timers.nowMs()))
   }
 
   get #nowMs(): number {
-    return this.#options.ports.timers.nowMs()
+    return this.#options.environment.timers.nowMs()
   }
 
   get connectionCount(): number {
@@ -207,15 +207,15 @@ export class ZookeeperListener {
    * @returns null if this address has too many connections. The caller must then close the socket.
    */
   accept(socket: ClientSocket, shown: readonly AclIdentity[] = []): ClientConnection | null {
-    const { ports, limits } = this.#options
+    const { environment, limits } = this.#options
     const { packetBytesMax, trusted } = limits
     const connection = new ClientConnection({
       socket,
       shown,
-      ports,
+      environment,
       events: this.#connectionEvents,
       packetBytesMax,
-      held: this.#held,
+      memoryLimit: this.#memoryLimit,
     })
     if (this.#isTrusted(identitiesOf(connection))) connection.isTrusted = true
     else if (!this.#slots.take(connection)) {

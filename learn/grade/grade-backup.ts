@@ -58,7 +58,7 @@ class BackupRecord extends TestRunRecord {
 
 /** Returns the runs to grade: first the fixed cases, then random logs of growing length. */
 export function createLogBacktrackingTestRunners(
-  student: RunnableSubmission,
+  submission: RunnableSubmission,
 ): (() => Promise<BackupRecord>)[] {
   const pairs = [
     ...LOG_BACKTRACKING_TEST_CASES.map(({ leader, follower }) => pairOf(leader, follower)),
@@ -69,22 +69,22 @@ export function createLogBacktrackingTestRunners(
     const text = `The leader has ${logText(pair.leader)}, and the follower has ${logText(pair.follower)}`
     record.begin('A new leader is elected')
     record.begin(text, { type: 'logs', at: 'leader', pair: i })
-    if (await converge(student, record)) await repeatOldMessage(student, record)
+    if (await converge(submission, record)) await repeatOldMessage(submission, record)
     return record
   })
 }
 
 /** @returns whether the follower has the leader's log in the end. */
-async function converge(student: RunnableSubmission, record: BackupRecord): Promise<boolean> {
+async function converge(submission: RunnableSubmission, record: BackupRecord): Promise<boolean> {
   const { leader, follower } = record.now
   const roundsMax = roundsAllowed({ leader, follower })
   for (let round = 1; ; round++) {
     const { nextIndex } = record.now
-    const answer = await append(student, messageAt(leader, nextIndex), record)
+    const answer = await append(submission, messageAt(leader, nextIndex), record)
     if (answer === null) return false
     if (answer.reply.success) break
     record.deliver('leader', 'refused')
-    const turn = await student.turn('n1', { type: 'refusal', log: leader, nextIndex, reply: answer.reply })
+    const turn = await submission.turn('n1', { type: 'refusal', log: leader, nextIndex, reply: answer.reply })
     const next = record.endOf('leader', turn, 'next-index')?.nextIndex
     if (next === undefined) return false
     record.note(`leader: nextIndex ${nextIndex} becomes ${next}`)
@@ -109,21 +109,21 @@ async function converge(student: RunnableSubmission, record: BackupRecord): Prom
 }
 
 /** Delivers an old message again. The message matches the follower's log, so it must not remove any entry. */
-async function repeatOldMessage(student: RunnableSubmission, record: BackupRecord): Promise<void> {
+async function repeatOldMessage(submission: RunnableSubmission, record: BackupRecord): Promise<void> {
   const log = record.now.follower
   record.note('The logs agree, but an old message is still on its way')
-  const answer = await append(student, messageAt(log.slice(0, -1), 1), record)
+  const answer = await append(submission, messageAt(log.slice(0, -1), 1), record)
   if (answer === null) return
   if (!isSame(answer.log, log))
     record.violate('old-message', `it agreed with the log, and the follower now holds ${logText(answer.log)}`)
   record.isComplete = true
 }
 
-async function append(student: RunnableSubmission, message: AppendEntries, record: BackupRecord) {
+async function append(submission: RunnableSubmission, message: AppendEntries, record: BackupRecord) {
   const log = record.now.follower
   const { prevIndex, prevTerm, entries } = message
   record.deliver('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)
-  const turn = await student.turn('n2', { type: 'append-entries', log, message })
+  const turn = await submission.turn('n2', { type: 'append-entries', log, message })
   const answer = record.endOf('follower', turn, 'append-reply')
   if (answer === null) return null
   record.now = { ...record.now, follower: answer.log }

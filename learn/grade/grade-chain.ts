@@ -17,22 +17,23 @@ const CLIENTS = 3
 const SHORTENED_STEPS_MAX = 100
 
 export const createChainTestRunners = (
-  student: RunnableSubmission,
+  submission: RunnableSubmission,
   seeds: number,
 ): (() => Promise<TestRunRecord>)[] =>
   OPERATIONS.flatMap((operations, i) =>
     Array.from(
       { length: seeds },
-      (_, seed) => () => runRandomChainTest(student, { seed: seed * OPERATIONS.length + i + 1, operations }),
+      (_, seed) => () =>
+        runRandomChainTest(submission, { seed: seed * OPERATIONS.length + i + 1, operations }),
     ),
   )
 
 export async function runRandomChainTest(
-  student: RunnableSubmission,
+  submission: RunnableSubmission,
   { seed, operations }: { readonly seed: number; readonly operations: number },
 ): Promise<TestRunRecord> {
   const rng = new Rng(seed)
-  const world = new StudentCluster(student)
+  const world = new StudentCluster(submission)
   const { record, clients } = world
   const oneOf = <Item>(items: readonly Item[]) => (items.length === 0 ? undefined : rng.pick(items))
   const isOnTime = delays(rng)
@@ -49,7 +50,7 @@ export async function runRandomChainTest(
     const { arrivals, changes, config } = world
     // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
     // finish before the chain is reconfigured.
-    const allowed = student.lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
+    const allowed = submission.lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
     const choices = [
       ...arrivals.filter((move) => isOnTime(move, config.epoch)),
       ...(clients.requests.length < allowed && clients.open.length < CLIENTS ? [request()] : []),
@@ -93,14 +94,14 @@ function delays(rng: Rng): (move: GraderInjectedEvent, epoch: number) => boolean
 
 /** Shrinks a failed run: removes every event (move) that is not needed to violate the property. */
 export async function shrinkFailedRun(
-  student: RunnableSubmission,
+  submission: RunnableSubmission,
   property: GradedPropertyId,
   found: PropertyViolation,
 ): Promise<PropertyViolation> {
   if (found.steps.length > SHORTENED_STEPS_MAX) return found
   let shortest = found
   for (let without = found.steps.length - 2; without > 0; without--) {
-    const world = new StudentCluster(student)
+    const world = new StudentCluster(submission)
     await world.start()
     for (const { move } of shortest.steps.toSpliced(without, 1)) await world.repeat(move)
     if (world.record.endsGrading) break

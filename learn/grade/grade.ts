@@ -39,12 +39,12 @@ const SEEDS = 80
  * @returns the grade, and the checker's verdict about the shortest run that was not linearizable.
  */
 export async function gradeSubmission(
-  student: RunnableSubmission,
+  submission: RunnableSubmission,
   seeds = SEEDS,
 ): Promise<{ readonly grade: Grade; readonly verdict: LinearizabilityVerdict | null }> {
-  const { lab } = student
+  const { lab } = submission
   const planned =
-    lab === 4 ? createLogBacktrackingTestRunners(student) : createChainTestRunners(student, seeds)
+    lab === 4 ? createLogBacktrackingTestRunners(submission) : createChainTestRunners(submission, seeds)
   const shortest = new Map<GradedPropertyId, PropertyViolation>()
   let [runs, complete] = [0, 0]
   for (const run of planned) {
@@ -60,7 +60,7 @@ export async function gradeSubmission(
     if (record.endsGrading) break
   }
   if (lab !== 4 && runs === planned.length)
-    for (const [id, violation] of shortest) shortest.set(id, await shrinkFailedRun(student, id, violation))
+    for (const [id, violation] of shortest) shortest.set(id, await shrinkFailedRun(submission, id, violation))
   // If the student's code completed fewer than half of the test runs, no property counts as passed. Otherwise
   // code that does nothing would earn points, because it violates hardly any property.
   const unproven =

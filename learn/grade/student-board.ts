@@ -55,7 +55,7 @@ const RANDOM_OPERATIONS = 6
 export class LabPageBackend {
   readonly #load: () => Promise<LoadedSubmission>
   readonly #seeds: number | undefined
-  #student: LoadedSubmission | null = null
+  #submission: LoadedSubmission | null = null
   #queue: Promise<unknown> = Promise.resolve()
   #seed = 0
 
@@ -74,13 +74,13 @@ export class LabPageBackend {
    */
   async open(): Promise<LoadedSubmission> {
     this.close()
-    this.#student = await this.#load()
-    return this.#student
+    this.#submission = await this.#load()
+    return this.#submission
   }
 
   close(): void {
-    this.#student?.close()
-    this.#student = null
+    this.#submission?.close()
+    this.#submission = null
   }
 
   /**
@@ -90,17 +90,19 @@ export class LabPageBackend {
     const { type, moves } = Object(payload) as Readonly<Record<string, unknown>>
     const answer = this.#queue.then(async () => {
       if (type === 'load') return (await gradeSubmission(await this.open(), this.#seeds)).grade
-      const student = this.#student ?? (await this.open())
-      if (type === 'random' && student.lab === 4) {
+      const submission = this.#submission ?? (await this.open())
+      if (type === 'random' && submission.lab === 4) {
         // Pick test cases from the end of the list, because the last ones have the longest logs.
-        const runs = createLogBacktrackingTestRunners(student)
+        const runs = createLogBacktrackingTestRunners(submission)
         return (await runs.at(-(++this.#seed % runs.length))?.())?.steps ?? []
       }
       if (type === 'random')
-        return (await runRandomChainTest(student, { seed: ++this.#seed, operations: RANDOM_OPERATIONS }))
+        return (await runRandomChainTest(submission, { seed: ++this.#seed, operations: RANDOM_OPERATIONS }))
           .steps
       if (type === 'replay' && Array.isArray(moves))
-        return student.lab === 4 ? replayBackup(student, moves) : replay(new StudentCluster(student), moves)
+        return submission.lab === 4
+          ? replayBackup(submission, moves)
+          : replay(new StudentCluster(submission), moves)
       throw new Error('the type of a request is load, random, or replay with a list of moves')
     })
     this.#queue = answer.catch(() => {})
@@ -127,10 +129,10 @@ async function replay(world: StudentCluster, moves: readonly unknown[]): Promise
  * two logs, determines the whole run.
  */
 async function replayBackup(
-  student: LoadedSubmission,
+  submission: LoadedSubmission,
   moves: readonly unknown[],
 ): Promise<LogBacktrackingLabState> {
-  const runs = createLogBacktrackingTestRunners(student)
+  const runs = createLogBacktrackingTestRunners(submission)
   const record = await (runs[Number(Object(moves[0]).pair)] ?? runs[0])?.()
   if (record === undefined) throw new Error('lab 4 has no cases')
   const end = record.steps.findIndex(({ move }, i) => i > 0 && !isDeepStrictEqual(move, moves[i - 1]))

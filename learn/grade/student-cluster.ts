@@ -40,11 +40,11 @@ export class StudentCluster {
   readonly clients = new GraderClients()
   readonly nodes: StudentNodeState[] = []
   config: Config = { epoch: 1, members: ['n1', 'n2', 'n3'], joining: null }
-  readonly #student: RunnableSubmission
+  readonly #submission: RunnableSubmission
   #sent = 0
 
-  constructor(student: RunnableSubmission) {
-    this.#student = student
+  constructor(submission: RunnableSubmission) {
+    this.#submission = submission
   }
 
   async start(): Promise<void> {
@@ -68,7 +68,7 @@ export class StudentCluster {
     const moves: GraderInjectedEvent[] = []
     for (const at of this.config.members)
       for (const type of ['put', 'get'] as const) for (const key of KEYS) moves.push({ type, at, key })
-    return moves.filter((move) => this.#student.lab === 3 || this.mustServe(move))
+    return moves.filter((move) => this.#submission.lab === 3 || this.mustServe(move))
   }
 
   /**
@@ -77,7 +77,7 @@ export class StudentCluster {
    */
   get changes(): GraderInjectedEvent[] {
     const { members, joining } = this.config
-    if (this.#student.lab !== 3 || joining !== null) return []
+    if (this.#submission.lab !== 3 || joining !== null) return []
     const victims = this.nodes.every(({ alive }) => alive) ? members : []
     return [
       ...victims.flatMap((at) =>
@@ -107,7 +107,7 @@ export class StudentCluster {
    */
   mustServe({ type, at }: GraderInjectedEvent): boolean {
     const { members } = this.config
-    return type === 'put' ? at === members[0] : this.#student.lab === 2 || at === members.at(-1)
+    return type === 'put' ? at === members[0] : this.#submission.lab === 2 || at === members.at(-1)
   }
 
   /** Executes one of the moves that are possible now. */
@@ -116,7 +116,7 @@ export class StudentCluster {
     if (this.record.isBroken) return
     this.#checkPropagation()
     const isQuiet = this.arrivals.length === 0
-    if (isQuiet || this.#student.lab !== 3) this.#checkAcknowledged()
+    if (isQuiet || this.#submission.lab !== 3) this.#checkAcknowledged()
     if (isQuiet) this.#checkFinished()
   }
 
@@ -166,7 +166,7 @@ export class StudentCluster {
       value === null ? { type: 'get', request, key } : { type: 'put', request, key, value },
     )
     if (!wasQuiet || this.record.isBroken || !this.mustServe(move)) return
-    const { lab } = this.#student
+    const { lab } = this.#submission
     if (lab === 3 && asked.state === 'refused')
       this.record.violate(
         'serves',
@@ -218,7 +218,7 @@ export class StudentCluster {
 
   async #turn(node: StudentNodeState, event: StudentReplicaInputEvent): Promise<void> {
     if (this.record.isBroken) return
-    const turn = await this.#student.turn(node.name, event)
+    const turn = await this.#submission.turn(node.name, event)
     const done = this.record.endOf(node.name, turn, 'done')
     if (done === null) return
     node.log = done.log
@@ -259,7 +259,7 @@ export class StudentCluster {
     this.record.note(`${name} ${state === 'answered' ? 'answers' : 'refuses'} #${id}${what}`)
     if (request === null)
       this.record.violate('once', `${name} ${state} #${id}, for which no client was waiting`)
-    if (state === 'refused' && this.#student.lab !== 3)
+    if (state === 'refused' && this.#submission.lab !== 3)
       this.record.violate('answered', `${name} refused #${id}, which is allowed only in lab 3`)
     // A successful put needs no check: it cannot contradict any earlier answer.
     if (isRead || (state === 'refused' && request?.put !== null)) this.#checkHistory()

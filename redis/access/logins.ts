@@ -4,7 +4,7 @@
  */
 
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
-import type { ClientSocket } from '../listener/ports.ts'
+import type { ClientSocket } from '../listener/environment.ts'
 
 /** `busy` means that the server was too busy to check the password. */
 export type LoginResult = Principal | 'refused' | 'busy'

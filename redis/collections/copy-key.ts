@@ -21,20 +21,20 @@ export const POINTER_KEY_ADVICE =
  *
  * @throws {ReplyError} it has too many members, or a name is too long for the other key.
  */
-export function copyKey(space: ProgramKeyspace, from: Key, to: Key): void {
-  const source = space.item(from)
+export function copyKey(keyspace: ProgramKeyspace, from: Key, to: Key): void {
+  const source = keyspace.item(from)
   if (source === null) return
   const expiry = { type: 'set', atWallMs: source.expiresAtWallMs } as const
   const root = decodeCollectionRoot(source.value)
-  if (root === null) return space.put(to, source.value, expiry)
+  if (root === null) return keyspace.put(to, source.value, expiry)
   const [size = 0] = root.counts
   if (size > COPIED_MAX)
     throw new ReplyError(
       `ERR this key has ${size} members, and one request may add at most ${COPIED_MAX}. ${POINTER_KEY_ADVICE}`,
     )
-  if (root.type === 'zset') new SortedSet(space, from, root).copyTo(to)
+  if (root.type === 'zset') new SortedSet(keyspace, from, root).copyTo(to)
   else if (root.type === 'list')
-    replaceKeyWithList(space, to, new RedisList(space, from, root).between(0, size))
-  else new HashOrSetCollection(space, from, root).copyTo(to)
-  space.expire(to, expiry)
+    replaceKeyWithList(keyspace, to, new RedisList(keyspace, from, root).between(0, size))
+  else new HashOrSetCollection(keyspace, from, root).copyTo(to)
+  keyspace.expire(to, expiry)
 }

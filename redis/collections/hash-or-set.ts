@@ -53,7 +53,7 @@ export class HashOrSetCollection {
   readonly type: HashOrSetType
   /** Number of members. */
   size: number
-  readonly #space: ProgramKeyspace
+  readonly #keyspace: ProgramKeyspace
   readonly #key: Key
   readonly #root: CollectionRoot
   readonly #parts: CollectionPartKeys
@@ -63,10 +63,10 @@ export class HashOrSetCollection {
   #isCompact: boolean
   #deleted = 0
 
-  constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
+  constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
     this.type = root.type === 'hash' ? 'hash' : 'set'
     this.size = root.counts[0] ?? 0
-    this.#space = space
+    this.#keyspace = keyspace
     this.#key = key
     this.#root = root
     this.#parts = new CollectionPartKeys(key, root.born)
@@ -77,8 +77,8 @@ export class HashOrSetCollection {
 
   get(name: string): Uint8Array | null {
     const packed = this.#packed
-    if (packed === null) return this.#space.item(this.#keyOfMember(name))?.value ?? null
-    this.#space.spendOnItem(name.length)
+    if (packed === null) return this.#keyspace.item(this.#keyOfMember(name))?.value ?? null
+    this.#keyspace.spendOnItem(name.length)
     const found = packed.find(name, hashMemberName(name))
     return found < 0 ? null : packed.valueAt(found)
   }
@@ -87,7 +87,7 @@ export class HashOrSetCollection {
   replyValue(name: string, reply: ReplyWriter): void {
     const packed = this.#packed
     if (packed === null) return reply.bulkOrNull(this.get(name))
-    this.#space.spendOnItem(name.length)
+    this.#keyspace.spendOnItem(name.length)
     const found = packed.find(name, hashMemberName(name))
     if (found < 0) reply.null()
     else reply.rawOf(packed.body, packed.nameEndOf(found), packed.startOf(found + 1))
@@ -111,19 +111,19 @@ export class HashOrSetCollection {
     const bytes = packed.bytesWith(found, member)
     if (bytes > PACKED_COLLECTION_BYTES_MAX || (found < 0 && packed.size === PACKED_COLLECTION_MEMBERS_MAX)) {
       for (const each of this.members())
-        this.#space.moveItem(this.#keyOfMember(each.name), new Uint8Array(each.value))
+        this.#keyspace.moveItem(this.#keyOfMember(each.name), new Uint8Array(each.value))
       this.#packed = null
       return null
     }
-    this.#space.spendOnItem(bytes)
+    this.#keyspace.spendOnItem(bytes)
     this.#packed = packed.with(found, member)
-    this.#space.note(key, value, found >= 0)
+    this.#keyspace.note(key, value, found >= 0)
     return found < 0
   }
 
   #setPart(key: Key, value: Uint8Array): boolean {
-    const isNew = this.#space.item(key) === null
-    this.#space.putItem(key, value)
+    const isNew = this.#keyspace.item(key) === null
+    this.#keyspace.putItem(key, value)
     return isNew
   }
 
@@ -131,15 +131,15 @@ export class HashOrSetCollection {
   delete(name: string): boolean {
     const [packed, key] = [this.#packed, this.#keyOfMember(name)]
     if (packed === null) {
-      if (this.#space.item(key) === null) return false
+      if (this.#keyspace.item(key) === null) return false
       this.#deleted++
-      this.#space.deleteItem(key)
+      this.#keyspace.deleteItem(key)
     } else {
       const found = packed.find(name, hashMemberName(name))
-      this.#space.spendOnItem(found < 0 ? name.length : packed.body.length)
+      this.#keyspace.spendOnItem(found < 0 ? name.length : packed.body.length)
       if (found < 0) return false
       this.#packed = packed.without(found)
-      this.#space.note(key, null, true)
+      this.#keyspace.note(key, null, true)
     }
     this.size--
     return true
@@ -147,13 +147,13 @@ export class HashOrSetCollection {
 
   /** Replaces whatever a key holds by a copy in the same form. @throws {ReplyError} a name is too long. */
   copyTo(key: Key): void {
-    const space = this.#space
-    space.delete(key)
-    const copy = new HashOrSetCollection(space, key, { ...this.#root, born: space.seq })
+    const keyspace = this.#keyspace
+    keyspace.delete(key)
+    const copy = new HashOrSetCollection(keyspace, key, { ...this.#root, born: keyspace.seq })
     for (const { name, value } of this.members()) {
       const part = checkCollectionPartKeyLength(copy.#keyOfMember(name))
-      if (this.#packed === null) space.putItem(part, value)
-      else space.note(part, value, false)
+      if (this.#packed === null) keyspace.putItem(part, value)
+      else keyspace.note(part, value, false)
     }
     copy.close()
   }
@@ -168,7 +168,7 @@ export class HashOrSetCollection {
     if (packed !== null) {
       for (let i = packed.firstFrom(position); i < packed.size; i++) {
         const member = packed.at(i)
-        this.#space.spendOnItem(member.name.length)
+        this.#keyspace.spendOnItem(member.name.length)
         yield member
       }
       return
@@ -189,7 +189,7 @@ export class HashOrSetCollection {
     const packed = this.#packed
     if (packed === null) return this.#listParts(listed, reply)
     const { body, size } = packed
-    this.#space.spendOnEachByte(body.length)
+    this.#keyspace.spendOnEachByte(body.length)
     if (listed === 'both' || this.type === 'set') reply.rawOf(body, packed.startOf(0), body.length)
     else
       for (let i = 0; i < size; i++)
@@ -210,7 +210,7 @@ export class HashOrSetCollection {
   }
 
   #pages(position: number, wanted: number): Iterable<readonly StoredItem[]> {
-    return scanCollectionMemberPages(this.#space, this.#parts.of(MEMBER_KEY_TYPE_TAGS[this.type]), {
+    return scanCollectionMemberPages(this.#keyspace, this.#parts.of(MEMBER_KEY_TYPE_TAGS[this.type]), {
       position,
       wanted,
       most: this.size,
@@ -261,7 +261,7 @@ export class HashOrSetCollection {
    */
   removeAll(names: readonly string[]): void {
     if (names.length === 0) return
-    if (names.length === this.size && this.size > DELETED_MAX) return this.#space.delete(this.#key)
+    if (names.length === this.size && this.size > DELETED_MAX) return this.#keyspace.delete(this.#key)
     for (const name of names) this.delete(name)
     this.close()
   }
@@ -269,14 +269,14 @@ export class HashOrSetCollection {
   /** Writes the root, or deletes the collection if it has no members. */
   close(): void {
     if (this.size === 0) {
-      this.#space.delete(this.#key)
-      if (this.#deleted > DELETED_MAX) this.#space.forgetParts(this.#parts.prefix)
+      this.#keyspace.delete(this.#key)
+      if (this.#deleted > DELETED_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
       return
     }
     const { type, born } = this.#root
     const body = this.#packed?.body
     const counts = [this.size, Number(!this.#isCompact)]
-    this.#space.putRoot(this.#key, { type, born, counts, body, isPacked: body !== undefined })
+    this.#keyspace.putRoot(this.#key, { type, born, counts, body, isPacked: body !== undefined })
   }
 
   #keyOfMember(name: string): Key {
@@ -289,26 +289,26 @@ export class HashOrSetCollection {
  * another type.
  */
 export function openHashOrSet(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   key: Key,
   type: HashOrSetType,
 ): HashOrSetCollection | null {
-  const root = findCollectionRoot(space, key, type)
-  return root === null ? null : new HashOrSetCollection(space, key, root)
+  const root = findCollectionRoot(keyspace, key, type)
+  return root === null ? null : new HashOrSetCollection(keyspace, key, root)
 }
 
 /** Opens the collection at a key, or creates one. @throws {ReplyError} the key holds another type. */
 export const openOrCreateHashOrSet = (
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   key: Key,
   type: HashOrSetType,
 ): HashOrSetCollection =>
   new HashOrSetCollection(
-    space,
+    keyspace,
     key,
-    findCollectionRoot(space, key, type) ?? {
+    findCollectionRoot(keyspace, key, type) ?? {
       type,
-      born: space.seq,
+      born: keyspace.seq,
       counts: [0, 0],
       body: EMPTY_MEMBER_VALUE,
     },

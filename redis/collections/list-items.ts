@@ -45,15 +45,15 @@ export class ListItemStorage {
   first: number
   /** The number that follows the last item. */
   end: number
-  readonly #space: ProgramKeyspace
+  readonly #keyspace: ProgramKeyspace
   #chunkItems: number
   /** The encoded items of a list without chunks. Until `close`, they may exceed the limits of a body. */
   #body: Uint8Array
   readonly #parts: CollectionPartKeys
 
-  constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
+  constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
     const { size, first, chunkItems } = listCountersOfRoot(root)
-    this.#space = space
+    this.#keyspace = keyspace
     this.key = key
     this.born = root.born
     this.#parts = new CollectionPartKeys(key, root.born)
@@ -84,7 +84,7 @@ export class ListItemStorage {
 
   /** Reads the chunk or the body that has an existing item. */
   runAt(number: number): EncodedListItems {
-    this.#space.spend((this.isPacked ? this.end - this.first : this.#chunkItems) * COST_OF_PASSED)
+    this.#keyspace.spend((this.isPacked ? this.end - this.first : this.#chunkItems) * COST_OF_PASSED)
     if (this.isPacked) return { bytes: this.#body, at: 0, first: this.first }
     const start = this.startOfChunk(number)
     return encodedItemsOfChunk(requireStoredListPart(this.#part(chunkKeySuffix(start))), start)
@@ -96,7 +96,7 @@ export class ListItemStorage {
 
   /** Reads the existing items from number `from` up to, but excluding, `to`. */
   read(from: number, to: number): Uint8Array[] {
-    this.#space.spend((to - from) * COST_OF_CODED)
+    this.#keyspace.spend((to - from) * COST_OF_CODED)
     const items: Uint8Array[] = []
     for (let number = from; number < to; ) {
       const run = this.runAt(number)
@@ -113,10 +113,10 @@ export class ListItemStorage {
   /** Stores items under the numbers from `from` on. These must touch or overlap the existing numbers. */
   write(from: number, items: readonly Uint8Array[]): void {
     const to = from + items.length
-    this.#space.spend(items.length * COST_OF_CODED)
+    this.#keyspace.spend(items.length * COST_OF_CODED)
     if (this.isPacked) {
       this.#body = this.#merged(this.runAt(from), [this.first, this.end], from, items)
-      this.#space.spendBytes(this.#body.length)
+      this.#keyspace.spendBytes(this.#body.length)
     } else
       for (let number = from; number < to; number = this.endOfChunk(number))
         this.#writeChunk(number, items.slice(number - from, this.endOfChunk(number) - from))
@@ -133,9 +133,10 @@ export class ListItemStorage {
     else this.#deleteLarge(old, Math.max(from, low), Math.min(to, high))
     const chunk = this.#merged(old, [low, high], from, items)
     chunk[0] = (old === null ? from : Math.min(from, low)) - start
-    this.#space.putItem(this.#keyOf(chunkKeySuffix(start)), chunk)
+    this.#keyspace.putItem(this.#keyOf(chunkKeySuffix(start)), chunk)
     for (const [i, item] of items.entries())
-      if (item.length > this.inlineMax) this.#space.moveItem(this.#keyOf(largeItemKeySuffix(from + i)), item)
+      if (item.length > this.inlineMax)
+        this.#keyspace.moveItem(this.#keyOf(largeItemKeySuffix(from + i)), item)
   }
 
   /** Encodes `items` between those of `old` that exist (from `low` to `high`) and are not overwritten. */
@@ -172,7 +173,7 @@ export class ListItemStorage {
       const start = this.startOfChunk(number)
       this.#deleteLarge(this.runAt(number), number, Math.min(to, this.endOfChunk(number)))
       const [low, high] = this.#existingIn(start)
-      if (low >= high) this.#space.deleteItem(this.#keyOf(chunkKeySuffix(start)))
+      if (low >= high) this.#keyspace.deleteItem(this.#keyOf(chunkKeySuffix(start)))
     }
   }
 
@@ -190,22 +191,22 @@ export class ListItemStorage {
     if (chunk === null) return 0
     const end = this.endOfChunk(start)
     this.#deleteLarge(encodedItemsOfChunk(chunk, start), start, end)
-    this.#space.deleteItem(this.#keyOf(chunkKeySuffix(start)))
+    this.#keyspace.deleteItem(this.#keyOf(chunkKeySuffix(start)))
     for (let number = start; number < end; number++)
       if (number < reused[0] || number >= reused[1]) this.note(number, null, true)
-      else this.#space.markKnown(this.#keyOf(largeItemKeySuffix(number)))
+      else this.#keyspace.markKnown(this.#keyOf(largeItemKeySuffix(number)))
     return end - start
   }
 
   /** Shows watchers a new value of an item, or its removal. */
   note(number: number, item: Uint8Array | null, existed: boolean): void {
-    this.#space.note(this.#keyOf(largeItemKeySuffix(number)), item, existed)
+    this.#keyspace.note(this.#keyOf(largeItemKeySuffix(number)), item, existed)
   }
 
   /** Writes the root, or deletes an empty list. A list that has outgrown the body moves into chunks. */
   close(): void {
     const size = this.end - this.first
-    if (size === 0) return this.#space.delete(this.key)
+    if (size === 0) return this.#keyspace.delete(this.key)
     if (
       this.isPacked &&
       (size > PACKED_COLLECTION_MEMBERS_MAX || this.#body.length > PACKED_COLLECTION_BYTES_MAX)
@@ -218,7 +219,7 @@ export class ListItemStorage {
     }
     const { born, isPacked } = this
     const counts = [size, this.first, this.#chunkItems]
-    this.#space.putRoot(this.key, { type: 'list', born, counts, body: this.#body, isPacked })
+    this.#keyspace.putRoot(this.key, { type: 'list', born, counts, body: this.#body, isPacked })
   }
 
   /** Returns the range of the existing items in a chunk. It is empty or inverted if there are none. */
@@ -233,11 +234,11 @@ export class ListItemStorage {
       number < to;
       number++, at = itemEndOffset(run.bytes, at)
     )
-      if (isLargeItemAt(run.bytes, at)) this.#space.moveItem(this.#keyOf(largeItemKeySuffix(number)), null)
+      if (isLargeItemAt(run.bytes, at)) this.#keyspace.moveItem(this.#keyOf(largeItemKeySuffix(number)), null)
   }
 
   #part(suffix: string): Uint8Array | null {
-    return this.#space.item(this.#keyOf(suffix))?.value ?? null
+    return this.#keyspace.item(this.#keyOf(suffix))?.value ?? null
   }
 
   /** @throws {ReplyError} the list's key leaves no room for the suffix. */

@@ -29,12 +29,12 @@ const NOTED_MAX = 1000
  * `close` after any change.
  */
 export class RedisList {
-  readonly #space: ProgramKeyspace
+  readonly #keyspace: ProgramKeyspace
   readonly #items: ListItemStorage
 
-  constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
-    this.#space = space
-    this.#items = new ListItemStorage(space, key, root)
+  constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
+    this.#keyspace = keyspace
+    this.#items = new ListItemStorage(keyspace, key, root)
   }
 
   get size(): number {
@@ -104,8 +104,8 @@ export class RedisList {
       while (same < wanted.length && bytes[at + same] === wanted[same]) same++
       if (same === wanted.length) found.push(number)
     }
-    this.#space.spendOnEachByte(bytes.length)
-    this.#space.spend(found.length / 8)
+    this.#keyspace.spendOnEachByte(bytes.length)
+    this.#keyspace.spend(found.length / 8)
     return found
   }
 
@@ -141,7 +141,7 @@ export class RedisList {
     const [low, high] = [items.endOfChunk(from), items.startOfChunk(to)]
     this.#release(from, low)
     this.#release(high, to)
-    scheduleTrimCleanup(this.#space, items.key, items.born, jobOf(low, high))
+    scheduleTrimCleanup(this.#keyspace, items.key, items.born, jobOf(low, high))
   }
 
   #release(from: number, to: number): void {
@@ -194,19 +194,19 @@ export class RedisList {
 /**
  * Opens the list at a key, or returns null if the key is absent. @throws {ReplyError} it has another type.
  */
-export function openList(space: ProgramKeyspace, key: Key): RedisList | null {
-  const root = findCollectionRoot(space, key, 'list')
-  return root === null ? null : new RedisList(space, key, root)
+export function openList(keyspace: ProgramKeyspace, key: Key): RedisList | null {
+  const root = findCollectionRoot(keyspace, key, 'list')
+  return root === null ? null : new RedisList(keyspace, key, root)
 }
 
 /** Opens the list at a key, or creates one. @throws {ReplyError} the key has another type. */
-export const openOrCreateList = (space: ProgramKeyspace, key: Key): RedisList =>
-  openList(space, key) ?? new RedisList(space, key, { type: 'list', born: space.seq, counts: [] })
+export const openOrCreateList = (keyspace: ProgramKeyspace, key: Key): RedisList =>
+  openList(keyspace, key) ?? new RedisList(keyspace, key, { type: 'list', born: keyspace.seq, counts: [] })
 
 /** Replaces whatever a key holds by a list of these items. */
-export function replaceKeyWithList(space: ProgramKeyspace, key: Key, items: readonly Uint8Array[]): void {
-  space.delete(key)
-  const list = openOrCreateList(space, key)
+export function replaceKeyWithList(keyspace: ProgramKeyspace, key: Key, items: readonly Uint8Array[]): void {
+  keyspace.delete(key)
+  const list = openOrCreateList(keyspace, key)
   list.push('right', items)
   list.close()
 }
@@ -214,8 +214,8 @@ export function replaceKeyWithList(space: ProgramKeyspace, key: Key, items: read
 /** Encodes the job of a large trim: the range of numbers that its chunks cover. */
 const jobOf = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
 
-export const deleteTrimmedListItems: TrimmedPartsDeleter = (space, key, root, job, budget) => {
-  const items = new ListItemStorage(space, key, root)
+export const deleteTrimmedListItems: TrimmedPartsDeleter = (keyspace, key, root, job, budget) => {
+  const items = new ListItemStorage(keyspace, key, root)
   let [from = 0, to = 0] = decodeLatin1(job).split(' ').map(Number)
   do {
     const count = Math.max(1, items.deleteTrimmed(from))

@@ -19,30 +19,30 @@ const SAMPLES_MAX = 1000
  *
  * @param samples - how many members to look at, or 0 for as many as possible.
  */
-export function estimateKeyMemoryBytes(space: ProgramKeyspace, key: Key, samples: number): number | null {
-  const found = space.item(key)
+export function estimateKeyMemoryBytes(keyspace: ProgramKeyspace, key: Key, samples: number): number | null {
+  const found = keyspace.item(key)
   if (found === null) return null
   const bytes = OVERHEAD_BYTES + key.length + found.value.length
   const root = decodeCollectionRoot(found.value)
   if (root === null || root.isPacked) return bytes
   const [size = 0] = root.counts
   const count = Math.min(samples || SAMPLES_MAX, SAMPLES_MAX, size)
-  return bytes + Math.round((size * bytesOfFirst(space, key, root, count)) / count)
+  return bytes + Math.round((size * bytesOfFirst(keyspace, key, root, count)) / count)
 }
 
-function bytesOfFirst(space: ProgramKeyspace, key: Key, root: CollectionRoot, count: number): number {
+function bytesOfFirst(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot, count: number): number {
   const partBytes = OVERHEAD_BYTES + key.length
   let bytes = 0
   if (root.type === 'list')
-    for (const item of new RedisList(space, key, root).between(0, count))
+    for (const item of new RedisList(keyspace, key, root).between(0, count))
       bytes += LIST_ITEM_BYTES + item.length
   else if (root.type === 'zset') {
-    const zset = new SortedSet(space, key, root)
+    const zset = new SortedSet(keyspace, key, root)
     // The name is stored in the tree, and in the key of the part that has the score.
     for (let rank = 0; rank < count; rank++) bytes += partBytes + 2 * zset.at(rank).name.length
   } else {
     let left = count
-    for (const { name, value } of new HashOrSetCollection(space, key, root).members(0, count)) {
+    for (const { name, value } of new HashOrSetCollection(keyspace, key, root).members(0, count)) {
       bytes += partBytes + name.length + value.length
       if (--left === 0) break
     }

@@ -25,11 +25,11 @@ const PAGE = 256
  * Returns the root at a key, or null if the key is absent. @throws {ReplyError} the key holds another type.
  */
 export function findCollectionRoot(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   key: Key,
   type: CollectionType,
 ): CollectionRoot | null {
-  const found = space.item(key)
+  const found = keyspace.item(key)
   if (found === null) return null
   const root = decodeCollectionRoot(found.value)
   if (root?.type !== type) throw new ReplyError(ERR_WRONG_TYPE)
@@ -76,18 +76,18 @@ export function checkCollectionPartKeyLength(key: Key): Key {
  * @param options.most - there are no more parts than this.
  */
 export function* scanCollectionMemberPages(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   prefix: Key,
   { position, wanted, most }: { readonly position: number; readonly wanted: number; readonly most: number },
 ): Generator<readonly StoredItem[], void> {
   let after = position === 0 ? null : asKey(prefix + positionText(position))
   // A scan begins after a key, and the member with the empty name may have exactly that key.
   if (after !== null && position === hashMemberName('')) {
-    const first = space.item(after)
+    const first = keyspace.item(after)
     if (first !== null) yield [{ key: after, ...first }]
   }
   for (let [left, limit] = [most, wanted]; left > 0; limit *= 4) {
-    const page = space.itemsFrom(prefix, after, Math.min(limit, left, PAGE))
+    const page = keyspace.itemsFrom(prefix, after, Math.min(limit, left, PAGE))
     after = page.at(-1)?.key ?? null
     if (after === null) return
     left -= page.length

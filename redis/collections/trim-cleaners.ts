@@ -11,7 +11,7 @@ import { runTrimCleanupStep, type TrimmedPartsDeleter } from './trims.ts'
 /** The types whose trims leave jobs for the background. */
 const CLEANERS: Readonly<Partial<Record<CollectionType, TrimmedPartsDeleter>>> = {
   list: deleteTrimmedListItems,
-  zset: (space, key, root, job, budget) => new SortedSet(space, key, root).cleanUp(job, budget),
+  zset: (keyspace, key, root, job, budget) => new SortedSet(keyspace, key, root).cleanUp(job, budget),
 }
 
 /** Returns the changes of one background step for a trimmed collection. The step has no time limit. */
@@ -20,12 +20,12 @@ export function computeTrimCleanupMutations(
   state: ProgramStoreView,
   budget: BackgroundStepBudget,
 ): Mutation[] {
-  const space = new ProgramKeyspace(state)
+  const keyspace = new ProgramKeyspace(state)
   for (const key of keys) {
-    const found = space.item(key)
+    const found = keyspace.item(key)
     const root = found === null ? null : decodeCollectionRoot(found.value)
     const clean = root === null ? undefined : CLEANERS[root.type]
-    if (root !== null && clean !== undefined) runTrimCleanupStep(space, key, root, clean, budget)
+    if (root !== null && clean !== undefined) runTrimCleanupStep(keyspace, key, root, clean, budget)
   }
-  return space.mutations
+  return keyspace.mutations
 }

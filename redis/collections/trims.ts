@@ -24,7 +24,7 @@ import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
  * @returns the rest of the job, or null if the job is done.
  */
 export type TrimmedPartsDeleter = (
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   key: Key,
   root: CollectionRoot,
   job: Uint8Array,
@@ -36,41 +36,41 @@ const JOB = 'j'
 const jobKey = (key: Key, born: Seq, index: number): Key =>
   asKey(collectionPartKeyPrefix(key, born) + JOB + encodeSortableNumber(index))
 
-function jobCount(space: ProgramKeyspace, key: Key, born: Seq): number {
-  const record = space.item(trimRecordKey(key, born))
+function jobCount(keyspace: ProgramKeyspace, key: Key, born: Seq): number {
+  const record = keyspace.item(trimRecordKey(key, born))
   return record === null ? 0 : Number(decodeLatin1(record.value))
 }
 
-function setJobCount(space: ProgramKeyspace, key: Key, born: Seq, count: number): void {
-  if (count === 0) space.deleteItem(trimRecordKey(key, born))
-  else space.putItem(trimRecordKey(key, born), encodeLatin1(String(count)))
+function setJobCount(keyspace: ProgramKeyspace, key: Key, born: Seq, count: number): void {
+  if (count === 0) keyspace.deleteItem(trimRecordKey(key, born))
+  else keyspace.putItem(trimRecordKey(key, born), encodeLatin1(String(count)))
 }
 
 /** Whether a collection may still have parts that a trim has made unreachable. It takes one lookup. */
-export const hasPendingTrimCleanup = (space: ProgramKeyspace, key: Key, born: Seq): boolean =>
-  jobCount(space, key, born) > 0
+export const hasPendingTrimCleanup = (keyspace: ProgramKeyspace, key: Key, born: Seq): boolean =>
+  jobCount(keyspace, key, born) > 0
 
 /** Adds a job for the `TrimmedPartsDeleter` of the collection's type. */
-export function scheduleTrimCleanup(space: ProgramKeyspace, key: Key, born: Seq, job: Uint8Array): void {
-  const count = jobCount(space, key, born)
-  space.putItem(jobKey(key, born, count), job)
-  setJobCount(space, key, born, count + 1)
+export function scheduleTrimCleanup(keyspace: ProgramKeyspace, key: Key, born: Seq, job: Uint8Array): void {
+  const count = jobCount(keyspace, key, born)
+  keyspace.putItem(jobKey(key, born, count), job)
+  setJobCount(keyspace, key, born, count + 1)
 }
 
 /** Runs one step of a collection's latest job. */
 export function runTrimCleanupStep(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   key: Key,
   root: CollectionRoot,
   clean: TrimmedPartsDeleter,
   budget: BackgroundStepBudget,
 ): void {
-  const count = jobCount(space, key, root.born)
+  const count = jobCount(keyspace, key, root.born)
   const at = jobKey(key, root.born, count - 1)
   // A job is missing if one transaction has created, trimmed, deleted and again created the collection.
-  const job = space.item(at)
-  const rest = job === null ? null : clean(space, key, root, job.value, budget)
-  if (rest === null) space.deleteItem(at)
-  else space.putItem(at, rest)
-  setJobCount(space, key, root.born, rest === null ? count - 1 : count)
+  const job = keyspace.item(at)
+  const rest = job === null ? null : clean(keyspace, key, root, job.value, budget)
+  if (rest === null) keyspace.deleteItem(at)
+  else keyspace.putItem(at, rest)
+  setJobCount(keyspace, key, root.born, rest === null ? count - 1 : count)
 }

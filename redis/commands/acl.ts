@@ -99,7 +99,7 @@ const generate: SessionCommandHandler = ({ listener }, args, reply) => {
       'ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096',
     )
   const digits = Math.ceil(Number(bits) / 4)
-  reply.text(Buffer.from(listener.ports.randomBytes(digits)).toString('hex').slice(0, digits))
+  reply.text(Buffer.from(listener.environment.randomBytes(digits)).toString('hex').slice(0, digits))
 }
 
 const keptElsewhere = alwaysFailingSubcommand(

@@ -104,11 +104,11 @@ function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): 
 const BITS_PER_UNIT = 6
 
 /** Executes the operations in order. Each one sees the changes of the earlier ones. */
-const bitField: KeyspaceCommandHandler = (space, args, reply) => {
+const bitField: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const steps = stepsOf(args)
-  for (const { field } of steps) space.spend(1 + field.bits / BITS_PER_UNIT)
+  for (const { field } of steps) keyspace.spend(1 + field.bits / BITS_PER_UNIT)
   const key = readKeyArgument(args, 1)
-  const before = space.get(key)?.value ?? EMPTY
+  const before = keyspace.get(key)?.value ?? EMPTY
   const ends = steps.map(({ type, field }) => (type === 'GET' ? 0 : Math.ceil((field.at + field.bits) / 8)))
   const value = new Uint8Array(ends.reduce((most, end) => Math.max(most, end), before.length))
   value.set(before)
@@ -126,7 +126,7 @@ const bitField: KeyspaceCommandHandler = (space, args, reply) => {
     if (next === null) reply.null()
     else reply.integer(type === 'SET' ? old : next)
   }
-  if (Buffer.compare(before, value) !== 0) space.put(key, value, EXPIRY_UNCHANGED)
+  if (Buffer.compare(before, value) !== 0) keyspace.put(key, value, EXPIRY_UNCHANGED)
 }
 
 export const BITFIELD_COMMANDS: readonly RedisCommand[] = [
@@ -146,10 +146,10 @@ export const BITFIELD_COMMANDS: readonly RedisCommand[] = [
     keys: KEY_SPEC_FIRST_ARGUMENT,
     group: 'bitmap',
     summary: 'Reads integers of any size within a value.',
-    run: (space, args, reply) => {
+    run: (keyspace, args, reply) => {
       for (let i = 2; i < args.count; i += 3)
         if (args.upper(i) !== 'GET') throw new ReplyError('ERR BITFIELD_RO only supports the GET subcommand')
-      bitField(space, args, reply)
+      bitField(keyspace, args, reply)
     },
   },
 ]

@@ -23,19 +23,19 @@ function offsetAt(args: RespRequestArguments, most: number): number {
   throw new ReplyError('ERR bit offset is not an integer or out of range')
 }
 
-const setBit: KeyspaceCommandHandler = (space, args, reply) => {
+const setBit: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const offset = offsetAt(args, VALUE_BYTES_MAX * 8 - 1)
   const wanted = args.text(3)
   if (wanted !== '0' && wanted !== '1') throw new ReplyError('ERR bit is not an integer or out of range')
   const key = readKeyArgument(args, 1)
-  const before = space.get(key)?.value ?? EMPTY
+  const before = keyspace.get(key)?.value ?? EMPTY
   const at = Math.floor(offset / 8)
   const mask = 1 << (7 - (offset % 8))
   const value = new Uint8Array(Math.max(before.length, at + 1))
   value.set(before)
   const byte = value[at] ?? 0
   value[at] = wanted === '1' ? byte | mask : byte & ~mask
-  if (value[at] !== before[at]) space.put(key, value, EXPIRY_UNCHANGED)
+  if (value[at] !== before[at]) keyspace.put(key, value, EXPIRY_UNCHANGED)
   reply.integer((byte & mask) === 0 ? 0 : 1)
 }
 
@@ -66,15 +66,15 @@ const COUNTS = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).re
 /** The work on a long value is counted as it advances, for this many bytes at a time. */
 const COUNTED_AT_ONCE = 64 * 1024
 
-const bitCount: KeyspaceCommandHandler = (space, args, reply) => {
-  const value = space.get(readKeyArgument(args, 1))?.value ?? null
+const bitCount: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const value = keyspace.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(0)
   if (args.count === 3 || args.count > 5) throwSyntaxError()
   const { first, last } = rangeOf(args, 2, value.length)
   let count = 0
   for (let at = first; at <= last; ) {
     if (at === first || at % (8 * COUNTED_AT_ONCE) === 0)
-      space.spendOnEachByte(Math.min(COUNTED_AT_ONCE, (last - at) / 8))
+      keyspace.spendOnEachByte(Math.min(COUNTED_AT_ONCE, (last - at) / 8))
     if (at % 8 === 0 && at + 7 <= last) {
       count += COUNTS[value[at >> 3] ?? 0] ?? 0
       at += 8
@@ -83,16 +83,16 @@ const bitCount: KeyspaceCommandHandler = (space, args, reply) => {
   reply.integer(count)
 }
 
-const bitPosition: KeyspaceCommandHandler = (space, args, reply) => {
+const bitPosition: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const wanted = parseIntegerArgument(args, 2)
   if (wanted !== 0 && wanted !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
-  const value = space.get(readKeyArgument(args, 1))?.value ?? null
+  const value = keyspace.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(wanted === 1 ? -1 : 0)
   if (args.count > 6) throwSyntaxError()
   const { first, last } = rangeOf(args, 3, value.length)
   const dull = wanted === 1 ? 0 : 0xff
   for (let at = first; at <= last; ) {
-    if (at > first && at % (8 * COUNTED_AT_ONCE) === 0) space.spendOnEachByte(COUNTED_AT_ONCE)
+    if (at > first && at % (8 * COUNTED_AT_ONCE) === 0) keyspace.spendOnEachByte(COUNTED_AT_ONCE)
     if (at % 8 === 0 && value[at >> 3] === dull) at += 8
     else if (bitAt(value, at) === wanted) return reply.integer(at)
     else at++
@@ -108,26 +108,26 @@ const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
   XOR: (a, b) => a ^ b,
 }
 
-const bitOperation: KeyspaceCommandHandler = (space, args, reply) => {
+const bitOperation: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const name = args.upper(1)
   const operation = OPERATIONS[name]
   if (operation === undefined && name !== 'NOT') throwSyntaxError()
   if (name === 'NOT' && args.count !== 4)
     throw new ReplyError('ERR BITOP NOT must be called with a single source key.')
   const sources: Uint8Array[] = []
-  for (let i = 3; i < args.count; i++) sources.push(space.get(readKeyArgument(args, i))?.value ?? EMPTY)
+  for (let i = 3; i < args.count; i++) sources.push(keyspace.get(readKeyArgument(args, i))?.value ?? EMPTY)
   const length = sources.reduce((most, source) => Math.max(most, source.length), 0)
-  space.spendBytes(length)
+  keyspace.spendBytes(length)
   const result = new Uint8Array(length)
   result.set(sources[0] ?? EMPTY)
   for (const source of operation === undefined ? sources : sources.slice(1))
     for (let at = 0; at < length; at++) {
-      if (at % COUNTED_AT_ONCE === 0) space.spendOnEachByte(Math.min(COUNTED_AT_ONCE, length - at))
+      if (at % COUNTED_AT_ONCE === 0) keyspace.spendOnEachByte(Math.min(COUNTED_AT_ONCE, length - at))
       const byte = source[at] ?? 0
       result[at] = operation === undefined ? ~byte : operation(result[at] as number, byte)
     }
-  if (length === 0) space.delete(readKeyArgument(args, 2))
-  else space.put(readKeyArgument(args, 2), result, EXPIRY_NEVER)
+  if (length === 0) keyspace.delete(readKeyArgument(args, 2))
+  else keyspace.put(readKeyArgument(args, 2), result, EXPIRY_NEVER)
   reply.integer(length)
 }
 
@@ -142,9 +142,9 @@ export const BIT_COMMANDS: readonly RedisCommand[] = [
     name: 'getbit',
     arity: 3,
     summary: 'Reads a bit.',
-    run: (space, args, reply) => {
+    run: (keyspace, args, reply) => {
       const offset = offsetAt(args, OFFSET_MAX)
-      const value = space.get(readKeyArgument(args, 1))?.value ?? EMPTY
+      const value = keyspace.get(readKeyArgument(args, 1))?.value ?? EMPTY
       reply.integer(offset < value.length * 8 ? bitAt(value, offset) : 0)
     },
   },

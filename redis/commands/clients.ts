@@ -106,7 +106,7 @@ export const killClients: SessionCommandHandler = (session, args, reply, mayWait
 
 /** Returns a client's line of CLIENT LIST. */
 export function describeClient(session: RedisSession): string {
-  const now = session.listener.ports.timers.nowMs()
+  const now = session.listener.environment.timers.nowMs()
   const { channels, patterns, shardChannels } = session.subscriptions
   const fields: Record<string, string | number> = {
     id: session.id,

@@ -21,7 +21,7 @@ interface Members extends Pick<HashOrSetCollection, 'draw'> {
  */
 export interface CollectionTypeAdapter {
   /** Opens the collection at a key, or returns null. @throws {ReplyError} the key holds another type. */
-  readonly open: (space: ProgramKeyspace, key: Key) => Members | null
+  readonly open: (keyspace: ProgramKeyspace, key: Key) => Members | null
   /**
    * The option with which HRANDFIELD or ZRANDMEMBER also returns values, such as WITHVALUES. Absent for sets,
    * whose members have no values.
@@ -46,20 +46,20 @@ export function parseCountArgument(
 /** Implements HLEN or SCARD. */
 export const memberCountHandler =
   (type: HashOrSetType): KeyspaceCommandHandler =>
-  (space, args, reply) =>
-    reply.integer(openHashOrSet(space, readKeyArgument(args, 1), type)?.size ?? 0)
+  (keyspace, args, reply) =>
+    reply.integer(openHashOrSet(keyspace, readKeyArgument(args, 1), type)?.size ?? 0)
 
 /** Implements HEXISTS or SISMEMBER. */
 export const memberExistsHandler =
   (type: HashOrSetType): KeyspaceCommandHandler =>
-  (space, args, reply) =>
-    reply.integer(openHashOrSet(space, readKeyArgument(args, 1), type)?.get(args.text(2)) ? 1 : 0)
+  (keyspace, args, reply) =>
+    reply.integer(openHashOrSet(keyspace, readKeyArgument(args, 1), type)?.get(args.text(2)) ? 1 : 0)
 
 /** Implements HDEL or SREM. */
 export const removeMembersHandler =
   (type: HashOrSetType): KeyspaceCommandHandler =>
-  (space, args, reply) => {
-    const collection = openHashOrSet(space, readKeyArgument(args, 1), type)
+  (keyspace, args, reply) => {
+    const collection = openHashOrSet(keyspace, readKeyArgument(args, 1), type)
     const count = collection === null ? 0 : args.texts(2).filter((name) => collection.delete(name)).length
     if (count > 0) collection?.close()
     reply.integer(count)
@@ -74,9 +74,9 @@ const REPEATED_MAX = 10_000
  */
 export const randomMembersHandler =
   ({ open, option, show }: CollectionTypeAdapter): KeyspaceCommandHandler =>
-  (space, args, reply) => {
+  (keyspace, args, reply) => {
     const draw = (count: number, repeats = false) =>
-      open(space, readKeyArgument(args, 1))?.draw(count, () => space.random(), repeats) ?? []
+      open(keyspace, readKeyArgument(args, 1))?.draw(count, () => keyspace.random(), repeats) ?? []
     if (args.count === 2) return reply.textOrNull(draw(1)[0]?.name)
     if (option === undefined && args.count > 3) throwSyntaxError()
     const count = parseIntegerArgument(args, 2)
@@ -88,7 +88,8 @@ export const randomMembersHandler =
     // With a negative count, a member can be returned many times although it was read only once. Count the
     // work for each copy, so that the work limit also bounds this reply.
     if (count < 0)
-      for (const { name, value } of picked) space.spendOnItem(name.length + (withValues ? value.length : 0))
+      for (const { name, value } of picked)
+        keyspace.spendOnItem(name.length + (withValues ? value.length : 0))
     const isNested = withValues && reply.protocol === 3
     reply.array(withValues && !isNested ? 2 * picked.length : picked.length)
     for (const { name, value } of picked) {
@@ -108,10 +109,10 @@ const SCANNED_BYTES = 1024 * 1024
  */
 export const scanMembersHandler =
   ({ open, bytes }: CollectionTypeAdapter): KeyspaceCommandHandler =>
-  (space, args, reply) => {
+  (keyspace, args, reply) => {
     const cursor = args.text(2)
     if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
-    const collection = open(space, readKeyArgument(args, 1))
+    const collection = open(keyspace, readKeyArgument(args, 1))
     let [pattern, count]: [string | null, number] = [null, COUNT]
     // Redis reads the options only if the key exists.
     for (let i = 3; i < args.count && collection !== null; i += 2) {
@@ -135,7 +136,7 @@ export const scanMembersHandler =
       last = position
       seen++
       seenBytes += name.length + value.length
-      space.spendOnEachByte((pattern?.length ?? 0) * name.length)
+      keyspace.spendOnEachByte((pattern?.length ?? 0) * name.length)
       if (isStale || (pattern !== null && !matchesGlob(pattern, name))) continue
       shown.push(name)
       if (bytes !== undefined) shown.push(bytes(value))

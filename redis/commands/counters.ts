@@ -32,10 +32,10 @@ const counter = (
   name,
   arity,
   summary: 'Adds to a value that is an integer.',
-  run: (space, args, reply) => {
+  run: (keyspace, args, reply) => {
     const [key, by] = [readKeyArgument(args, 1), amountOf(args)]
-    const sum = addToStoredInteger(space.get(key)?.value ?? null, by)
-    space.put(key, encodeLatin1(sum.toString()), EXPIRY_UNCHANGED)
+    const sum = addToStoredInteger(keyspace.get(key)?.value ?? null, by)
+    keyspace.put(key, encodeLatin1(sum.toString()), EXPIRY_UNCHANGED)
     reply.integer(sum)
   },
 })
@@ -46,10 +46,10 @@ function negated(args: RespRequestArguments): bigint {
   return -by
 }
 
-const addFloat: KeyspaceCommandHandler = (space, args, reply) => {
+const addFloat: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const key = readKeyArgument(args, 1)
-  const sum = addToStoredDecimal(space.get(key)?.value ?? null, args.text(2))
-  space.put(key, encodeLatin1(sum), EXPIRY_UNCHANGED)
+  const sum = addToStoredDecimal(keyspace.get(key)?.value ?? null, args.text(2))
+  keyspace.put(key, encodeLatin1(sum), EXPIRY_UNCHANGED)
   reply.text(sum)
 }
 

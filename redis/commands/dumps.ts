@@ -43,18 +43,18 @@ const COST_OF_DUMPED = 2
 /** The same for an item of a list, which is copied without a conversion. */
 const COST_OF_DUMPED_ITEM = 0.5
 
-const dump: KeyspaceCommandHandler = (space, args, reply) => {
+const dump: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const key = readKeyArgument(args, 1)
-  const found = space.item(key)
+  const found = keyspace.item(key)
   if (found === null) return reply.null()
   const root = decodeCollectionRoot(found.value)
   const writer = new DumpPayloadWriter(root?.type ?? 'string')
-  space.spend((root?.counts[0] ?? 0) * (root?.type === 'list' ? COST_OF_DUMPED_ITEM : COST_OF_DUMPED))
+  keyspace.spend((root?.counts[0] ?? 0) * (root?.type === 'list' ? COST_OF_DUMPED_ITEM : COST_OF_DUMPED))
   if (root === null) writer.string(found.value)
-  else if (root.type === 'list') writeItems(new RedisList(space, key, root), writer)
-  else if (root.type === 'zset') writeScored(new SortedSet(space, key, root), writer)
-  else writeMembers(openOrCreateHashOrSet(space, key, root.type), writer)
-  space.spendOnEachByte(writer.length) // the checksum
+  else if (root.type === 'list') writeItems(new RedisList(keyspace, key, root), writer)
+  else if (root.type === 'zset') writeScored(new SortedSet(keyspace, key, root), writer)
+  else writeMembers(openOrCreateHashOrSet(keyspace, key, root.type), writer)
+  keyspace.spendOnEachByte(writer.length) // the checksum
   reply.bulk(writer.end())
 }
 
@@ -117,40 +117,41 @@ function restoreOptions(args: RespRequestArguments): RestoreOptions {
 }
 
 /** Runs RESTORE key ttl payload [options]. */
-const restore: KeyspaceCommandHandler = (space, args, reply) => {
+const restore: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { replaces, isAbsolute } = restoreOptions(args)
   const key = readKeyArgument(args, 1)
-  if (!replaces && space.item(key) !== null) throw new ReplyError('BUSYKEY Target key name already exists.')
+  if (!replaces && keyspace.item(key) !== null)
+    throw new ReplyError('BUSYKEY Target key name already exists.')
   if (parseInt64Argument(args, 2) < 0n) throw new ReplyError('ERR Invalid TTL value, must be >= 0')
   let bytes = 0
   const charge = (more: number) => {
     bytes += more
     if (bytes > PAYLOAD_BYTES_MAX)
       throw new ReplyError('ERR this payload is too large to be restored at once')
-    space.spendOnEachByte(more)
+    keyspace.spendOnEachByte(more)
   }
   try {
-    putValue(space, key, parseDumpPayload(Buffer.from(args.bytes(3)), charge))
+    putValue(keyspace, key, parseDumpPayload(Buffer.from(args.bytes(3)), charge))
   } catch (error) {
     throw error instanceof RdbError ? new ReplyError('ERR Bad data format') : error
   }
   if (parseInt64Argument(args, 2) !== 0n) {
     const unit = { unitMs: 1, relative: !isAbsolute }
-    space.expire(key, parseExpiryArgument(args, 2, unit, { wallMs: space.wallMs, name: 'restore' }))
+    keyspace.expire(key, parseExpiryArgument(args, 2, unit, { wallMs: keyspace.wallMs, name: 'restore' }))
   }
   reply.ok()
 }
 
 /** @throws {RdbError} the members are corrupt. */
-function putValue(space: ProgramKeyspace, key: Key, value: RdbValue | null): void {
+function putValue(keyspace: ProgramKeyspace, key: Key, value: RdbValue | null): void {
   if (value === null) throw new ReplyError('ERR DUMP payload version or checksum are wrong')
   if (value.type === 'unsupported') throw new ReplyError(`ERR ${value.reason}`)
   // Copy the data. It may point into the payload, which would then stay in memory.
-  if (value.type === 'string') return space.put(key, new Uint8Array(value.value), EXPIRY_NEVER)
-  if (value.type === 'list') return replaceKeyWithList(space, key, itemsIn(value.members))
-  if (value.type === 'zset') return putScored(space, key, value.members)
-  space.delete(key)
-  const collection = openOrCreateHashOrSet(space, key, value.type)
+  if (value.type === 'string') return keyspace.put(key, new Uint8Array(value.value), EXPIRY_NEVER)
+  if (value.type === 'list') return replaceKeyWithList(keyspace, key, itemsIn(value.members))
+  if (value.type === 'zset') return putScored(keyspace, key, value.members)
+  keyspace.delete(key)
+  const collection = openOrCreateHashOrSet(keyspace, key, value.type)
   for (const [name, bytes, expiresAt] of value.members) {
     if (expiresAt !== undefined) throw new ReplyError(`ERR ${HASH_FIELD_EXPIRY_ERROR_TEXT}`)
     if (collection.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
@@ -174,17 +175,17 @@ function itemsIn(members: Iterable<RdbMember>): Uint8Array[] {
 }
 
 /** @throws {RdbError} the members are corrupt. */
-function putScored(space: ProgramKeyspace, key: Key, members: Iterable<RdbMember>): void {
+function putScored(keyspace: ProgramKeyspace, key: Key, members: Iterable<RdbMember>): void {
   const scored = new Map<string, ScoredMember>()
   for (const [bytes, score] of members) {
     if (scored.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
     const name = decodeLatin1(bytes)
     if (scored.has(name)) throw new RdbError('a member is there twice')
     scored.set(name, { name, score: parseStoredScore(score) })
-    space.spend(1)
+    keyspace.spend(1)
   }
   if (scored.size === 0) throw new RdbError('a collection is empty')
-  replaceKeyWithSortedSet(space, key, [...scored.values()])
+  replaceKeyWithSortedSet(keyspace, key, [...scored.values()])
 }
 
 const RESTORE = {

@@ -38,57 +38,57 @@ const READ = { ...HASH, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...HASH, flags: ['readonly'] } as const
 const WRITE = { ...HASH, flags: ['write', 'denyoom', 'fast'] } as const
 
-const stored = (space: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
-  openHashOrSet(space, readKeyArgument(args, 1), 'hash')
-const opened = (space: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection =>
-  openOrCreateHashOrSet(space, readKeyArgument(args, 1), 'hash')
+const stored = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
+  openHashOrSet(keyspace, readKeyArgument(args, 1), 'hash')
+const opened = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection =>
+  openOrCreateHashOrSet(keyspace, readKeyArgument(args, 1), 'hash')
 
 /** Sets the fields of HSET and HMSET. @returns how many are new. */
-function setFields(space: ProgramKeyspace, args: RespRequestArguments, name: string): number {
+function setFields(keyspace: ProgramKeyspace, args: RespRequestArguments, name: string): number {
   if (args.count % 2 !== 0) throw new ReplyError(wrongArityMessage(name))
-  const hash = opened(space, args)
+  const hash = opened(keyspace, args)
   let added = 0
   for (let i = 2; i < args.count; i += 2) if (hash.set(args.text(i), args.bytes(i + 1))) added++
   hash.close()
   return added
 }
 
-const setIfAbsent: KeyspaceCommandHandler = (space, args, reply) => {
-  const hash = opened(space, args)
+const setIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const hash = opened(keyspace, args)
   if (hash.get(args.text(2)) !== null) return reply.integer(0)
   hash.set(args.text(2), args.bytes(3))
   hash.close()
   reply.integer(1)
 }
 
-const increment: KeyspaceCommandHandler = (space, args, reply) => {
+const increment: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const by = parseInt64Argument(args, 3)
-  const hash = opened(space, args)
+  const hash = opened(keyspace, args)
   const sum = addToStoredInteger(hash.get(args.text(2)), by, 'ERR hash value is not an integer')
   hash.set(args.text(2), encodeLatin1(sum.toString()))
   hash.close()
   reply.integer(sum)
 }
 
-const incrementFloat: KeyspaceCommandHandler = (space, args, reply) => {
+const incrementFloat: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const by = args.text(3)
   if (Number.isNaN(parseFloatOrNaN(by))) throw new ReplyError(ERR_NOT_FLOAT)
   if (/inf/i.test(by)) throw new ReplyError('ERR value is NaN or Infinity')
-  const hash = opened(space, args)
+  const hash = opened(keyspace, args)
   const sum = addToStoredDecimal(hash.get(args.text(2)), by, 'ERR hash value is not a float')
   hash.set(args.text(2), encodeLatin1(sum))
   hash.close()
   reply.text(sum)
 }
 
-const getField: KeyspaceCommandHandler = (space, args, reply) => {
-  const hash = stored(space, args)
+const getField: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const hash = stored(keyspace, args)
   if (hash === null) reply.null()
   else hash.replyValue(args.text(2), reply)
 }
 
-const getFields: KeyspaceCommandHandler = (space, args, reply) => {
-  const hash = stored(space, args)
+const getFields: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const hash = stored(keyspace, args)
   reply.array(args.count - 2)
   for (let i = 2; i < args.count; i++)
     if (hash === null) reply.null()
@@ -97,15 +97,15 @@ const getFields: KeyspaceCommandHandler = (space, args, reply) => {
 
 const listAll =
   (listed: MemberReplyContent): PausableCommandHandler =>
-  (space, args, reply) => {
-    const hash = stored(space, args)
+  (keyspace, args, reply) => {
+    const hash = stored(keyspace, args)
     if (listed === 'both') reply.map(hash?.size ?? 0)
     else reply.array(hash?.size ?? 0)
     return hash?.list(listed, reply) ?? FINISHED_COMMAND_ITERATOR
   }
 
 const LOOK: CollectionTypeAdapter = {
-  open: (space, key) => openHashOrSet(space, key, 'hash'),
+  open: (keyspace, key) => openHashOrSet(keyspace, key, 'hash'),
   option: 'WITHVALUES',
   show: (value, reply) => reply.bulk(value),
   bytes: (value) => value,
@@ -117,15 +117,15 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hset',
     arity: -4,
     summary: 'Sets fields of a hash.',
-    run: (space, args, reply) => reply.integer(setFields(space, args, 'hset')),
+    run: (keyspace, args, reply) => reply.integer(setFields(keyspace, args, 'hset')),
   },
   {
     ...WRITE,
     name: 'hmset',
     arity: -4,
     summary: 'Sets fields of a hash.',
-    run: (space, args, reply) => {
-      setFields(space, args, 'hmset')
+    run: (keyspace, args, reply) => {
+      setFields(keyspace, args, 'hmset')
       reply.ok()
     },
   },
@@ -182,7 +182,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hstrlen',
     arity: 3,
     summary: 'Length of the value of a field.',
-    run: (space, args, reply) => reply.integer(stored(space, args)?.get(args.text(2))?.length ?? 0),
+    run: (keyspace, args, reply) => reply.integer(stored(keyspace, args)?.get(args.text(2))?.length ?? 0),
   },
   {
     ...READ_ALL,

@@ -17,7 +17,7 @@ type Fields = Readonly<Record<string, string | number>>
 const megabytes = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(2)}M`
 
 function server({ listener }: RedisSession): Fields {
-  const { uptimeSeconds: uptime, os, pid, executable } = listener.ports.processFacts()
+  const { uptimeSeconds: uptime, os, pid, executable } = listener.environment.processFacts()
   return {
     redis_version: REDIS_VERSION,
     redis_mode: reportedRedisMode(listener),
@@ -47,7 +47,7 @@ function clients({ listener }: RedisSession): Fields {
 }
 
 function memory({ listener }: RedisSession): Fields {
-  const { residentBytes, heapUsedBytes, heapBytes } = listener.ports.processFacts()
+  const { residentBytes, heapUsedBytes, heapBytes } = listener.environment.processFacts()
   return {
     used_memory: heapUsedBytes,
     used_memory_human: megabytes(heapUsedBytes),
@@ -138,7 +138,7 @@ function replication(session: RedisSession): Fields {
 }
 
 function cpu({ listener }: RedisSession): Fields {
-  const { userCpuSeconds, systemCpuSeconds } = listener.ports.processFacts()
+  const { userCpuSeconds, systemCpuSeconds } = listener.environment.processFacts()
   return { used_cpu_sys: systemCpuSeconds.toFixed(6), used_cpu_user: userCpuSeconds.toFixed(6) }
 }
 
@@ -237,7 +237,7 @@ export function answerInfoAfterKeyCount(
  */
 function countSoon(session: RedisSession): Promise<KeyCounts> {
   return new Promise((resolve) => {
-    const timer = session.listener.ports.timers.after(COUNT_WAIT_MS, () => resolve(null))
+    const timer = session.listener.environment.timers.after(COUNT_WAIT_MS, () => resolve(null))
     countKeysByDatabase(session, KEYS_PER_SCAN_PAGE)
       .then(resolve, (error: unknown) =>
         error instanceof ReplyError ? resolve(null) : session.listener.onBug(error),

@@ -24,9 +24,9 @@ import { parseExpiryArgument } from './set-options.ts'
 const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const
 const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
 
-const remove: KeyspaceCommandHandler = (space, args, reply) => {
-  const found = [...new Set(readKeyArguments(args, 1))].filter((key) => space.item(key) !== null)
-  for (const key of found) space.delete(key)
+const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const found = [...new Set(readKeyArguments(args, 1))].filter((key) => keyspace.item(key) !== null)
+  for (const key of found) keyspace.delete(key)
   reply.integer(found.length)
 }
 
@@ -36,8 +36,8 @@ const count = (name: string): RedisCommand => ({
   arity: -2,
   keys: KEY_SPEC_ALL_ARGUMENTS,
   summary: 'Counts the keys that exist.',
-  run: (space, args, reply) =>
-    reply.integer(readKeyArguments(args, 1).filter((key) => space.item(key) !== null).length),
+  run: (keyspace, args, reply) =>
+    reply.integer(readKeyArguments(args, 1).filter((key) => keyspace.item(key) !== null).length),
 })
 
 /** Implements TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
@@ -47,10 +47,10 @@ const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => numb
   arity: 2,
   keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Reads when a key expires.',
-  run: (space, args, reply) => {
-    const value = space.item(readKeyArgument(args, 1))
+  run: (keyspace, args, reply) => {
+    const value = keyspace.item(readKeyArgument(args, 1))
     if (value === null) reply.integer(-2)
-    else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, space.wallMs))
+    else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, keyspace.wallMs))
   },
 })
 
@@ -75,31 +75,31 @@ const expire = (name: string, unitMs: number, relative: boolean): RedisCommand =
   arity: -3,
   keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Sets the time to live of a key.',
-  run: (space, args, reply) => {
-    const { wallMs } = space
+  run: (keyspace, args, reply) => {
+    const { wallMs } = keyspace
     const [key, expiry] = [
       readKeyArgument(args, 1),
       parseExpiryArgument(args, 2, { unitMs, relative }, { wallMs, name }),
     ]
     const allows = args.count > 3 ? conditionIn(args) : () => true
-    const old = space.item(key)
+    const old = keyspace.item(key)
     const applies = old !== null && allows(old.expiresAtWallMs, absoluteExpiryTime(expiry, wallMs))
-    if (applies) space.expire(key, expiry)
+    if (applies) keyspace.expire(key, expiry)
     reply.integer(applies ? 1 : 0)
   },
 })
 
-function rename(space: ProgramKeyspace, args: RespRequestArguments, onlyIfFree: boolean): boolean {
+function rename(keyspace: ProgramKeyspace, args: RespRequestArguments, onlyIfFree: boolean): boolean {
   const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
-  if (space.item(from) === null) throw new ReplyError(ERR_NO_SUCH_KEY)
-  if (onlyIfFree && space.item(to) !== null) return false
+  if (keyspace.item(from) === null) throw new ReplyError(ERR_NO_SUCH_KEY)
+  if (onlyIfFree && keyspace.item(to) !== null) return false
   if (from === to) return true
-  copyKey(space, from, to)
-  space.delete(from)
+  copyKey(keyspace, from, to)
+  keyspace.delete(from)
   return true
 }
 
-const copy: KeyspaceCommandHandler = (space, args, reply) => {
+const copy: KeyspaceCommandHandler = (keyspace, args, reply) => {
   let replace = false
   for (let i = 3; i < args.count; i++) {
     const option = args.upper(i)
@@ -112,8 +112,8 @@ const copy: KeyspaceCommandHandler = (space, args, reply) => {
   }
   const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
   if (from === to) throw new ReplyError('ERR source and destination objects are the same')
-  if (space.item(from) === null || (!replace && space.item(to) !== null)) return reply.integer(0)
-  copyKey(space, from, to)
+  if (keyspace.item(from) === null || (!replace && keyspace.item(to) !== null)) return reply.integer(0)
+  copyKey(keyspace, from, to)
   reply.integer(1)
 }
 
@@ -135,13 +135,13 @@ const OBJECT_HELP = [
   '    Prints this help.',
 ]
 
-const object: KeyspaceCommandHandler = (space, args, reply) => {
+const object: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const subcommand = args.upper(1)
   if (subcommand === 'HELP' && args.count === 2) return reply.lines(OBJECT_HELP)
   const known = ['ENCODING', 'FREQ', 'IDLETIME', 'REFCOUNT'].includes(subcommand)
   if (!known) throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try OBJECT HELP.`)
   if (args.count !== 3) throw new ReplyError(wrongArityMessage(`object|${args.lower(1)}`))
-  const found = space.item(readKeyArgument(args, 2))
+  const found = keyspace.item(readKeyArgument(args, 2))
   if (found === null) return reply.null()
   if (subcommand === 'ENCODING') reply.text(redisEncodingName(found.value))
   else if (subcommand === 'FREQ')
@@ -154,7 +154,7 @@ const object: KeyspaceCommandHandler = (space, args, reply) => {
 /** The number of members that MEMORY USAGE looks at by default, as in Redis. */
 const SAMPLES = 5
 
-const memory: KeyspaceCommandHandler = (space, args, reply) => {
+const memory: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (args.upper(1) !== 'USAGE')
     throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try MEMORY HELP.`)
   if (args.count < 3) throw new ReplyError(wrongArityMessage('memory|usage'))
@@ -162,13 +162,13 @@ const memory: KeyspaceCommandHandler = (space, args, reply) => {
     throwSyntaxError()
   const samples = args.count === 5 ? parseIntegerArgument(args, 4) : SAMPLES
   if (samples < 0) throwSyntaxError()
-  const bytes = estimateKeyMemoryBytes(space, readKeyArgument(args, 2), samples)
+  const bytes = estimateKeyMemoryBytes(keyspace, readKeyArgument(args, 2), samples)
   if (bytes === null) reply.null()
   else reply.integer(bytes)
 }
 
-const type: KeyspaceCommandHandler = (space, args, reply) => {
-  const found = space.item(readKeyArgument(args, 1))
+const type: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const found = keyspace.item(readKeyArgument(args, 1))
   reply.simple(found === null ? 'none' : (decodeCollectionRoot(found.value)?.type ?? 'string'))
 }
 
@@ -208,10 +208,10 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     arity: 2,
     keys: KEY_SPEC_FIRST_ARGUMENT,
     summary: 'Removes the time to live.',
-    run: (space, args, reply) => {
-      const old = space.item(readKeyArgument(args, 1))
+    run: (keyspace, args, reply) => {
+      const old = keyspace.item(readKeyArgument(args, 1))
       const had = old !== null && old.expiresAtWallMs !== 0
-      if (had) space.expire(readKeyArgument(args, 1), EXPIRY_NEVER)
+      if (had) keyspace.expire(readKeyArgument(args, 1), EXPIRY_NEVER)
       reply.integer(had ? 1 : 0)
     },
   },
@@ -222,8 +222,8 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     arity: 3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Gives a value another key.',
-    run: (space, args, reply) => {
-      rename(space, args, false)
+    run: (keyspace, args, reply) => {
+      rename(keyspace, args, false)
       reply.ok()
     },
   },
@@ -233,7 +233,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     arity: 3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Gives a value another key, if that one is free.',
-    run: (space, args, reply) => reply.integer(rename(space, args, true) ? 1 : 0),
+    run: (keyspace, args, reply) => reply.integer(rename(keyspace, args, true) ? 1 : 0),
   },
   {
     ...WRITE,

@@ -86,13 +86,13 @@ function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
   return { found, matches }
 }
 
-const run: KeyspaceCommandHandler = (space, args, reply) => {
-  const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => space.item(readKeyArgument(args, i))?.value ?? EMPTY)
+const run: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => keyspace.item(readKeyArgument(args, i))?.value ?? EMPTY)
   if (isCollectionRoot(a) || isCollectionRoot(b))
     throw new ReplyError('ERR The specified keys must contain string values')
   const options = readOptions(args)
   const cells = table(a, b)
-  space.spend((a.length * b.length) / CELLS_PER_LOOKUP)
+  keyspace.spend((a.length * b.length) / CELLS_PER_LOOKUP)
   const length = cells[cells.length - 1] as number
   if (options.length) return reply.integer(length)
   const { found, matches } = trace(a, b, cells)

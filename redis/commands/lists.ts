@@ -22,8 +22,8 @@ const READ = { ...LIST, flags: ['readonly'] } as const
 const ADD = { ...LIST, flags: ['write', 'denyoom', 'fast'] } as const
 const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
-const stored = (space: ProgramKeyspace, args: RespRequestArguments): RedisList | null =>
-  openList(space, readKeyArgument(args, 1))
+const stored = (keyspace: ProgramKeyspace, args: RespRequestArguments): RedisList | null =>
+  openList(keyspace, readKeyArgument(args, 1))
 
 /** Implements LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
 const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand => ({
@@ -31,9 +31,9 @@ const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand 
   name,
   arity: -3,
   summary: 'Adds items at an end.',
-  run: (space, args, reply) => {
+  run: (keyspace, args, reply) => {
     const key = readKeyArgument(args, 1)
-    const list = onlyIfThere ? openList(space, key) : openOrCreateList(space, key)
+    const list = onlyIfThere ? openList(keyspace, key) : openOrCreateList(keyspace, key)
     if (list === null) return reply.integer(0)
     const items: Uint8Array[] = []
     for (let i = 2; i < args.count; i++) items.push(args.bytes(i))
@@ -50,10 +50,10 @@ const popping = (name: string, end: ListEnd): RedisCommand => ({
   arity: -2,
   flags: ['write', 'fast'],
   summary: 'Takes items from an end.',
-  run: (space, args, reply) => {
+  run: (keyspace, args, reply) => {
     if (args.count > 3) throw new ReplyError(wrongArityMessage(name))
     const count = args.count === 3 ? parseCountArgument(args, 2) : null
-    const list = stored(space, args)
+    const list = stored(keyspace, args)
     if (list === null) return count === null ? reply.null() : reply.nullArray()
     const taken = Math.min(count ?? 1, list.size)
     if (count !== null) reply.array(taken)
@@ -77,9 +77,9 @@ function rangeOf(
   return from < to ? { from, to } : { from: list.size, to: list.size }
 }
 
-const range: PausableCommandHandler = function* (space, args, reply) {
+const range: PausableCommandHandler = function* (keyspace, args, reply) {
   const [start, stop] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
-  const list = stored(space, args)
+  const list = stored(keyspace, args)
   if (list === null) return reply.array(0)
   const { from, to } = rangeOf(start, stop, list)
   reply.array(to - from)
@@ -89,12 +89,12 @@ const range: PausableCommandHandler = function* (space, args, reply) {
   }
 }
 
-const trim: KeyspaceCommandHandler = (space, args, reply) => {
+const trim: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const [start, stop] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
-  const list = stored(space, args)
+  const list = stored(keyspace, args)
   if (list !== null) {
     const { from, to } = rangeOf(start, stop, list)
-    if (from === to) space.delete(readKeyArgument(args, 1))
+    if (from === to) keyspace.delete(readKeyArgument(args, 1))
     else {
       list.drop('right', list.size - to)
       list.drop('left', from)
@@ -104,16 +104,16 @@ const trim: KeyspaceCommandHandler = (space, args, reply) => {
   reply.ok()
 }
 
-const get: KeyspaceCommandHandler = (space, args, reply) => {
-  const list = stored(space, args)
+const get: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const list = stored(keyspace, args)
   if (list === null) return reply.null()
   const index = fromStart(parseIntegerArgument(args, 2), list)
   if (index < 0 || index >= list.size) reply.null()
   else list.replySome(index, index + 1, reply)
 }
 
-const set: KeyspaceCommandHandler = (space, args, reply) => {
-  const list = stored(space, args)
+const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const list = stored(keyspace, args)
   if (list === null) throw new ReplyError(ERR_NO_SUCH_KEY)
   const index = fromStart(parseIntegerArgument(args, 2), list)
   if (index < 0 || index >= list.size) throw new ReplyError('ERR index out of range')
@@ -123,10 +123,10 @@ const set: KeyspaceCommandHandler = (space, args, reply) => {
 }
 
 /** Runs LINSERT key BEFORE|AFTER pivot item. */
-const insert: KeyspaceCommandHandler = (space, args, reply) => {
+const insert: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const where = args.upper(2)
   if (where !== 'BEFORE' && where !== 'AFTER') throwSyntaxError()
-  const list = stored(space, args)
+  const list = stored(keyspace, args)
   if (list === null) return reply.integer(0)
   const [pivot] = list.indicesOf(args.bytes(3), 'left')
   if (pivot === undefined) return reply.integer(-1)
@@ -144,9 +144,9 @@ function some(indices: Iterable<number>, { skipped, count }: { skipped: number; 
 }
 
 /** Runs LREM key count item. A negative count begins at the end. */
-const remove: KeyspaceCommandHandler = (space, args, reply) => {
+const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const count = parseIntegerArgument(args, 2)
-  const list = stored(space, args)
+  const list = stored(keyspace, args)
   if (list === null) return reply.integer(0)
   const indices = list.indicesOf(args.bytes(3), count < 0 ? 'right' : 'left')
   const found = some(indices, { skipped: 0, count: Math.abs(count) })
@@ -161,7 +161,7 @@ const RANK_ZERO =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
 
 /** Runs LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
-const position: KeyspaceCommandHandler = (space, args, reply) => {
+const position: KeyspaceCommandHandler = (keyspace, args, reply) => {
   let [rank, itemsMax]: [number, number] = [1, 0]
   let count: number | null = null
   for (let i = 3; i < args.count; i += 2) {
@@ -173,7 +173,7 @@ const position: KeyspaceCommandHandler = (space, args, reply) => {
     else throwSyntaxError()
     if (rank === 0) throw new ReplyError(RANK_ZERO)
   }
-  const list = stored(space, args)
+  const list = stored(keyspace, args)
   const indices = list?.indicesOf(args.bytes(2), rank < 0 ? 'right' : 'left', itemsMax || list.size) ?? []
   const found = some(indices, { skipped: Math.abs(rank) - 1, count: count ?? 1 })
   if (count !== null) {
@@ -190,15 +190,15 @@ function endAt(args: RespRequestArguments, index: number): ListEnd {
 
 /** Runs LMOVE and RPOPLPUSH: source destination. */
 function move(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   reply: ReplyWriter,
   [from, to]: readonly [ListEnd, ListEnd],
 ): void {
-  const source = stored(space, args)
+  const source = stored(keyspace, args)
   if (source === null) return reply.null()
   const isSame = readKeyArgument(args, 1) === readKeyArgument(args, 2)
-  const target = isSame ? source : openOrCreateList(space, readKeyArgument(args, 2))
+  const target = isSame ? source : openOrCreateList(keyspace, readKeyArgument(args, 2))
   const items = source.pop(from, 1)
   target.push(to, items)
   if (!isSame) source.close()
@@ -219,7 +219,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     arity: 2,
     flags: ['readonly', 'fast'],
     summary: 'Counts the items.',
-    run: (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0),
+    run: (keyspace, args, reply) => reply.integer(stored(keyspace, args)?.size ?? 0),
   },
   { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', ...definePausableCommand(range) },
   { ...READ, name: 'lindex', arity: 3, summary: 'Reads the item at an index.', run: get },
@@ -234,7 +234,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     arity: 5,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves an item to an end of another list.',
-    run: (space, args, reply) => move(space, args, reply, [endAt(args, 3), endAt(args, 4)]),
+    run: (keyspace, args, reply) => move(keyspace, args, reply, [endAt(args, 3), endAt(args, 4)]),
   },
   {
     ...CHANGE,
@@ -242,6 +242,6 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     arity: 3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves the last item to the beginning of another list.',
-    run: (space, args, reply) => move(space, args, reply, ['right', 'left']),
+    run: (keyspace, args, reply) => move(keyspace, args, reply, ['right', 'left']),
   },
 ]

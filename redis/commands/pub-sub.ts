@@ -209,14 +209,14 @@ const PUBSUB: SubcommandTable = {
  */
 const publishLater =
   (kind: 'channels' | 'shardChannels'): KeyspaceCommandHandler =>
-  (space, args, reply) => {
+  (keyspace, args, reply) => {
     const channel = args.text(1)
-    if (space.user === null) throw new ReplyError('ERR only a client of Redis can publish in a script')
-    if (!mayPublish(space.user, channel))
+    if (keyspace.user === null) throw new ReplyError('ERR only a client of Redis can publish in a script')
+    if (!mayPublish(keyspace.user, channel))
       throw new ReplyError(
         "ERR The user executing the script can't publish to the channel mentioned in the command",
       )
-    space.publish(encodePubSubMessageForServers(kind, channel, args.bytes(2)))
+    keyspace.publish(encodePubSubMessageForServers(kind, channel, args.bytes(2)))
     reply.integer(0)
   }
 

@@ -177,7 +177,7 @@ async function randomKey(session: RedisSession): Promise<DeferredReply> {
     scanKeysOfSelectedDatabase(session, { slots: slotsVisibleToSession(session) }),
     KEYS_PER_SCAN_PAGE,
   )
-  const picked = first[Math.floor(session.listener.ports.rng.next() * first.length)]
+  const picked = first[Math.floor(session.listener.environment.rng.next() * first.length)]
   return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
 }
 
@@ -207,7 +207,7 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
     throw new ReplyError("READONLY You can't write against a read only replica.")
   const keysOf = args.lower(0) === 'flushall' ? scanKeysOfAllDatabases : scanKeysOfSelectedDatabase
   const slots = slotsVisibleToSession(session)
-  const { timers } = session.listener.ports
+  const { timers } = session.listener.environment
   let after: Key | null = null
   let advancedAtMs = timers.nowMs()
   let hasBegun = false

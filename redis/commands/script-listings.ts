@@ -26,9 +26,9 @@ interface Range {
 }
 
 /** Yields the keys of a database in byte order. @throws {ReplyError} the script may not list keys. */
-function* keysOf(space: ProgramKeyspace, range: Range): Generator<Key, void> {
+function* keysOf(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> {
   const { area, pageKeys: limit = PAGE_KEYS } = range
-  const { reach } = space
+  const { reach } = keyspace
   if (!reach?.undeclared.isOnlyChain)
     throw new ReplyError('ERR a script may use KEYS, SCAN and DBSIZE only in a cluster of one chain')
   reach.undeclared.useAll()
@@ -43,7 +43,7 @@ function* keysOf(space: ProgramKeyspace, range: Range): Generator<Key, void> {
       after = null
     }
     do {
-      const { keys, last } = space.keysFrom({ prefix, after, limit })
+      const { keys, last } = keyspace.keysFrom({ prefix, after, limit })
       for (const key of keys)
         if (
           !(skipsOthers && isOutsideDefaultDatabase(key)) &&
@@ -56,29 +56,29 @@ function* keysOf(space: ProgramKeyspace, range: Range): Generator<Key, void> {
   }
 }
 
-function matches(space: ProgramKeyspace, pattern: string, name: string): boolean {
-  space.spendOnEachByte(pattern.length * name.length)
+function matches(keyspace: ProgramKeyspace, pattern: string, name: string): boolean {
+  keyspace.spendOnEachByte(pattern.length * name.length)
   return matchesGlob(pattern, name)
 }
 
-export const listKeysInScript: KeyspaceCommandHandler = (space, args, reply) => {
+export const listKeysInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { area } = args
   const pattern = readGlobPatternArgument(args, 1)
-  const names = Array.from(keysOf(space, { area, prefix: globLiteralPrefix(pattern) }), (key) =>
+  const names = Array.from(keysOf(keyspace, { area, prefix: globLiteralPrefix(pattern) }), (key) =>
     key.slice(area.length),
   )
-  reply.texts(names.filter((name) => matches(space, pattern, name)))
+  reply.texts(names.filter((name) => matches(keyspace, pattern, name)))
 }
 
-export const countKeysInScript: KeyspaceCommandHandler = (space, { area }, reply) => {
+export const countKeysInScript: KeyspaceCommandHandler = (keyspace, { area }, reply) => {
   let count = 0
-  for (const _ of keysOf(space, { area })) count++
+  for (const _ of keysOf(keyspace, { area })) count++
   reply.integer(count)
 }
 
 /** Returns the cursor that leads to a key. It has at most 14 digits, which Lua prints exactly. */
-function cursorOf(space: ProgramKeyspace, key: Key): string {
-  space.spendOnItem(key.length, COST_OF_CURSOR)
+function cursorOf(keyspace: ProgramKeyspace, key: Key): string {
+  keyspace.spendOnItem(key.length, COST_OF_CURSOR)
   return String(1 + Number.parseInt(sha1(key).slice(0, 11), 16))
 }
 
@@ -86,29 +86,29 @@ function cursorOf(space: ProgramKeyspace, key: Key): string {
  * Finds the key after which a scan goes on. A cursor that this server does not know is searched for. If its
  * key has been deleted, the scan begins again: it then shows keys twice, which SCAN allows, and misses none.
  */
-function positionOf(space: ProgramKeyspace, cursor: string, range: Range): Key | null {
-  const known = cursor === '0' ? null : space.host.scanCursors.get(cursor)
+function positionOf(keyspace: ProgramKeyspace, cursor: string, range: Range): Key | null {
+  const known = cursor === '0' ? null : keyspace.programServices.scanCursors.get(cursor)
   if (known !== undefined) return known
   let after: Key | null = null
-  for (const key of keysOf(space, range)) {
-    if (cursorOf(space, key) === cursor) return after
+  for (const key of keysOf(keyspace, range)) {
+    if (cursorOf(keyspace, key) === cursor) return after
     after = key
   }
   return null
 }
 
-export const scanInScript: KeyspaceCommandHandler = (space, args, reply) => {
+export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { area } = args
   const cursor = readScanCursor(args)
   const { pattern, count, type } = readScanOptions(args)
   const range = { area, prefix: globLiteralPrefix(pattern ?? '') }
-  let after = positionOf(space, cursor, range)
+  let after = positionOf(keyspace, cursor, range)
   let [next, left] = ['0', count]
   const shown: string[] = []
-  for (const key of keysOf(space, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
+  for (const key of keysOf(keyspace, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
     if (left-- === 0) {
-      next = cursorOf(space, key)
-      const { scanCursors } = space.host
+      next = cursorOf(keyspace, key)
+      const { scanCursors } = keyspace.programServices
       scanCursors.delete(next)
       scanCursors.set(next, after)
       if (scanCursors.size > CURSORS_MAX) scanCursors.delete(scanCursors.keys().next().value ?? '')
@@ -116,7 +116,10 @@ export const scanInScript: KeyspaceCommandHandler = (space, args, reply) => {
     }
     after = key
     const name = key.slice(area.length)
-    if ((pattern === null || matches(space, pattern, name)) && (type === null || type === typeAt(space, key)))
+    if (
+      (pattern === null || matches(keyspace, pattern, name)) &&
+      (type === null || type === typeAt(keyspace, key))
+    )
       shown.push(name)
   }
   reply.array(2)
@@ -124,7 +127,7 @@ export const scanInScript: KeyspaceCommandHandler = (space, args, reply) => {
   reply.texts(shown)
 }
 
-function typeAt(space: ProgramKeyspace, key: Key): string {
-  const value = space.item(key)?.value
+function typeAt(keyspace: ProgramKeyspace, key: Key): string {
+  const value = keyspace.item(key)?.value
   return (value && decodeCollectionRoot(value)?.type) ?? 'string'
 }

@@ -70,16 +70,16 @@ function asEval(
 const COST_OF_REFUSAL = 12
 
 function run(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   reply: ReplyWriter,
   mayWrite: boolean,
   find: Find,
 ): void {
-  const { scripts } = space.host
+  const { scripts } = keyspace.programServices
   const source = args.text(1)
   const given = keysGiven(args)
-  const allowed = new ScriptKeyGuard(keysDeclared(args), space)
+  const allowed = new ScriptKeyGuard(keysDeclared(args), keyspace)
   const { area } = args
   const writes = mayWrite && parseScriptFlags(source)?.has('no-writes') !== true
   const call = (request: RespRequestArguments, protocol: 2 | 3): Uint8Array => {
@@ -88,24 +88,24 @@ function run(
     inner.protocol = protocol
     try {
       runCommandInProgram(
-        space,
+        keyspace,
         { command: checked(find(request), request, allowed, writes), args: request },
         inner,
       )
     } catch (error) {
       if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
-      space.spend(COST_OF_REFUSAL)
+      keyspace.spend(COST_OF_REFUSAL)
       inner.error(error.message)
     }
     return inner.memory
   }
   const isAllowed = (request: RespRequestArguments) => {
     request.area = area
-    return mayRun(space.user, find(request), request)
+    return mayRun(keyspace.user, find(request), request)
   }
   const words = args.texts(3)
   const script = { source, keys: words.slice(0, given.length), args: words.slice(given.length), isAllowed }
-  scripts.interpreter.run(script, call, reply, space.luaMeter)
+  scripts.interpreter.run(script, call, reply, keyspace.luaMeter)
 }
 
 /**
@@ -167,11 +167,11 @@ function evaluation(name: string, find: Find): RedisCommand {
       complete: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) =>
         asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),
-    run: (space, args, reply) => {
+    run: (keyspace, args, reply) => {
       // If the server had known the hash, it would have replaced EVALSHA by EVAL with the script's text. So
       // an EVALSHA that gets here names an unknown script.
       if (isHash) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
-      run(space, args, reply, !isReadOnly, find)
+      run(keyspace, args, reply, !isReadOnly, find)
     },
   }
 }
@@ -183,14 +183,17 @@ const SCRIPT: SubcommandTable = {
   load: {
     arity: 3,
     serve: ({ listener, principal, multi }, args, reply) => {
-      const { host } = listener
+      const { programServices } = listener
       const input = { source: args.text(2), owner: principal === null ? '' : sessionOwnerName(principal) }
-      host.scripts.interpreter.load(input.source, multi.meter ?? new WorkMeter(host, ERR_TOO_MUCH_LUA))
+      programServices.scripts.interpreter.load(
+        input.source,
+        multi.meter ?? new WorkMeter(programServices, ERR_TOO_MUCH_LUA),
+      )
       const isSent =
         listener.proxies &&
         input.source.length <= SENT_SCRIPT_BYTES_MAX &&
-        host.scripts.sourceOf(sha1(args.bytes(2))) === undefined
-      reply.text(host.scripts.keep(input.source, input.owner))
+        programServices.scripts.sourceOf(sha1(args.bytes(2))) === undefined
+      reply.text(programServices.scripts.keep(input.source, input.owner))
       if (isSent) listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
     },
   },

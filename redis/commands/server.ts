@@ -116,7 +116,7 @@ async function debug({ listener }: RedisSession, args: RespRequestArguments) {
   const subcommand = args.upper(1)
   if (subcommand === 'SLEEP' && args.count === 3) {
     const seconds = Math.min(LONGEST_SLEEP_S, Math.max(0, parseFloatOrNaN(args.text(2)) || 0))
-    await new Promise<void>((resolve) => listener.ports.timers.after(seconds * 1000, resolve))
+    await new Promise<void>((resolve) => listener.environment.timers.after(seconds * 1000, resolve))
   } else if (subcommand !== 'JMAP') throw new ReplyError(`ERR DEBUG ${args.text(1)} is not known here`)
   return (reply: ReplyWriter) => reply.ok()
 }
@@ -191,7 +191,7 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     name: 'time',
     summary: 'Reads the wall clock.',
     serve: ({ listener }, _, reply) => time(reply, listener.wallMs()),
-    run: (space, _, reply) => time(reply, space.wallMs),
+    run: (keyspace, _, reply) => time(reply, keyspace.wallMs),
   },
   {
     ...FAST,

@@ -46,8 +46,8 @@ const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
 const weighted = ({ weight }: Source, score: number): number => orZero(weight * score)
 
 /** Opens a plain set, whose members all have the score 1. @throws {ReplyError} the key holds another type. */
-function plainAt(space: ProgramKeyspace, key: Key): Operand | null {
-  const set = openHashOrSet(space, key, 'set')
+function plainAt(keyspace: ProgramKeyspace, key: Key): Operand | null {
+  const set = openHashOrSet(keyspace, key, 'set')
   return (
     set && {
       size: set.size,
@@ -62,11 +62,11 @@ function* scoredOf(members: Iterable<PackedCollectionMember>): Generator<ScoredM
 }
 
 /** Opens a sorted or a plain set. @throws {ReplyError} the key holds another type. */
-function operandAt(space: ProgramKeyspace, key: Key): Operand | null {
-  const found = space.item(key)
+function operandAt(keyspace: ProgramKeyspace, key: Key): Operand | null {
+  const found = keyspace.item(key)
   if (found === null) return null
   const root = decodeCollectionRoot(found.value)
-  return root?.type === 'zset' ? new SortedSet(space, key, root) : plainAt(space, key)
+  return root?.type === 'zset' ? new SortedSet(keyspace, key, root) : plainAt(keyspace, key)
 }
 
 /** A member's name and its score. */
@@ -188,25 +188,25 @@ const COST_OF_SORTED = 2
  * Opens the sorted or plain sets of a request, and reads its options. Argument `at` is the number of sets.
  */
 function sortedSources(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   { at, allowed }: { at: number; allowed: readonly Allowed[] },
 ): { readonly sources: readonly Source[]; readonly options: Options } {
   const keys = keysCounted(args, at)
-  const found = keys.map((key) => operandAt(space, key))
+  const found = keys.map((key) => operandAt(keyspace, key))
   const options = optionsIn(args, at + 1 + keys.length, keys.length, allowed)
   return { sources: found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 })), options }
 }
 
 /** Computes the union, intersection or difference of the sets that `sortedSources` opens. */
 function combineSorted(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   { operation, ...form }: { operation: Operation; at: number; allowed: readonly Allowed[] },
 ): { readonly scores: Map<string, number>; readonly options: Options } {
-  const { sources, options } = sortedSources(space, args, form)
+  const { sources, options } = sortedSources(keyspace, args, form)
   const scores = combine(operation, sources, options.aggregate)
-  space.spend(scores.size * COST_OF_SORTED)
+  keyspace.spend(scores.size * COST_OF_SORTED)
   return { scores, options }
 }
 
@@ -220,9 +220,9 @@ const sorted = (operation: Operation): RedisCommand => ({
   group: 'sorted-set',
   keysOf: (args) => keysCounted(args, 1),
   summary: 'Combines sorted sets.',
-  run: (space, args, reply) => {
+  run: (keyspace, args, reply) => {
     const allowed: readonly Allowed[] = operation === 'diff' ? ['WITHSCORES'] : [...MIXED, 'WITHSCORES']
-    const { scores, options } = combineSorted(space, args, { operation, at: 1, allowed })
+    const { scores, options } = combineSorted(keyspace, args, { operation, at: 1, allowed })
     replyWithScoredMembers(inOrderOf(scores), reply, options)
   },
 })
@@ -235,27 +235,27 @@ const sortedStore = (operation: Operation): RedisCommand => ({
   group: 'sorted-set',
   keysOf: (args) => [readKeyArgument(args, 1), ...keysCounted(args, 2)],
   summary: 'Combines sorted sets and stores the result.',
-  run: (space, args, reply) => {
+  run: (keyspace, args, reply) => {
     const allowed = operation === 'diff' ? [] : MIXED
-    const { scores } = combineSorted(space, args, { operation, at: 2, allowed })
-    replaceKeyWithSortedSet(space, readKeyArgument(args, 1), inOrderOf(scores))
+    const { scores } = combineSorted(keyspace, args, { operation, at: 2, allowed })
+    replaceKeyWithSortedSet(keyspace, readKeyArgument(args, 1), inOrderOf(scores))
     reply.integer(scores.size)
   },
 })
 
-const countSorted: KeyspaceCommandHandler = (space, args, reply) => {
-  const { sources, options } = sortedSources(space, args, { at: 1, allowed: ['LIMIT'] })
+const countSorted: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const { sources, options } = sortedSources(keyspace, args, { at: 1, allowed: ['LIMIT'] })
   reply.integer(countCommon(sources, options.limit))
 }
 
-const plainSources = (space: ProgramKeyspace, keys: readonly Key[]): Source[] =>
-  keys.map((key) => ({ members: plainAt(space, key), weight: 1 }))
+const plainSources = (keyspace: ProgramKeyspace, keys: readonly Key[]): Source[] =>
+  keys.map((key) => ({ members: plainAt(keyspace, key), weight: 1 }))
 
 const combinePlain = (
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   operation: Operation,
   keys: readonly Key[],
-): Map<string, number> => combine(operation, plainSources(space, keys))
+): Map<string, number> => combine(operation, plainSources(keyspace, keys))
 
 /** Implements SUNION, SINTER or SDIFF. */
 const plain = (name: string, operation: Operation): RedisCommand => ({
@@ -265,8 +265,8 @@ const plain = (name: string, operation: Operation): RedisCommand => ({
   group: 'set',
   keys: KEY_SPEC_ALL_ARGUMENTS,
   summary: 'Reads the members that are in any, all, or only the first of the sets.',
-  run: (space, args, reply) =>
-    reply.textSet([...combinePlain(space, operation, readKeyArguments(args, 1)).keys()]),
+  run: (keyspace, args, reply) =>
+    reply.textSet([...combinePlain(keyspace, operation, readKeyArguments(args, 1)).keys()]),
 })
 
 /** Implements SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
@@ -277,11 +277,11 @@ const plainStore = (operation: Operation): RedisCommand => ({
   group: 'set',
   keys: KEY_SPEC_ALL_ARGUMENTS,
   summary: 'Combines sets and stores the result.',
-  run: (space, args, reply) => {
-    const found = combinePlain(space, operation, readKeyArguments(args, 2))
+  run: (keyspace, args, reply) => {
+    const found = combinePlain(keyspace, operation, readKeyArguments(args, 2))
     const key = readKeyArgument(args, 1)
-    space.delete(key)
-    const set = openOrCreateHashOrSet(space, key, 'set')
+    keyspace.delete(key)
+    const set = openOrCreateHashOrSet(keyspace, key, 'set')
     for (const name of found.keys()) set.set(name, EMPTY_MEMBER_VALUE)
     if (found.size > 0) set.close()
     reply.integer(found.size)
@@ -296,10 +296,10 @@ function keysOfCount(args: RespRequestArguments): Key[] {
   return readKeyArguments(args, 2, count)
 }
 
-const countPlain: KeyspaceCommandHandler = (space, args, reply) => {
+const countPlain: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const keys = keysOfCount(args)
   const { limit } = optionsIn(args, 2 + keys.length, 0, ['LIMIT'])
-  reply.integer(countCommon(plainSources(space, keys), limit))
+  reply.integer(countCommon(plainSources(keyspace, keys), limit))
 }
 
 const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const

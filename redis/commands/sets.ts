@@ -31,47 +31,47 @@ const READ_ALL = { ...SET, flags: ['readonly'] } as const
 const ADD = { ...SET, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SET, flags: ['write', 'fast'] } as const
 
-const stored = (space: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
-  openHashOrSet(space, readKeyArgument(args, 1), 'set')
+const stored = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
+  openHashOrSet(keyspace, readKeyArgument(args, 1), 'set')
 
-const add: KeyspaceCommandHandler = (space, args, reply) => {
-  const set = openOrCreateHashOrSet(space, readKeyArgument(args, 1), 'set')
+const add: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const set = openOrCreateHashOrSet(keyspace, readKeyArgument(args, 1), 'set')
   let added = 0
   for (const name of args.texts(2)) if (set.get(name) === null && set.set(name, EMPTY_MEMBER_VALUE)) added++
   if (added > 0) set.close()
   reply.integer(added)
 }
 
-const haveMembers: KeyspaceCommandHandler = (space, args, reply) => {
-  const set = stored(space, args)
+const haveMembers: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const set = stored(keyspace, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) reply.integer(set?.get(name) ? 1 : 0)
 }
 
-const listAll: PausableCommandHandler = (space, args, reply) => {
-  const set = stored(space, args)
+const listAll: PausableCommandHandler = (keyspace, args, reply) => {
+  const set = stored(keyspace, args)
   reply.set(set?.size ?? 0)
   return set?.list('names', reply) ?? FINISHED_COMMAND_ITERATOR
 }
 
 /** Runs SPOP key [count]. */
-const pop: KeyspaceCommandHandler = (space, args, reply) => {
+const pop: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (args.count > 3) throwSyntaxError()
   const count = args.count === 3 ? parseCountArgument(args, 2) : 1
-  const set = stored(space, args)
-  const popped = set?.draw(count, () => space.random()).map(({ name }) => name) ?? []
+  const set = stored(keyspace, args)
+  const popped = set?.draw(count, () => keyspace.random()).map(({ name }) => name) ?? []
   set?.removeAll(popped)
   if (args.count === 3) reply.textSet(popped)
   else reply.textOrNull(popped[0])
 }
 
 /** Runs SMOVE source destination member. */
-const move: KeyspaceCommandHandler = (space, args, reply) => {
+const move: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
   const name = args.text(3)
-  const source = openHashOrSet(space, from, 'set')
+  const source = openHashOrSet(keyspace, from, 'set')
   if (source === null) return reply.integer(0)
-  const target = openOrCreateHashOrSet(space, to, 'set')
+  const target = openOrCreateHashOrSet(keyspace, to, 'set')
   const isThere = source.get(name) !== null
   if (isThere && from !== to) {
     source.delete(name)
@@ -81,7 +81,7 @@ const move: KeyspaceCommandHandler = (space, args, reply) => {
   reply.integer(isThere ? 1 : 0)
 }
 
-const LOOK: CollectionTypeAdapter = { open: (space, key) => openHashOrSet(space, key, 'set') }
+const LOOK: CollectionTypeAdapter = { open: (keyspace, key) => openHashOrSet(keyspace, key, 'set') }
 
 export const SET_COMMANDS: readonly RedisCommand[] = [
   {

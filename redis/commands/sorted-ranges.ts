@@ -73,14 +73,14 @@ function queryIn(args: RespRequestArguments, form: Form): Query {
   return { range, isReverse, withScores, offset, count }
 }
 
-const store: KeyspaceCommandHandler = (space, args, reply) => {
+const store: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const query = queryIn(args, { source: 2 })
-  const zset = openSortedSet(space, readKeyArgument(args, 2))
+  const zset = openSortedSet(keyspace, readKeyArgument(args, 2))
   const found =
     zset === null
       ? []
       : readSelectedMembers(zset, selectSortedSetRange(zset, query.range, query), query.isReverse)
-  replaceKeyWithSortedSet(space, readKeyArgument(args, 1), found)
+  replaceKeyWithSortedSet(keyspace, readKeyArgument(args, 1), found)
   reply.integer(found.length)
 }
 
@@ -95,12 +95,12 @@ function reading(name: string, implied: Omit<Form, 'source'> = {}): RedisCommand
     arity: -4,
     flags: ['readonly'],
     summary: 'Reads a range of members.',
-    run: (space, args, reply) => {
+    run: (keyspace, args, reply) => {
       const query = queryIn(args, form)
-      const zset = openSortedSet(space, readKeyArgument(args, 1))
+      const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
       if (zset === null) return reply.array(0)
       const selection = selectSortedSetRange(zset, query.range, query)
-      if (query.withScores) space.spend((selection.to - selection.from) * COST_OF_SCORE)
+      if (query.withScores) keyspace.spend((selection.to - selection.from) * COST_OF_SCORE)
       if (selection.admits === undefined) replyWithRankRange(zset, selection, reply, query)
       else replyWithScoredMembers(readSelectedMembers(zset, selection, query.isReverse), reply, query)
     },
@@ -113,9 +113,9 @@ const counting = (name: string, type: SortedSetRangeType): RedisCommand => ({
   arity: 4,
   flags: ['readonly', 'fast'],
   summary: 'Counts the members in a range.',
-  run: (space, args, reply) => {
+  run: (keyspace, args, reply) => {
     const range = parseRangeArguments(args, type, { min: 2, max: 3 })
-    const zset = openSortedSet(space, readKeyArgument(args, 1))
+    const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
     const selection = selectSortedSetRange(zset, range)
     const isChecked = selection.admits !== undefined && zset.size <= LINEAR_SEARCH_MEMBERS_MAX
@@ -129,9 +129,9 @@ const removing = (name: string, type: SortedSetRangeType): RedisCommand => ({
   arity: 4,
   flags: ['write'],
   summary: 'Deletes a range of members.',
-  run: (space, args, reply) => {
+  run: (keyspace, args, reply) => {
     const range = parseRangeArguments(args, type, { min: 2, max: 3 })
-    const zset = openSortedSet(space, readKeyArgument(args, 1))
+    const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
     const selection = selectSortedSetRange(zset, range)
     const ranked = selection.to - selection.from

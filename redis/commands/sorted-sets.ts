@@ -32,8 +32,8 @@ const READ_ALL = { ...SORTED, flags: ['readonly'] } as const
 const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SORTED, flags: ['write', 'fast'] } as const
 
-const stored = (space: ProgramKeyspace, args: RespRequestArguments): SortedSet | null =>
-  openSortedSet(space, readKeyArgument(args, 1))
+const stored = (keyspace: ProgramKeyspace, args: RespRequestArguments): SortedSet | null =>
+  openSortedSet(keyspace, readKeyArgument(args, 1))
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
 type Option = (typeof OPTIONS)[number]
@@ -82,9 +82,9 @@ function scoreAfter(old: number | null, score: number, options: ReadonlySet<Opti
 /** Implements ZADD and, with INCR as a given option, ZINCRBY. */
 const add =
   (...given: readonly Option[]): KeyspaceCommandHandler =>
-  (space, args, reply) => {
+  (keyspace, args, reply) => {
     const { options, pairs } = additionIn(args, given)
-    const zset = stored(space, args) ?? newSortedSet(space, readKeyArgument(args, 1))
+    const zset = stored(keyspace, args) ?? newSortedSet(keyspace, readKeyArgument(args, 1))
     if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
     let [added, changed] = [0, 0]
     let last: number | null = null
@@ -105,25 +105,26 @@ const add =
 const showScore = (score: number | null, reply: ReplyWriter): void =>
   score === null ? reply.null() : reply.double(score)
 
-const getScores: KeyspaceCommandHandler = (space, args, reply) => {
-  const zset = stored(space, args)
+const getScores: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const zset = stored(keyspace, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) showScore(zset?.score(name) ?? null, reply)
 }
 
-const remove: KeyspaceCommandHandler = (space, args, reply) => {
-  const zset = stored(space, args)
+const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const zset = stored(keyspace, args)
   const count = zset === null ? 0 : args.texts(2).filter((name) => zset.delete(name)).length
   if (count > 0) zset?.close()
   reply.integer(count)
 }
 
-const size: KeyspaceCommandHandler = (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0)
+const size: KeyspaceCommandHandler = (keyspace, args, reply) =>
+  reply.integer(stored(keyspace, args)?.size ?? 0)
 
 const rank =
   (isReverse: boolean): KeyspaceCommandHandler =>
-  (space, args, reply) => {
-    const zset = stored(space, args)
+  (keyspace, args, reply) => {
+    const zset = stored(keyspace, args)
     const name = args.text(2)
     const score = zset?.score(name) ?? null
     if (zset === null || score === null) return reply.null()
@@ -134,11 +135,11 @@ const rank =
 /** Implements ZPOPMIN and ZPOPMAX: key [count]. */
 const pop =
   (isReverse: boolean): KeyspaceCommandHandler =>
-  (space, args, reply) => {
+  (keyspace, args, reply) => {
     if (args.count > 3) throwSyntaxError()
     const hasCount = args.count === 3
     const count = hasCount ? parseCountArgument(args, 2) : 1
-    const zset = stored(space, args)
+    const zset = stored(keyspace, args)
     if (zset === null) return reply.array(0)
     const from = isReverse ? Math.max(0, zset.size - count) : 0
     const ranks = { from, to: Math.min(zset.size, from + count) }
@@ -197,7 +198,7 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     name: 'zscore',
     arity: 3,
     summary: 'Reads the score of a member.',
-    run: (space, args, reply) => showScore(stored(space, args)?.score(args.text(2)) ?? null, reply),
+    run: (keyspace, args, reply) => showScore(stored(keyspace, args)?.score(args.text(2)) ?? null, reply),
   },
   { ...READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
   { ...READ, name: 'zrank', arity: 3, summary: 'Counts the members before one.', run: rank(false) },

@@ -31,20 +31,20 @@ const EMPTY = new Uint8Array(0)
 export const replyWithValue = (found: VersionedValue | null, reply: ReplyWriter): void =>
   reply.bulkOrNull(found?.value ?? null)
 
-const bytesOf = (space: ProgramKeyspace, key: Key): Uint8Array => space.get(key)?.value ?? EMPTY
+const bytesOf = (keyspace: ProgramKeyspace, key: Key): Uint8Array => keyspace.get(key)?.value ?? EMPTY
 
-const get: KeyspaceCommandHandler = (space, args, reply) =>
-  replyWithValue(space.get(readKeyArgument(args, 1)), reply)
+const get: KeyspaceCommandHandler = (keyspace, args, reply) =>
+  replyWithValue(keyspace.get(readKeyArgument(args, 1)), reply)
 
-const length: KeyspaceCommandHandler = (space, args, reply) =>
-  reply.integer(bytesOf(space, readKeyArgument(args, 1)).length)
+const length: KeyspaceCommandHandler = (keyspace, args, reply) =>
+  reply.integer(bytesOf(keyspace, readKeyArgument(args, 1)).length)
 
-const set: KeyspaceCommandHandler = (space, args, reply) => {
-  const { condition, expiry, get } = parseSetCommandOptions(args, 3, space.wallMs)
+const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const { condition, expiry, get } = parseSetCommandOptions(args, 3, keyspace.wallMs)
   const key = readKeyArgument(args, 1)
-  const old = get ? space.get(key) : space.item(key)
+  const old = get ? keyspace.get(key) : keyspace.item(key)
   const applies = condition === null || conditionHolds(condition, old)
-  if (applies) space.put(key, args.bytes(2), expiry)
+  if (applies) keyspace.put(key, args.bytes(2), expiry)
   if (get) replyWithValue(old, reply)
   else if (applies) reply.ok()
   else reply.null()
@@ -56,21 +56,21 @@ const setWithTime = (name: string, unitMs: number): RedisCommand => ({
   name,
   arity: 4,
   summary: 'Sets a value and its time to live.',
-  run: (space, args, reply) => {
-    const expiry = parsePositiveExpiry(args, 2, { unitMs, relative: true }, { wallMs: space.wallMs, name })
-    space.put(readKeyArgument(args, 1), args.bytes(3), expiry)
+  run: (keyspace, args, reply) => {
+    const expiry = parsePositiveExpiry(args, 2, { unitMs, relative: true }, { wallMs: keyspace.wallMs, name })
+    keyspace.put(readKeyArgument(args, 1), args.bytes(3), expiry)
     reply.ok()
   },
 })
 
-const getAndSet: KeyspaceCommandHandler = (space, args, reply) => {
-  get(space, args, reply)
-  space.put(readKeyArgument(args, 1), args.bytes(2), EXPIRY_NEVER)
+const getAndSet: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  get(keyspace, args, reply)
+  keyspace.put(readKeyArgument(args, 1), args.bytes(2), EXPIRY_NEVER)
 }
 
-const getAndDelete: KeyspaceCommandHandler = (space, args, reply) => {
-  get(space, args, reply)
-  space.delete(readKeyArgument(args, 1))
+const getAndDelete: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  get(keyspace, args, reply)
+  keyspace.delete(readKeyArgument(args, 1))
 }
 
 /** Finds the positions of the keys of MSET and MSETNX. @throws {ReplyError} a key has no value. */
@@ -79,30 +79,30 @@ function pairsIn(args: RespRequestArguments): number[] {
   return Array.from({ length: (args.count - 1) / 2 }, (_, i) => 1 + 2 * i)
 }
 
-function putAll(space: ProgramKeyspace, args: RespRequestArguments): void {
-  for (const i of pairsIn(args)) space.put(readKeyArgument(args, i), args.bytes(i + 1), EXPIRY_NEVER)
+function putAll(keyspace: ProgramKeyspace, args: RespRequestArguments): void {
+  for (const i of pairsIn(args)) keyspace.put(readKeyArgument(args, i), args.bytes(i + 1), EXPIRY_NEVER)
 }
 
-const setAll: KeyspaceCommandHandler = (space, args, reply) => {
-  putAll(space, args)
+const setAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  putAll(keyspace, args)
   reply.ok()
 }
 
-const setAllIfAbsent: KeyspaceCommandHandler = (space, args, reply) => {
-  const applies = pairsIn(args).every((i) => space.item(readKeyArgument(args, i)) === null)
-  if (applies) putAll(space, args)
+const setAllIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const applies = pairsIn(args).every((i) => keyspace.item(readKeyArgument(args, i)) === null)
+  if (applies) putAll(keyspace, args)
   reply.integer(applies ? 1 : 0)
 }
 
-const append: KeyspaceCommandHandler = (space, args, reply) => {
+const append: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const key = readKeyArgument(args, 1)
-  const before = bytesOf(space, key)
-  reply.integer(overwrite(space, key, before, before.length, args.bytes(2)))
+  const before = bytesOf(keyspace, key)
+  reply.integer(overwrite(keyspace, key, before, before.length, args.bytes(2)))
 }
 
 /** Overwrites a part of a value, and extends the value if necessary. @returns the new length. */
 function overwrite(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   key: Key,
   before: Uint8Array,
   offset: number,
@@ -112,37 +112,37 @@ function overwrite(
   const value = new Uint8Array(Math.max(before.length, offset + part.length))
   value.set(before)
   value.set(part, offset)
-  space.put(key, value, EXPIRY_UNCHANGED)
+  keyspace.put(key, value, EXPIRY_UNCHANGED)
   return value.length
 }
 
-const setRange: KeyspaceCommandHandler = (space, args, reply) => {
+const setRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const offset = parseIntegerArgument(args, 2)
   if (offset < 0) throw new ReplyError('ERR offset is out of range')
   const key = readKeyArgument(args, 1)
-  const before = bytesOf(space, key)
+  const before = bytesOf(keyspace, key)
   const part = args.bytes(3)
-  reply.integer(part.length === 0 ? before.length : overwrite(space, key, before, offset, part))
+  reply.integer(part.length === 0 ? before.length : overwrite(keyspace, key, before, offset, part))
 }
 
-const getWithExpiry: KeyspaceCommandHandler = (space, args, reply) => {
+const getWithExpiry: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const key = readKeyArgument(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
   const persists = option === 'PERSIST' && args.count === 3
   const hasTime = args.count === 4 && isExpiryOption(option)
   if (args.count > 2 && !persists && !hasTime) throwSyntaxError()
-  const old = space.get(key)
+  const old = keyspace.get(key)
   if (old === null) return reply.null()
   let expiry: Expiry | null = persists ? EXPIRY_NEVER : null
-  if (hasTime) expiry = parseSetCommandOptions(args, 2, space.wallMs, 'getex').expiry
+  if (hasTime) expiry = parseSetCommandOptions(args, 2, keyspace.wallMs, 'getex').expiry
   reply.bulk(old.value)
   const isTheSame = expiry?.type === 'set' && expiry.atWallMs === old.expiresAtWallMs
-  if (expiry !== null && !isTheSame) space.put(key, old.value, expiry)
+  if (expiry !== null && !isTheSame) keyspace.put(key, old.value, expiry)
 }
 
-const getRange: KeyspaceCommandHandler = (space, args, reply) => {
+const getRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const [first, last] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
-  const value = bytesOf(space, readKeyArgument(args, 1))
+  const value = bytesOf(keyspace, readKeyArgument(args, 1))
   const { length } = value
   if (first < 0 && last < 0 && first > last) return reply.bulk(EMPTY)
   const start = Math.max(0, first < 0 ? length + first : first)
@@ -150,10 +150,10 @@ const getRange: KeyspaceCommandHandler = (space, args, reply) => {
   reply.bulk(start > end || length === 0 ? EMPTY : value.subarray(start, end + 1))
 }
 
-const getAll: KeyspaceCommandHandler = (space, args, reply) => {
+const getAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.array(args.count - 1)
   for (let i = 1; i < args.count; i++) {
-    const value = space.item(readKeyArgument(args, i))?.value ?? null
+    const value = keyspace.item(readKeyArgument(args, i))?.value ?? null
     reply.bulkOrNull(value !== null && isCollectionRoot(value) ? null : value)
   }
 }

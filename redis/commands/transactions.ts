@@ -36,10 +36,10 @@ const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
  * Reads the version of each key for WATCH, or 0 for an absent key. They are followed by the commit point and
  * the last slot move, if the replica remembers deletions. This reply is not sent to the client.
  */
-const readVersions: KeyspaceCommandHandler = (space, args, reply) => {
-  const versions = readKeyArguments(args, 1).map((key) => space.item(key)?.version ?? 0)
-  const { absentKeys } = space
-  reply.simple(`${versions.join(' ')}${absentKeys === null ? '' : `,${space.seq},${absentKeys.lastMove}`}`)
+const readVersions: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const versions = readKeyArguments(args, 1).map((key) => keyspace.item(key)?.version ?? 0)
+  const { absentKeys } = keyspace
+  reply.simple(`${versions.join(' ')}${absentKeys === null ? '' : `,${keyspace.seq},${absentKeys.lastMove}`}`)
 }
 
 /** Returns what `readVersions`, the first request of `done`, has read. It writes no reply. */
@@ -143,7 +143,7 @@ function exec(session: RedisSession): void {
   // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs the commands on keys before any SCRIPT
   // LOAD, but an EVALSHA in the same transaction may already need the script.
   for (const { command, args } of calls)
-    if (command.serve !== undefined) command.remember?.(args, session.listener.host.scripts)
+    if (command.serve !== undefined) command.remember?.(args, session.listener.programServices.scripts)
   session.pipeline.addTransaction({
     requests: calls.filter(({ command }) => command.serve === undefined),
     watched,
@@ -167,7 +167,7 @@ function showAll(
 ): void {
   reply.array(calls.length)
   const begun = reply.length
-  const meter = new WorkMeter(session.listener.host, TOO_LONG)
+  const meter = new WorkMeter(session.listener.programServices, TOO_LONG)
   session.multi.meter = meter
   let shown = 0
   for (const { command, args } of calls)

@@ -11,8 +11,8 @@ import { adviceIfPeerUsesTls } from '../../transport/tls-mistakes.ts'
 import { extractCommandKeys, type RedisCommand } from '../command.ts'
 import { submitReadWithAbsentKeyCheck, watchedKeysThatWereAbsent } from '../commands/transactions.ts'
 import { databaseKeyPrefix } from '../keys/databases.ts'
+import type { ClientSocket } from '../listener/environment.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
-import type { ClientSocket } from '../listener/ports.ts'
 import type { ReplyBursts } from '../listener/reply-bursts.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-clients.ts'
@@ -51,7 +51,7 @@ export interface RedisConnectionServices extends RedisListenerServices {
   readonly bursts: ReplyBursts
   readonly unauthenticated: UnauthenticatedClientLimiter
   /** Counts the replies that clients have not read yet. */
-  readonly unread: BufferMemoryLimit
+  readonly memoryLimit: BufferMemoryLimit
   /** Bytes that have arrived in all connections and wait to be handled. */
   inputBytes: number
   admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
@@ -116,7 +116,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.id = id
     this.follows = follows
     this.#socket = socket
-    this.openedMs = listener.ports.timers.nowMs()
+    this.openedMs = listener.environment.timers.nowMs()
     this.lastActiveMs = this.openedMs
     this.queue = listener.store.scheduler.queue(() => this.#work())
     this.#principal = listener.access.initial
@@ -182,7 +182,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * caller may be in the middle of its work.
    */
   giveUp(reason: string): void {
-    this.listener.ports.nextIteration(() => {
+    this.listener.environment.nextIteration(() => {
       if (this.#closed) return
       this.listener.onProtocolError(this.remote, reason)
       this.kill()
@@ -191,7 +191,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   #onData(chunk: Buffer): void {
     if (this.#closed || this.#ending || this.#takesNoMore || this.#broken !== null) return
-    this.lastActiveMs = this.listener.ports.timers.nowMs()
+    this.lastActiveMs = this.listener.environment.timers.nowMs()
     const mistake = this.lastCommand === 'NULL' ? adviceIfPeerUsesTls(chunk) : null
     if (mistake !== null) return this.giveUp(mistake)
     this.listener.statistics.inputBytes += chunk.length
@@ -255,7 +255,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       // answered, and the connection cannot continue.
       reply.rewind(0)
       this.kill()
-      this.listener.host.errorFor(error)
+      this.listener.programServices.errorFor(error)
     } finally {
       this.#working = false
       this.#flush(reply)
@@ -402,7 +402,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    */
   #take(args: RespRequestArguments, reply: ReplyWriter): boolean {
     let admitted: RedisCommand | null = null
-    this.listener.host.onWork(args.count / ARGUMENTS_PER_UNIT + args.byteLength / BYTES_PER_UNIT)
+    this.listener.programServices.onWork(args.count / ARGUMENTS_PER_UNIT + args.byteLength / BYTES_PER_UNIT)
     try {
       const command = lookUpCommand(args)
       this.listener.admit(this, command, args)
@@ -507,7 +507,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (task instanceof Promise) this.#start(task)
     } catch (error) {
       reply.rewind(begun)
-      throw this.listener.host.errorFor(error)
+      throw this.listener.programServices.errorFor(error)
     }
     return true
   }
@@ -519,7 +519,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       this.queue.wake()
     }
     const fail = (error: unknown) => {
-      const { message } = this.listener.host.errorFor(error)
+      const { message } = this.listener.programServices.errorFor(error)
       end((reply) => this.listener.refuse(reply, message))
     }
     task.then(end, fail).catch(this.listener.onBug)
@@ -537,7 +537,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     // The kernel nearly always accepts all bytes immediately. If it has not, the socket still needs this
     // buffer, so we must not reuse it.
     reply.reset(this.#socket.writableLength > 0)
-    if (this.#socket.writableLength > 0) this.listener.unread.look(this)
+    if (this.#socket.writableLength > 0) this.listener.memoryLimit.look(this)
   }
 
   #defer(reply: ReplyWriter): void {
@@ -553,7 +553,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.#deferred = null
     if (deferred === null || this.#socket.destroyed) return
     this.#socket.write(deferred)
-    if (this.#socket.writableLength > 0 && !this.#closed) this.listener.unread.look(this)
+    if (this.#socket.writableLength > 0 && !this.#closed) this.listener.memoryLimit.look(this)
   }
 
   /**
@@ -598,7 +598,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.sendDeferredReplies()
     this.#socket.write(reply.written)
     if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
-    else if (this.#socket.writableLength > 0) this.listener.unread.look(this)
+    else if (this.#socket.writableLength > 0) this.listener.memoryLimit.look(this)
   }
 
   reset(): void {
@@ -626,13 +626,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   end(): void {
     if (this.#ending) return
     this.#ending = true
-    this.listener.ports.nextIteration(() => {
+    this.listener.environment.nextIteration(() => {
       this.sendDeferredReplies()
       this.#socket.end()
       if (this.#hasSentAll) return // the socket closes once the last reply has left
       // Discard what the client still sends, so that it cannot keep the connection open.
       this.#socket.resume()
-      this.listener.ports.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
+      this.listener.environment.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
     })
   }
 

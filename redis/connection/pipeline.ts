@@ -232,7 +232,7 @@ export class CommandPipeline {
 
   /** @throws {ReplyError} another server has the keys, or the request must not overtake a refused write. */
   #route(command: Pick<RedisCommand, 'flags'>, keys: readonly Key[]): RedisChainRoute {
-    this.#listener.host.onWork(keys.length)
+    this.#listener.programServices.onWork(keys.length)
     this.#refused.check(keys)
     try {
       return this.#listener.routeFor(this.#session, command, keys)
@@ -323,7 +323,7 @@ export class CommandPipeline {
     const { store, writesOnWay, heldReplies } = this.#listener
     const chain = batch.chain as ChainId
     batch.isSent = true
-    this.#listener.host.onWork(batch.keys.length)
+    this.#listener.programServices.onWork(batch.keys.length)
     if (batch.isAtHead) {
       const command = batchToStoreWriteCommand(batch, session)
       const user = session.principal
@@ -354,7 +354,7 @@ export class CommandPipeline {
     try {
       this.#end(batch, storeResultToBatchOutcome(command, result))
     } catch (error) {
-      this.#session.giveUp(this.#listener.host.errorFor(error).message)
+      this.#session.giveUp(this.#listener.programServices.errorFor(error).message)
     }
   }
 

@@ -9,7 +9,7 @@ import type { WorkQueue } from '../../server/scheduler.ts'
 import type { RedisAuthenticator } from '../access/logins.ts'
 import { fullCommandName, type RedisCommand, type RedisRequest } from '../command.ts'
 import type { ScanCursorTable } from '../keys/scan-cursors.ts'
-import type { RedisListenerRuntime } from '../listener/ports.ts'
+import type { RedisListenerEnvironment } from '../listener/environment.ts'
 import type { PendingReplyMemory } from '../listener/reply-memory.ts'
 import type { RedisConfigValues } from '../listener/settings.ts'
 import type { RedisInfoCounters } from '../listener/statistics.ts'
@@ -112,8 +112,8 @@ export interface RedisSession extends RedisClientState {
 }
 
 export interface RedisListenerServices {
-  readonly ports: RedisListenerRuntime
-  readonly host: SharedProgramServices
+  readonly environment: RedisListenerEnvironment
+  readonly programServices: SharedProgramServices
   readonly store: RedisStore
   readonly topology: RedisClusterTopology
   readonly access: RedisAuthenticator

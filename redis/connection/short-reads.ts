@@ -91,16 +91,16 @@ const isShort = ({ name, flags, run, steps }: RedisCommand): boolean =>
 
 /** @returns false if the command has failed. */
 function runCommand(
-  { principal, listener: { host } }: RedisSession,
+  { principal, listener: { programServices } }: RedisSession,
   { command, args, keys }: RoutedRead,
   view: ProgramStoreView,
   reply: ReplyWriter,
 ): boolean {
-  const space = new ProgramKeyspace(view, 0, principal, host)
+  const keyspace = new ProgramKeyspace(view, 0, principal, programServices)
   const { leadingKeys } = args
   if (keysAreLeadingArguments(command)) args.leadingKeys = keys
   try {
-    command.run?.(space, args, reply)
+    command.run?.(keyspace, args, reply)
     return true
   } catch (error) {
     if (isFatalStoreError(error)) throw error // the view ends a run in this way, too

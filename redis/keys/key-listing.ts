@@ -122,7 +122,7 @@ export async function* scanKeysOfAllDatabases(
   const scan = scanAllChains(
     createLiveClusterMapForScan(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
     (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
-    { timers: listener.ports.timers, patienceMs: SCAN_RETRY_TIMEOUT_MS, from },
+    { timers: listener.environment.timers, patienceMs: SCAN_RETRY_TIMEOUT_MS, from },
   )
   try {
     for await (const item of scan) {

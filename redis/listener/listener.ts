@@ -29,7 +29,7 @@ import { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
 import { type RedisChainRoute, RedisClusterTopology } from '../routing/topology.ts'
-import type { ClientSocket, RedisListenerRuntime } from './ports.ts'
+import type { ClientSocket, RedisListenerEnvironment } from './environment.ts'
 import { ReplyBursts } from './reply-bursts.ts'
 import { PendingReplyMemory } from './reply-memory.ts'
 import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues } from './settings.ts'
@@ -73,8 +73,8 @@ export interface RedisListenerCoreOptions {
  * `accept`.
  */
 export class RedisListenerCore implements RedisConnectionServices {
-  readonly ports: RedisListenerRuntime
-  readonly host: SharedProgramServices
+  readonly environment: RedisListenerEnvironment
+  readonly programServices: SharedProgramServices
   /** The port that clients use. The code that opens the socket sets it. */
   port = 0
   readonly store: RedisStore
@@ -103,7 +103,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly changes: KeyChangeFeedFollower
   readonly events: KeyspaceEventPublisher
   readonly tracking: ClientCacheTracking
-  readonly unread: BufferMemoryLimit
+  readonly memoryLimit: BufferMemoryLimit
   readonly unauthenticated: UnauthenticatedClientLimiter
   readonly heldReplies: PendingReplyMemory
   readonly #connectionSlots: UserQuotas
@@ -118,10 +118,10 @@ export class RedisListenerCore implements RedisConnectionServices {
 
   constructor(options: RedisListenerCoreOptions) {
     this.#options = options
-    this.host = options.programs
-    this.ports = options.programs.ports
-    this.bursts = new ReplyBursts(this.ports)
-    this.unread = new BufferMemoryLimit(options.unreadBytesMax ?? REDIS_LISTENER_LIMITS.unreadBytesMax)
+    this.programServices = options.programs
+    this.environment = options.programs.environment
+    this.bursts = new ReplyBursts(this.environment)
+    this.memoryLimit = new BufferMemoryLimit(options.unreadBytesMax ?? REDIS_LISTENER_LIMITS.unreadBytesMax)
     this.heldReplies = new PendingReplyMemory(
       options.heldRepliesBytesMax ?? REDIS_LISTENER_LIMITS.heldRepliesBytesMax,
     )
@@ -132,14 +132,14 @@ export class RedisListenerCore implements RedisConnectionServices {
     const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = REDIS_LISTENER_LIMITS
     this.unauthenticated = new UnauthenticatedClientLimiter(
       options.unauthenticated ?? { countMax, timeoutMs },
-      this.ports.timers,
+      this.environment.timers,
     )
     this.store = options.store
     this.topology = new RedisClusterTopology(options.store)
     this.access = options.access ?? UNRESTRICTED_AUTHENTICATOR
     const { store } = options
     this.#nextId = this.#randomStart()
-    this.channels = new PubSubBroker(store, this.ports, this.#randomStart())
+    this.channels = new PubSubBroker(store, this.environment, this.#randomStart())
     this.peerRequests = new PeerRequests(store, this.#randomStart(), (name, input) =>
       this.#runTask(name, input),
     )
@@ -172,7 +172,7 @@ export class RedisListenerCore implements RedisConnectionServices {
    * billion.
    */
   #randomStart(): number {
-    return 1 + Number(Buffer.from(this.ports.randomBytes(8)).readBigUInt64BE() >> 12n)
+    return 1 + Number(Buffer.from(this.environment.randomBytes(8)).readBigUInt64BE() >> 12n)
   }
 
   #onTold(payload: Uint8Array, from: ServerId): void {
@@ -197,7 +197,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     try {
       return runTaskHere(this, task, input, null)
     } catch (error) {
-      throw this.host.errorFor(error)
+      throw this.programServices.errorFor(error)
     }
   }
 
@@ -215,13 +215,13 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   cursorsOf(principal: Principal): ScanCursorTable {
-    const cursors = this.#cursors.get(principal) ?? new ScanCursorTable(principal.name, this.ports.rng)
+    const cursors = this.#cursors.get(principal) ?? new ScanCursorTable(principal.name, this.environment.rng)
     this.#cursors.set(principal, cursors)
     return cursors
   }
 
   wallMs(): number {
-    return this.ports.wallMs()
+    return this.environment.wallMs()
   }
 
   /**
@@ -254,7 +254,7 @@ export class RedisListenerCore implements RedisConnectionServices {
 
   onClosed(connection: RedisClientConnection): void {
     this.takeConnectionSlot(connection, null)
-    this.unread.forget(connection)
+    this.memoryLimit.forget(connection)
     this.channels.forget(connection)
     this.tracking.end(connection)
     this.#connections.delete(connection.id)
@@ -347,7 +347,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     } catch (error) {
       if (error instanceof ReplyTooLongError) throw error
       reply.rewind(begun)
-      this.refuse(reply, this.host.errorFor(error).message)
+      this.refuse(reply, this.programServices.errorFor(error).message)
     }
   }
 

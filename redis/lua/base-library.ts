@@ -27,7 +27,7 @@ export function openStandardLibraries(lua: LuaVm): void {
 
 export function createLuaStandardLibraryOverrides(
   lua: LuaVm,
-  sealed: LuaReadOnlyTableGuard,
+  readOnlyGuard: LuaReadOnlyTableGuard,
 ): Readonly<Record<string, LuaLibrary>> {
   const own = (name: string) => getStandardLuaFunction(lua, '_G', name)
   const table = (name: string) => getStandardLuaFunction(lua, 'table', name)
@@ -36,13 +36,13 @@ export function createLuaStandardLibraryOverrides(
   const insertAt = withArgumentsCastToInt(lua, insert, 2)
   return {
     _G: {
-      rawset: sealed.writer(own('rawset')),
-      setmetatable: sealed.writer(own('setmetatable')),
-      rawget: sealed.reader(own('rawget')),
-      next: sealed.reader(own('next')),
-      pairs: pairs(lua, sealed),
+      rawset: readOnlyGuard.writer(own('rawset')),
+      setmetatable: readOnlyGuard.writer(own('setmetatable')),
+      rawget: readOnlyGuard.reader(own('rawget')),
+      next: readOnlyGuard.reader(own('next')),
+      pairs: pairs(lua, readOnlyGuard),
       ipairs: indexedPairs(lua),
-      getmetatable: getMetatable(lua, sealed, own('getmetatable')),
+      getmetatable: getMetatable(lua, readOnlyGuard, own('getmetatable')),
       pcall: (thread) => protectedCall(lua, thread),
       load: (thread) => load(lua, thread),
       loadstring: (thread) => loadString(lua, thread),
@@ -53,7 +53,9 @@ export function createLuaStandardLibraryOverrides(
       tonumber: wrapLuaTonumber(lua, own('tonumber')),
     },
     table: {
-      insert: sealed.writer((thread) => (lua.api.lua_gettop(thread) === 3 ? insertAt : insert)(thread)),
+      insert: readOnlyGuard.writer((thread) =>
+        (lua.api.lua_gettop(thread) === 3 ? insertAt : insert)(thread),
+      ),
       remove: withArgumentsCastToInt(lua, table('remove'), 2),
       concat: withArgumentsCastToInt(lua, table('concat'), 3, 4),
     },
@@ -68,14 +70,14 @@ export function createLuaStandardLibraryOverrides(
  * Implements `pairs`. For an ordinary table it returns Lua's own `next`, which is fast. Only the read-only
  * (sealed) library tables need our slower iterator.
  */
-function pairs(lua: LuaVm, sealed: LuaReadOnlyTableGuard): LuaFunction {
+function pairs(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'next')
   api.lua_rawget(main, LUA_GLOBALS_INDEX)
   const next = api.luaL_ref(main, LUA_REGISTRY_INDEX)
   return (thread) => {
     api.luaL_checktype(thread, 1, LUA_TYPE.table)
-    if (sealed.has(thread)) {
+    if (readOnlyGuard.has(thread)) {
       lua.pushText(thread, 'next')
       api.lua_gettable(thread, LUA_GLOBALS_INDEX)
     } else api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, next)
@@ -124,7 +126,7 @@ const fractionAndExponent =
  * Implements `getmetatable`. For a library table it returns nil. For a string it returns a new copy of the
  * metatable that all strings share.
  */
-function getMetatable(lua: LuaVm, sealed: LuaReadOnlyTableGuard, ofLua: LuaFunction): LuaFunction {
+function getMetatable(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard, ofLua: LuaFunction): LuaFunction {
   const { api } = lua
   return (thread) => {
     if (api.lua_type(thread, 1) === LUA_TYPE.string) {
@@ -133,7 +135,7 @@ function getMetatable(lua: LuaVm, sealed: LuaReadOnlyTableGuard, ofLua: LuaFunct
       lua.pushText(thread, 'string')
       api.lua_gettable(thread, LUA_GLOBALS_INDEX)
       api.lua_rawset(thread, -3)
-    } else if (sealed.has(thread)) api.lua_pushnil(thread)
+    } else if (readOnlyGuard.has(thread)) api.lua_pushnil(thread)
     else return ofLua(thread)
     return 1
   }

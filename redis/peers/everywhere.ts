@@ -28,7 +28,7 @@ export function runTaskHere<Input, Output>(
   input: Input,
   asker: RedisSession | null,
 ): Output {
-  const meter = asker?.multi.meter ?? new WorkMeter(listener.host, ERR_TOO_MUCH_WORK)
+  const meter = asker?.multi.meter ?? new WorkMeter(listener.programServices, ERR_TOO_MUCH_WORK)
   try {
     return task.run(listener, input, meter, asker)
   } finally {

@@ -9,23 +9,24 @@ export const SCRIPT_HASH_LENGTH = 40
 
 export const KEEP_SCRIPT: ListenerTask<{ source: string; owner: string }, string> = {
   name: 'keep-script',
-  run: ({ host }, { source, owner }) => host.scripts.keep(source, owner),
+  run: ({ programServices }, { source, owner }) => programServices.scripts.keep(source, owner),
 }
 
 export const FLUSH_SCRIPTS: ListenerTask<null, void> = {
   name: 'flush-scripts',
   changes: true,
-  run: ({ host }) => host.scripts.forgetAll(),
+  run: ({ programServices }) => programServices.scripts.forgetAll(),
 }
 
 export const HAS_SCRIPTS: ListenerTask<string[], boolean[]> = {
   name: 'has-scripts',
-  run: ({ host }, hashes) => hashes.map((hash) => host.scripts.sourceOf(hash) !== undefined),
+  run: ({ programServices }, hashes) =>
+    hashes.map((hash) => programServices.scripts.sourceOf(hash) !== undefined),
 }
 
 const FIND_SCRIPT: ListenerTask<string, string | null> = {
   name: 'find-script',
-  run: ({ host }, hash) => host.scripts.sourceOf(hash) ?? null,
+  run: ({ programServices }, hash) => programServices.scripts.sourceOf(hash) ?? null,
 }
 
 export const SCRIPT_TASKS = [KEEP_SCRIPT, FLUSH_SCRIPTS, HAS_SCRIPTS, FIND_SCRIPT]
@@ -33,11 +34,11 @@ export const SCRIPT_TASKS = [KEEP_SCRIPT, FLUSH_SCRIPTS, HAS_SCRIPTS, FIND_SCRIP
 /** Whether this is a proxy that lacks a script which another server may have. */
 export const mayFindScriptElsewhere = (listener: RedisListenerServices, hash: string): boolean =>
   hash.length === SCRIPT_HASH_LENGTH &&
-  listener.host.scripts.sourceOf(hash) === undefined &&
+  listener.programServices.scripts.sourceOf(hash) === undefined &&
   isProxyWithPeers(listener)
 
 /** Copies a script from another server, if a ready one has it. */
 export async function fetchScript(listener: RedisListenerServices, hash: string): Promise<void> {
   const source = (await askOthersIfPossible(listener, FIND_SCRIPT, hash)).find((found) => found !== null)
-  if (source !== undefined) listener.host.scripts.remember(source)
+  if (source !== undefined) listener.programServices.scripts.remember(source)
 }

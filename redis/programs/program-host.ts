@@ -1,6 +1,6 @@
 import type { Key } from '../../protocol/ids.ts'
+import type { RedisListenerEnvironment } from '../listener/environment.ts'
 import { isFatalStoreError } from '../listener/fatal-errors.ts'
-import type { RedisListenerRuntime } from '../listener/ports.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { ScriptCacheAndInterpreter } from './script-cache.ts'
 
@@ -9,7 +9,7 @@ import { ScriptCacheAndInterpreter } from './script-cache.ts'
  * cache. Its replicas and its Redis listener share it.
  */
 export class SharedProgramServices {
-  readonly ports: RedisListenerRuntime
+  readonly environment: RedisListenerEnvironment
   readonly scripts = new ScriptCacheAndInterpreter()
   /** Maps the last cursors that SCAN has given to scripts to the key after which each continues. */
   readonly scanCursors = new Map<string, Key | null>()
@@ -20,8 +20,8 @@ export class SharedProgramServices {
   readonly #onFault: (error: unknown) => void
 
   /** @param onFault - is called with each unexpected exception that failed only one request. */
-  constructor(ports: RedisListenerRuntime, onFault: (error: unknown) => void = rethrow) {
-    this.ports = ports
+  constructor(environment: RedisListenerEnvironment, onFault: (error: unknown) => void = rethrow) {
+    this.environment = environment
     this.#onFault = onFault
   }
 

@@ -67,7 +67,7 @@ type Item = VersionedValue & { readonly key: Key }
 export class ProgramKeyspace {
   #state: ProgramStoreView
   readonly #seed: number
-  readonly #host: SharedProgramServices | null
+  readonly #programServices: SharedProgramServices | null
   /**
    * The Redis user who sent the commands. Null if they did not come through a Redis listener; they then
    * cannot publish pub/sub messages.
@@ -103,27 +103,27 @@ export class ProgramKeyspace {
     state: ProgramStoreView,
     seed = 0,
     user: Principal | null = null,
-    host: SharedProgramServices | null = null,
+    programServices: SharedProgramServices | null = null,
   ) {
-    this.#host = host
+    this.#programServices = programServices
     this.#state = state
     this.#seed = seed
     this.user = user
-    this.#meter = new WorkMeter(host, ERR_TOO_MUCH_WORK, !state.isRepeated)
+    this.#meter = new WorkMeter(programServices, ERR_TOO_MUCH_WORK, !state.isRepeated)
   }
 
   /**
    * The server that runs this batch of commands (the program). @throws if this `ProgramKeyspace` only wraps
    * values that were already read, and so has no server.
    */
-  get host(): SharedProgramServices {
-    if (this.#host === null) throw new Error('only a program can walk collections and run scripts')
-    return this.#host
+  get programServices(): SharedProgramServices {
+    if (this.#programServices === null) throw new Error('only a program can walk collections and run scripts')
+    return this.#programServices
   }
 
   /** Counts what the scripts of this batch calculate. The commands that they call count like any others. */
   get luaMeter(): WorkMeter {
-    this.#luaMeter ??= new WorkMeter(this.host, ERR_TOO_MUCH_LUA)
+    this.#luaMeter ??= new WorkMeter(this.programServices, ERR_TOO_MUCH_LUA)
     return this.#luaMeter
   }
 

@@ -51,7 +51,7 @@ import type { ScriptCacheAndInterpreter } from './script-cache.ts'
  * and its user.
  */
 type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
-  readonly listener: Pick<RedisListenerServices, 'host' | 'proxies'>
+  readonly listener: Pick<RedisListenerServices, 'programServices' | 'proxies'>
 }
 
 interface ProgramOptions extends Pick<ProgramFlags, 'reportsKeys' | 'mayEndEarly'> {
@@ -83,7 +83,7 @@ export class RedisProgram implements ProgramCall {
     const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
     // Repeated keys do no harm, but count toward the limit on the keys of one command.
     this.keys = keys.length <= REDIS_LISTENER_LIMITS.readKeysMax ? keys : [...new Set(keys)]
-    this.requests = completedAll(given, listener.host.scripts)
+    this.requests = completedAll(given, listener.programServices.scripts)
     this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
     this.user = principal
     this.watched = watched ?? NOTHING_WATCHED
@@ -148,8 +148,8 @@ function readRequest(reader: FieldReader): RedisRequest {
 }
 
 /** Creates the function that a server's replicas call to run a batch of Redis commands (a program). */
-export function createProgramRunner(host: SharedProgramServices): ProgramRunner {
-  return (call, state) => runProgram(call, state, host)
+export function createProgramRunner(programServices: SharedProgramServices): ProgramRunner {
+  return (call, state) => runProgram(call, state, programServices)
 }
 
 /**
@@ -159,7 +159,7 @@ export function createProgramRunner(host: SharedProgramServices): ProgramRunner 
 export function runProgram(
   call: ProgramCall,
   state: ProgramStoreView,
-  host: SharedProgramServices,
+  programServices: SharedProgramServices,
 ): ProgramOutcome {
   try {
     if (state.trimBudget !== undefined)
@@ -167,16 +167,16 @@ export function runProgram(
         writes: computeTrimCleanupMutations(call.keys, state, state.trimBudget),
         reply: new Uint8Array(0),
       }
-    host.onWork(call.keys.length)
+    programServices.onWork(call.keys.length)
     const program = call instanceof RedisProgram ? call : decodeProgram(call, state)
     for (const [key, version] of program.watched) {
-      host.onWork(COST_OF_WATCHED)
+      programServices.onWork(COST_OF_WATCHED)
       if (callMarkingErrorsFatal(() => hasChanged(state, key, version)))
         return { writes: [], reply: WATCHED_KEY_CHANGED_ANSWER }
     }
-    return runRequests(program, state, host, reachOf(call, program, state))
+    return runRequests(program, state, programServices, reachOf(call, program, state))
   } catch (error) {
-    return refusalFor(error, host)
+    return refusalFor(error, programServices)
   }
 }
 
@@ -191,9 +191,11 @@ function hasChanged(state: ProgramStoreView, key: Key, watched: WatchedVersion):
   return version !== null || (state.absentKeys?.().mayHaveExisted(key, watched) ?? true)
 }
 
-function refusalFor(error: unknown, host: SharedProgramServices): ProgramOutcome {
+function refusalFor(error: unknown, programServices: SharedProgramServices): ProgramOutcome {
   const message =
-    error instanceof CodecError ? `ERR invalid program: ${error.message}` : host.errorFor(error).message
+    error instanceof CodecError
+      ? `ERR invalid program: ${error.message}`
+      : programServices.errorFor(error).message
   return { writes: [], reply: encodeProgramRefusal(Buffer.from(message)) }
 }
 
@@ -286,49 +288,50 @@ const replies = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 function runRequests(
   { requests, mode, user }: Omit<RedisProgram, keyof ProgramCall>,
   state: ProgramStoreView,
-  host: SharedProgramServices,
+  programServices: SharedProgramServices,
   reach: UndeclaredKeyPolicy | null,
 ): ProgramOutcome {
   // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
   // client can send read-only commands to the head as a write.
   const isLogged = state.isRepeated || requests.some(({ command }) => isWriteCommand(command))
-  const space = new ProgramKeyspace(
+  const keyspace = new ProgramKeyspace(
     state,
-    isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32),
+    isLogged ? 0 : Math.floor(programServices.environment.rng.next() * 2 ** 32),
     user,
-    host,
+    programServices,
   )
-  space.reach = reach
-  if (mode.reportsKeys) space.read = new Set()
+  keyspace.reach = reach
+  if (mode.reportsKeys) keyspace.read = new Set()
   replies.reset(false)
   replies.protocol = mode.protocol
   const ends: number[] = []
   // Only the first of a batch of independent reads may pause. The batch then ends with it.
-  let pausesAtCost = state.mayPause && mode.mayEndEarly ? host.readSliceUnits : undefined
+  let pausesAtCost = state.mayPause && mode.mayEndEarly ? programServices.readSliceUnits : undefined
   try {
     for (const request of requests) {
-      const steps = runCommandInProgram(space, request, replies, pausesAtCost)
-      if (steps !== null) return new PausedRead(space, request, steps).pause()
+      const steps = runCommandInProgram(keyspace, request, replies, pausesAtCost)
+      if (steps !== null) return new PausedRead(keyspace, request, steps).pause()
       pausesAtCost = undefined
       ends.push(replies.length)
       if (
         mode.mayEndEarly &&
-        (space.cost > EARLY_END_COST || replies.length > REDIS_LISTENER_LIMITS.readBytesWanted)
+        (keyspace.cost > EARLY_END_COST || replies.length > REDIS_LISTENER_LIMITS.readBytesWanted)
       )
         break
     }
-    return outcomeOf(space, encodeProgramReplies(replies.written, ends))
+    return outcomeOf(keyspace, encodeProgramReplies(replies.written, ends))
   } finally {
-    space.rest()
+    keyspace.rest()
   }
 }
 
-function outcomeOf(space: ProgramKeyspace, answer: Uint8Array): ProgramOutcome {
-  const reported = space.read === null ? answer : withAccessedKeys(answer, [...space.read], space.changed)
+function outcomeOf(keyspace: ProgramKeyspace, answer: Uint8Array): ProgramOutcome {
+  const reported =
+    keyspace.read === null ? answer : withAccessedKeys(answer, [...keyspace.read], keyspace.changed)
   return {
-    writes: space.mutations,
-    reply: withPublishedMessages(reported, space.messages),
-    events: space.events,
+    writes: keyspace.mutations,
+    reply: withPublishedMessages(reported, keyspace.messages),
+    events: keyspace.events,
   }
 }
 
@@ -336,17 +339,17 @@ function outcomeOf(space: ProgramKeyspace, answer: Uint8Array): ProgramOutcome {
 class PausedRead implements PausedProgram {
   readonly prefix: Key
   bytes = 0
-  readonly #space: ProgramKeyspace
+  readonly #keyspace: ProgramKeyspace
   readonly #steps: Iterator<void>
   readonly #protocol = replies.protocol
   /** The reply so far. The steps write into the shared buffer, which other programs use in between. */
   readonly #written: Buffer[] = []
 
-  constructor(space: ProgramKeyspace, { args }: RedisRequest, steps: Iterator<void>) {
+  constructor(keyspace: ProgramKeyspace, { args }: RedisRequest, steps: Iterator<void>) {
     const key = readKeyArgument(args, 1)
-    const root = decodeCollectionRoot(space.item(key)?.value ?? NO_REPLY)
+    const root = decodeCollectionRoot(keyspace.item(key)?.value ?? NO_REPLY)
     this.prefix = collectionPartKeyPrefix(key, root?.born ?? NO_SEQ)
-    this.#space = space
+    this.#keyspace = keyspace
     this.#steps = steps
   }
 
@@ -356,19 +359,19 @@ class PausedRead implements PausedProgram {
   }
 
   resume(state: Parameters<PausedProgram['resume']>[0]): ProgramOutcome {
-    const space = this.#space
-    space.resumeOn(state)
+    const keyspace = this.#keyspace
+    keyspace.resumeOn(state)
     replies.reset(false)
     replies.protocol = this.#protocol
     try {
-      const untilCost = state.mayPause ? space.cost + space.host.readSliceUnits : Infinity
-      if (!runSteps(space, this.#steps, untilCost)) return this.pause()
+      const untilCost = state.mayPause ? keyspace.cost + keyspace.programServices.readSliceUnits : Infinity
+      if (!runSteps(keyspace, this.#steps, untilCost)) return this.pause()
       this.#keepWritten()
-      return outcomeOf(space, encodeProgramReplies(Buffer.concat(this.#written), [this.bytes]))
+      return outcomeOf(keyspace, encodeProgramReplies(Buffer.concat(this.#written), [this.bytes]))
     } catch (error) {
-      return refusalFor(error, space.host)
+      return refusalFor(error, keyspace.programServices)
     } finally {
-      space.rest()
+      keyspace.rest()
     }
   }
 

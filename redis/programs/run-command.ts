@@ -17,27 +17,27 @@ import { ARGUMENTS_PER_UNIT } from './work-meter.ts'
  * @throws {BatchAbortedError} the whole batch is aborted, and its changes are discarded.
  */
 export function runCommandInProgram(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   { command, args }: RedisRequest,
   reply: ReplyWriter,
   pausesAtCost?: number,
 ): Iterator<void> | null {
   const begun = reply.length
   try {
-    beginCommand(space, command, args)
+    beginCommand(keyspace, command, args)
     if (pausesAtCost !== undefined && command.steps !== undefined) {
-      const steps = command.steps(space, args, reply)
-      return runSteps(space, steps, pausesAtCost) ? null : steps
+      const steps = command.steps(keyspace, args, reply)
+      return runSteps(keyspace, steps, pausesAtCost) ? null : steps
     }
-    command.run?.(space, args, reply)
-    if (space.changedByCommand.length > 0)
-      addCommandEvents(command.name, args, space.changedByCommand, space.events)
-    space.keep()
+    command.run?.(keyspace, args, reply)
+    if (keyspace.changedByCommand.length > 0)
+      addCommandEvents(command.name, args, keyspace.changedByCommand, keyspace.events)
+    keyspace.keep()
   } catch (error) {
     if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
-    space.undo()
+    keyspace.undo()
     // A failed command has thrown an exception, and it may have parsed a long argument as a number.
-    space.spend(
+    keyspace.spend(
       COST_OF_ERROR + (error.message.includes('float') ? args.byteLength / PARSED_BYTES_PER_UNIT : 0),
     )
     reply.rewind(begun)
@@ -47,20 +47,20 @@ export function runCommandInProgram(
 }
 
 /** Runs a long read until the batch has done this much work. @returns whether the read has ended. */
-export function runSteps(space: ProgramKeyspace, steps: Iterator<void>, untilCost: number): boolean {
+export function runSteps(keyspace: ProgramKeyspace, steps: Iterator<void>, untilCost: number): boolean {
   do if (steps.next().done === true) return true
-  while (space.cost < untilCost)
+  while (keyspace.cost < untilCost)
   return false
 }
 
 const [COST_OF_ERROR, PARSED_BYTES_PER_UNIT] = [3, 256]
 
-function beginCommand(space: ProgramKeyspace, command: RedisCommand, args: RespRequestArguments): void {
-  space.spend(args.count / ARGUMENTS_PER_UNIT)
-  space.spendBytes(args.byteLength)
+function beginCommand(keyspace: ProgramKeyspace, command: RedisCommand, args: RespRequestArguments): void {
+  keyspace.spend(args.count / ARGUMENTS_PER_UNIT)
+  keyspace.spendBytes(args.byteLength)
   if (command.run === undefined) throw new ReplyError('ERR Command not allowed inside a transaction')
   // Record the keys of a read for client-side caching. Skip scripts: their keys are recorded when the
   // commands that they call read them.
-  if (space.read !== null && command.flags.includes('readonly') && command.group !== 'scripting')
-    for (const key of extractCommandKeys(command, args)) space.read.add(key)
+  if (keyspace.read !== null && command.flags.includes('readonly') && command.group !== 'scripting')
+    for (const key of extractCommandKeys(command, args)) keyspace.read.add(key)
 }

@@ -125,7 +125,7 @@ export function runKeylessBatch(work: AtomicRequestBatch, session: RedisSession)
     wallMs: asMillis(listener.wallMs()),
     undeclared,
   }
-  const { reply } = runProgram(programOf(work, work.requests, session), state, listener.host)
+  const { reply } = runProgram(programOf(work, work.requests, session), state, listener.programServices)
   return wanted[0] ?? outcomeOfProgram(reply, NO_SEQ)
 }
 

@@ -27,7 +27,7 @@ const ERR_LAST_GUARD = `TRYAGAIN the disk or the CPU of this server delayed the 
 
 /** The server that does the work. */
 export interface WorkHost {
-  readonly ports: { readonly timers: Pick<Timers, 'nowMs'> }
+  readonly environment: { readonly timers: Pick<Timers, 'nowMs'> }
   /** Called as work advances, with the units since the last call. */
   onWork(units: number): void
 }
@@ -74,7 +74,7 @@ export class WorkMeter {
     this.#nextReportUnits = Math.min(this.units + UNITS_PER_REPORT, WORK_UNITS_MAX)
     this.#report()
     if (this.#host === null || !this.#hasLastGuard) return
-    const nowMs = this.#host.ports.timers.nowMs()
+    const nowMs = this.#host.environment.timers.nowMs()
     this.#beganMs ??= nowMs
     if (nowMs - this.#beganMs > LAST_GUARD_MS) throw new BatchAbortedError(ERR_LAST_GUARD)
   }

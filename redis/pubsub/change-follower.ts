@@ -80,7 +80,7 @@ interface FollowerListener {
   readonly store: RedisStore
   readonly topology: RedisClusterTopology
   readonly proxies: boolean
-  readonly ports: EventLoop
+  readonly environment: EventLoop
   readonly onBug: (error: unknown) => void
 }
 
@@ -154,7 +154,7 @@ export class KeyChangeFeedFollower {
     this.#neededAtMs = this.#nowMs
     if (this.#ticker !== null || this.#closed) return
     this.#beginByMs = this.#nowMs + BEGIN_MS
-    this.#ticker = this.#listener.ports.timers.every(TICK_MS, () => this.#onTick())
+    this.#ticker = this.#listener.environment.timers.every(TICK_MS, () => this.#onTick())
     this.#probeChains()
   }
 
@@ -193,7 +193,7 @@ export class KeyChangeFeedFollower {
   }
 
   get #nowMs(): number {
-    return this.#listener.ports.timers.nowMs()
+    return this.#listener.environment.timers.nowMs()
   }
 
   get #wanted(): readonly ChainConfig[] {
@@ -352,7 +352,7 @@ export class KeyChangeFeedFollower {
   }
 
   #openFeed(): AllChainsChangeFeed {
-    const { store, ports, onBug } = this.#listener
+    const { store, environment, onBug } = this.#listener
     const feed: AllChainsChangeFeed = new AllChainsChangeFeed([], {
       prefix: ALL,
       waitMs: () => WAIT_MS,
@@ -365,7 +365,7 @@ export class KeyChangeFeedFollower {
       // read them.
       readPage: () => Promise.reject(new Error('the listener reads no snapshot')),
       readMembers: async function* () {},
-      pause: () => sleep(ports.timers, RETRY_MS),
+      pause: () => sleep(environment.timers, RETRY_MS),
       onUnknownChain: (from, to) => {
         if (feed !== this.#feed) return
         if (this.#isNew(to)) feed.addNew(to)

@@ -77,7 +77,7 @@ export function normalizeKeyspaceEventFlags(text: string): string | null {
 
 type EventsListener = Pick<
   RedisListenerServices,
-  'changes' | 'channels' | 'host' | 'ports' | 'proxies' | 'store' | 'topology'
+  'changes' | 'channels' | 'programServices' | 'environment' | 'proxies' | 'store' | 'topology'
 >
 
 export class KeyspaceEventPublisher implements KeyChangeListener {
@@ -99,7 +99,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     this.classes = listener.changes.isSupported ? 'AKE' : ''
     listener.channels.onEventsWanted = () => {
       this.#before = this.#reported
-      this.#sinceMs = listener.ports.timers.nowMs()
+      this.#sinceMs = listener.environment.timers.nowMs()
       listener.changes.begin()
     }
   }
@@ -171,9 +171,9 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   }
 
   onTick(): void {
-    const { changes, ports } = this.#listener
+    const { changes, environment } = this.#listener
     const reported = this.#checkReported()
-    if (ports.timers.nowMs() - this.#sinceMs < SILENCE_MS) return
+    if (environment.timers.nowMs() - this.#sinceMs < SILENCE_MS) return
     if (reported.length === 0) this.#disconnect('this server is in no chain')
     else if (changes.silentMs(reported) >= SILENCE_MS) this.#disconnect('some chain does not confirm them')
   }
@@ -194,8 +194,8 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   }
 
   #disconnect(reason: string): void {
-    const { changes, channels, ports } = this.#listener
-    this.#sinceMs = ports.timers.nowMs()
+    const { changes, channels, environment } = this.#listener
+    this.#sinceMs = environment.timers.nowMs()
     // Disconnect nobody if keyspace events are off. A subscriber of the pattern `*` then expects only
     // published messages, so it misses nothing.
     if (!changes.isSupported || !/[KE]/.test(this.classes)) return
@@ -204,8 +204,8 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   }
 
   #tell({ key, name: event }: KeyEvent): void {
-    const { channels, proxies, host } = this.#listener
-    host.onWork(COST_OF_EVENT)
+    const { channels, proxies, programServices } = this.#listener
+    programServices.onWork(COST_OF_EVENT)
     const { database, name } = proxies ? splitDatabaseKey(key) : { database: '0', name: key }
     if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event] ?? event.charAt(0))) return
     if (this.classes.includes('K'))

@@ -51,7 +51,7 @@ interface Reader {
 interface TrackingOptions {
   readonly listener: {
     readonly changes: KeyChangeFeedFollower
-    readonly ports: EventLoop
+    readonly environment: EventLoop
     readonly proxies: boolean
   }
   /** Returns the connection with the given client id. */
@@ -239,8 +239,9 @@ export class ClientCacheTracking implements KeyChangeListener {
   }
 
   onTick(): void {
-    const { changes, ports } = this.#listener
-    if (Math.min(changes.silentMs(), ports.timers.nowMs() - this.#flushedAtMs) >= SILENCE_MS) this.onLost()
+    const { changes, environment } = this.#listener
+    if (Math.min(changes.silentMs(), environment.timers.nowMs() - this.#flushedAtMs) >= SILENCE_MS)
+      this.onLost()
   }
 
   /**
@@ -262,7 +263,7 @@ export class ClientCacheTracking implements KeyChangeListener {
 
   /** Flushes the caches of all clients, because it is unknown which keys have changed. */
   onLost(): void {
-    this.#flushedAtMs = this.#listener.ports.timers.nowMs()
+    this.#flushedAtMs = this.#listener.environment.timers.nowMs()
     this.#readers.clear()
     this.#readBytes = 0
     for (const client of this.#clients.keys()) this.#tell(client, null)

@@ -28,7 +28,7 @@ import { LOCAL_REQUEST_DEADLINE_MS, tryAgainFailure } from '../../server/clients
 import { uncertainWriteFailure } from '../../server/clients/pending-calls.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
-import type { RedisListenerRuntime } from '../listener/ports.ts'
+import type { RedisListenerEnvironment } from '../listener/environment.ts'
 import type {
   OrderedWriteQueue,
   ReadCallback,
@@ -45,7 +45,7 @@ const [LARGE_WRITE_BYTES, LARGE_WRITE_DEADLINE_MS] = [64 * 1024, 30_000]
 
 interface ProxyStoreOptions {
   readonly local: RedisStore
-  readonly ports: RedisListenerRuntime
+  readonly environment: RedisListenerEnvironment
   /**
    * The address at which this server accepts Catenary's own (native) protocol. Null if the transport finds
    * servers by name.
@@ -271,13 +271,13 @@ export class ProxyingRedisStore implements RedisStore {
   }
 
   async #open(): Promise<ClientEngine> {
-    const { address, site, ports, dial } = this.#options
-    const self = `client-${Buffer.from(ports.randomBytes(8)).toString('hex')}`
+    const { address, site, environment, dial } = this.#options
+    const self = `client-${Buffer.from(environment.randomBytes(8)).toString('hex')}`
     const peer = address === null ? this.id : `@${formatAddress(address)}`
     const bootstrap = new Map<string, Address>(address === null ? [] : [[peer, address]])
     const state = createClientState({
       bootstrap: [peer],
-      rng: ports.rng,
+      rng: environment.rng,
       zone: null,
       site,
       exactlyOnce: true,
@@ -286,7 +286,7 @@ export class ProxyingRedisStore implements RedisStore {
       clusterId: this.view.map.clusterId,
       ownServer: this.id,
     })
-    const engine = new ClientEngine({ state, bootstrap, loop: ports })
+    const engine = new ClientEngine({ state, bootstrap, loop: environment })
     const opened = await dial(self, engine.events)
     this.peers.onBusy((server) => opened.excuseSilence?.(server))
     try {

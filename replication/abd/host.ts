@@ -31,7 +31,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
       if (server !== undefined) this.send(server, message)
     },
     reply: (request, result) => this.reply(request, result),
-    queuedBytes: (to) => this.server.outgoing.carrier.waitingBytes?.(this.#members[to] ?? '') ?? 0,
+    queuedBytes: (to) => this.server.outgoing.sender.waitingBytes?.(this.#members[to] ?? '') ?? 0,
   }
   readonly #writesBack: boolean
   readonly #limits: ChainLimits
@@ -143,7 +143,10 @@ export class AbdHost extends RegisterHost<AbdMessage> {
     this.#step({ type: 'clock', nowMs: this.#nowMs })
     const { refusal } = this.abd
     if (refusal !== null)
-      this.server.ports.logger.error({ chain: this.chain }, `takes no part in ${this.chain}: ${refusal}`)
+      this.server.environment.logger.error(
+        { chain: this.chain },
+        `takes no part in ${this.chain}: ${refusal}`,
+      )
   }
 
   /** Every read is a strong one, which also keeps the promises of the weaker kinds. */

@@ -10,7 +10,7 @@ const KIND = { query: 0, store: 1, answer: 2, ack: 3 } as const
 
 export function encodeAbdMessage(message: AbdMessage): Uint8Array {
   const writer = beginPayload()
-  const { incarnation, round, serial, sentAtMs } = message.stamp
+  const { incarnation, round, serial, sentAtMs } = message.header
   writer.byte(KIND[message.type])
   writer.count(incarnation)
   writer.count(round)
@@ -33,7 +33,7 @@ export function decodeAbdMessage(payload: Uint8Array): AbdMessage {
 
 function readMessage(reader: FieldReader): AbdMessage {
   const kind = reader.byte()
-  const stamp = {
+  const header = {
     incarnation: reader.count(),
     round: reader.count(),
     serial: reader.count(),
@@ -41,13 +41,13 @@ function readMessage(reader: FieldReader): AbdMessage {
   }
   switch (kind) {
     case KIND.query:
-      return { type: 'query', stamp, items: reader.list(readQuery) }
+      return { type: 'query', header, items: reader.list(readQuery) }
     case KIND.store:
-      return { type: 'store', stamp, items: reader.list(readKeyed) }
+      return { type: 'store', header, items: reader.list(readKeyed) }
     case KIND.answer:
-      return { type: 'answer', stamp, settles: reader.flag(), registers: reader.list(decodeRegisterFields) }
+      return { type: 'answer', header, settles: reader.flag(), registers: reader.list(decodeRegisterFields) }
     case KIND.ack:
-      return { type: 'ack', stamp, settles: reader.flag() }
+      return { type: 'ack', header, settles: reader.flag() }
     default:
       return throwUnknownKind('message', kind)
   }

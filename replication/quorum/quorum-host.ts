@@ -95,7 +95,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #handOver = new HandOverBackoff()
   /** When each other member last sent a message. */
   readonly #heardAt = new Map<RaftMemberId, Millis>()
-  #pacemaker: RaftTicker | null = null
+  #ticker: RaftTicker | null = null
   #recovered: RecoveredQuorumLog | null = null
   #group: ChainConfig | null = null
   #config: ChainConfig | null = null
@@ -184,7 +184,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const { raft } = this
     if (raft === null) return true
     if (this.#isRecent(this.#readAtMs) || this.#reads.waiting > 0) return false
-    if (raft.role.type !== 'leader') return this.#pacemaker?.followsIdleLeader(this.#nowMs) === true
+    if (raft.role.type !== 'leader') return this.#ticker?.followsIdleLeader(this.#nowMs) === true
     return raft.commit === raft.log.last && !this.#isRecent(this.#proposedAtMs)
   }
 
@@ -193,16 +193,14 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   get tickMsMax(): number | undefined {
-    return this.#failed ? undefined : this.#pacemaker?.tickMs(this.#nowMs)
+    return this.#failed ? undefined : this.#ticker?.tickMs(this.#nowMs)
   }
 
   /** When the leader was last known to be in office, or null if unknown. Bounded-age reads use it. */
   get heardAtMs(): number | null {
     const { raft } = this
     if (raft === null) return null
-    return raft.role.type === 'leader'
-      ? this.#lease.confirmedAtMs
-      : (this.#pacemaker?.leaderHeardAtMs ?? null)
+    return raft.role.type === 'leader' ? this.#lease.confirmedAtMs : (this.#ticker?.leaderHeardAtMs ?? null)
   }
 
   get status(): ReplicaStatus {
@@ -261,7 +259,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       rng: this.#rng,
       user: this.#user,
     })
-    this.#pacemaker = new RaftTicker(this.server, this.#raftHost, this.#nowMs)
+    this.#ticker = new RaftTicker(this.server, this.#raftHost, this.#nowMs)
   }
 
   protected run(event: ProtocolEvent<QuorumMessage>): void {
@@ -293,7 +291,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       case 'flush':
         return this.#onFlush()
       case 'peer-down':
-        return this.#stepped(() => this.#pacemaker?.checkLeader(this.#nowMs))
+        return this.#stepped(() => this.#ticker?.checkLeader(this.#nowMs))
       case 'lease':
       case 'session-lost':
       case 'incarnation':
@@ -337,7 +335,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   #onTick(): void {
-    this.#stepped(() => this.#pacemaker?.onTick(this.#nowMs))
+    this.#stepped(() => this.#ticker?.onTick(this.#nowMs))
     this.#reads.retry()
     const { raft } = this
     if (raft?.role.type !== 'leader') return
@@ -373,7 +371,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       if (!raft.voters.includes(from) || this.#loyalty.forbids(message, nowMs)) return
       this.#heardAt.set(from, nowMs)
       // The election timeout begins again at this message, so earlier ticks must not come after it.
-      if (raft.role.type !== 'leader') this.#pacemaker?.catchUp(nowMs)
+      if (raft.role.type !== 'leader') this.#ticker?.catchUp(nowMs)
       if (message.type === 'read-index-request') {
         this.#readAtMs = nowMs
         if (message.term <= raft.term && this.leadsUnderLease)
@@ -382,14 +380,14 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       host.step({ type: 'message', from, message })
       if (!isOfLeader(message) || raft.leader !== from || raft.term !== message.term) return
       this.#loyalty.promise(nowMs, promiseMs)
-      this.#pacemaker?.onLeaderHeard(nowMs, isIdle)
+      this.#ticker?.onLeaderHeard(nowMs, isIdle)
     })
   }
 
   #send(to: RaftMemberId, message: RaftMessage): void {
     if (!isOfLeader(message)) return this.send(asServerId(to), { message, promiseMs: 0, isIdle: false })
     const hasReaders = this.#withLease && this.#isRecent(this.#readAtMs)
-    const wantedMs = hasReaders ? (this.#pacemaker?.timing.promiseMs(this.#lease.roundTripMs) ?? 0) : 0
+    const wantedMs = hasReaders ? (this.#ticker?.timing.promiseMs(this.#lease.roundTripMs) ?? 0) : 0
     const promiseMs = this.#lease.onSend(message, this.#nowMs, wantedMs)
     this.send(asServerId(to), { message, promiseMs, isIdle: this.isIdle })
   }

@@ -37,7 +37,7 @@ export class RaftTicker {
   }
 
   #presentTiming(): RaftTimeouts {
-    return new RaftTimeouts(serverSilenceTimeoutMs(this.#server.ports.memory?.options ?? {}))
+    return new RaftTimeouts(serverSilenceTimeoutMs(this.#server.environment.savedState?.options ?? {}))
   }
 
   onLeaderHeard(nowMs: Millis, isIdle: boolean): void {
@@ -92,7 +92,7 @@ export class RaftTicker {
     if (role.type === 'leader') return log.bytesBetween(commit, log.last) >= RAFT_TIMING_PARAMETERS.bulkBytes
     const before = this.#receivedBytes
     this.#receivedBytes =
-      leader === null ? 0 : (this.#server.outgoing.carrier.receivedBytes?.(asServerId(leader)) ?? 0)
+      leader === null ? 0 : (this.#server.outgoing.sender.receivedBytes?.(asServerId(leader)) ?? 0)
     return this.#receivedBytes - before >= RAFT_TIMING_PARAMETERS.bulkBytesPerTick
   }
 

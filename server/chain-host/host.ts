@@ -44,7 +44,7 @@ export class ChainHost extends ChainOutboxHost {
       options: { hasFastPath = true },
     } = options.server
     this.fastPath = hasFastPath ? new ChainFastPath(this.replica, view) : undefined
-    this.#reconfigurations = new ReconfigurationLogger(options.self, options.server.ports.logger)
+    this.#reconfigurations = new ReconfigurationLogger(options.self, options.server.environment.logger)
   }
 
   protected run(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): void {
@@ -96,7 +96,7 @@ export class ChainHost extends ChainOutboxHost {
     this.#alarm?.timer.cancel()
     this.#alarm = null
     if (atMs === null) return
-    const timer = this.server.ports.timers.after(Math.round(atMs - this.replica.nowMs), () => {
+    const timer = this.server.environment.timers.after(Math.round(atMs - this.replica.nowMs), () => {
       this.#alarm = null
       if (this.server.replicas.atPresentTime(this.chain) === this) this.touch()
     })
@@ -105,13 +105,13 @@ export class ChainHost extends ChainOutboxHost {
 
   maySend(to: ServerId): boolean {
     this.#noteOnWay()
-    return this.server.shares.maySend(this.chain, to)
+    return this.server.sendQuotas.maySend(this.chain, to)
   }
 
   #noteOnWay(): void {
     const { downstream } = this.replica
     const bytes = downstream === null ? 0 : downstreamBytesInFlight(downstream)
-    this.server.shares.note(this.chain, downstream?.server ?? null, bytes)
+    this.server.sendQuotas.note(this.chain, downstream?.server ?? null, bytes)
   }
 
   get config(): ChainConfig | null {

@@ -65,7 +65,7 @@ export abstract class ChainOutboxHost
   #discardIfReplaced(): void {
     const { replica, server } = this
     const isReplaced = () => {
-      const wanted = Math.max(2, server.ports.memory?.options?.replicationFactor ?? Infinity)
+      const wanted = Math.max(2, server.environment.savedState?.options?.replicationFactor ?? Infinity)
       const { members = [], joining = null, epoch = 0 } = this.config ?? {}
       // A configuration from the disk may be older than this replica's last time as a member.
       if (epoch <= this.store.meta.memberEpoch) return false
@@ -86,7 +86,7 @@ export abstract class ChainOutboxHost
         },
         (error) => server.failStorage(error),
       )
-      .catch(server.ports.onBug)
+      .catch(server.environment.onBug)
   }
 
   /** Makes the next flush tell the server that it needs its lease. */

@@ -35,9 +35,9 @@ export class CacheDelegationRelay {
     this.longestMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
     this.#slowHolders = new SlowHolders({
       delegationMs: this.longestMs,
-      nowMs: () => server.ports.clock.nowMs(),
+      nowMs: () => server.environment.clock.nowMs(),
       onPause: (user) =>
-        server.ports.logger.warn(
+        server.environment.logger.warn(
           { user },
           'the caches of a user keep writes waiting: its new connections may not cache for a minute',
         ),
@@ -55,7 +55,7 @@ export class CacheDelegationRelay {
   /** Grants no more delegations, and resolves when all have expired. That takes at most `longestMs`. */
   async end(): Promise<void> {
     this.#isEnding = true
-    const { timers } = this.#server.ports
+    const { timers } = this.#server.environment
     while (this.mayExist) await new Promise<void>((resolve) => timers.after(END_POLL_MS, resolve))
   }
 

@@ -124,7 +124,7 @@ export class NativeProtocolListener {
   constructor(server: DataServerForNativeListener) {
     this.#server = server
     this.mapHolders = new ClusterMapSubscribers(server.view, server.outgoing, () =>
-      server.ports.clock.nowMs(),
+      server.environment.clock.nowMs(),
     )
   }
 

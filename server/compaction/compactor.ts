@@ -39,7 +39,7 @@ interface Task {
 
 const LOOK_EVERY_MS = 1000
 
-type DataServerForCompactor = Pick<DataServer, 'id' | 'ports' | 'replicas' | 'storageError'>
+type DataServerForCompactor = Pick<DataServer, 'id' | 'environment' | 'replicas' | 'storageError'>
 
 export class Compactor {
   readonly #server: DataServerForCompactor
@@ -51,7 +51,7 @@ export class Compactor {
 
   constructor(server: DataServerForCompactor) {
     this.#server = server
-    this.#timer = server.ports.timers.every(LOOK_EVERY_MS, this.#look)
+    this.#timer = server.environment.timers.every(LOOK_EVERY_MS, this.#look)
   }
 
   /** Takes orders and locks through this session from now on. A compaction of an earlier one is abandoned. */
@@ -84,7 +84,7 @@ export class Compactor {
     const session = this.#session
     if (session === null || session.isLooking || session.client.state !== 'connected') return
     session.isLooking = true
-    const { logger, onBug } = this.#server.ports
+    const { logger, onBug } = this.#server.environment
     this.#beginNext(session, due)
       .then(() => this.#publish(session))
       .catch((error: unknown) => {
@@ -98,9 +98,9 @@ export class Compactor {
 
   /** Lists the chains whose stores should be compacted without an order. */
   #dueChains(): ChainId[] {
-    const { replicas, ports, storageError } = this.#server
-    if (ports.memory?.options?.autoCompact === false || storageError !== null) return []
-    const nowMs = ports.clock.nowMs()
+    const { replicas, environment, storageError } = this.#server
+    if (environment.savedState?.options?.autoCompact === false || storageError !== null) return []
+    const nowMs = environment.clock.nowMs()
     const due: ChainId[] = []
     for (const [chain, hosted] of replicas) {
       const { file } = hosted.store
@@ -132,7 +132,7 @@ export class Compactor {
 
   /** @returns null if the task has begun, otherwise what it waits for. */
   async #tryBegin(session: Session, task: Task): Promise<string | null> {
-    const { id, ports } = this.#server
+    const { id, environment } = this.#server
     const { chain } = task
     if (this.#running !== null) return `${id} is compacting its store of ${this.#running}`
     const holder = await session.lock.take(chain)
@@ -142,13 +142,13 @@ export class Compactor {
     this.#carryOut(session, task).then(() => {
       this.#running = null
       this.#look()
-    }, ports.onBug)
+    }, environment.onBug)
     return null
   }
 
   async #carryOut(session: Session, task: Task): Promise<void> {
     const { chain, order } = task
-    const { id, replicas, ports, storageError } = this.#server
+    const { id, replicas, environment, storageError } = this.#server
     const tell = (report: CompactionReport) => {
       if (order !== null) order.report = report
     }
@@ -157,7 +157,7 @@ export class Compactor {
     if (store === undefined || file === undefined)
       return tell({ state: 'failed', reason: `${id} has no store of ${chain}` })
     const fields = { event: 'compaction', chain, isOrdered: order !== null }
-    const begunMs = ports.clock.nowMs()
+    const begunMs = environment.clock.nowMs()
     tell({ state: 'copying', percent: 0 })
     try {
       if (storageError !== null) throw storageError
@@ -168,31 +168,31 @@ export class Compactor {
         tell({ state: 'copying', percent: Math.floor(100 * step.share) })
       })
       const [beforeBytes, afterBytes] = [before.fileBytes, file.size.fileBytes]
-      const result = { beforeBytes, afterBytes, tookMs: Math.round(ports.clock.nowMs() - begunMs) }
+      const result = { beforeBytes, afterBytes, tookMs: Math.round(environment.clock.nowMs() - begunMs) }
       if (order === null) this.#policyOf(file).onCompacted(before)
       tell({ state: 'done', ...result })
       const sizes = `from ${formatBinaryBytes(beforeBytes)} to ${formatBinaryBytes(afterBytes)}`
-      ports.logger.info({ ...fields, ...result }, `the store of ${chain} was compacted ${sizes}`)
+      environment.logger.info({ ...fields, ...result }, `the store of ${chain} was compacted ${sizes}`)
     } catch (error) {
       const reason = asError(error).message
-      if (order === null) this.#policyOf(file).onFailed(ports.clock.nowMs())
+      if (order === null) this.#policyOf(file).onFailed(environment.clock.nowMs())
       tell({ state: 'failed', reason })
-      ports.logger.warn(fields, `the store of ${chain} was not compacted: ${reason}`)
+      environment.logger.warn(fields, `the store of ${chain} was not compacted: ${reason}`)
     }
   }
 
   /** @throws if the compaction must not go on. */
   #checkStep(session: Session, { order }: Task, file: CompactableFile, step: CompactionProgress): void {
-    const { ports, storageError } = this.#server
+    const { environment, storageError } = this.#server
     const { state } = session.client
     if (storageError !== null) throw storageError
     // The lock has ended with the session, so another member may have begun.
     if (this.#session !== session || state === 'expired' || state === 'closed')
       throw new Error('the session with the coordinators has ended')
     if (order !== null && ![...session.orders.values()].includes(order)) throw new Error('it was cancelled')
-    if (order === null && ports.memory?.options?.autoCompact === false)
+    if (order === null && environment.savedState?.options?.autoCompact === false)
       throw new Error('auto-compact was turned off')
-    const disk = ports.disk?.()
+    const disk = environment.disk?.()
     if (disk !== undefined)
       checkDiskRoomForCompaction(disk, { usedBytes: file.size.usedBytes, copiedBytes: step.copiedBytes })
   }

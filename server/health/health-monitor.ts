@@ -43,7 +43,7 @@ interface Link {
 export interface DataServerForHealth extends ServerContext {
   readonly view: ClusterView
   readonly iteration: Pick<CurrentIteration, 'schedule'>
-  readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'carrier'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'sender'>
   readonly wallClock: WallClockSensor
   readonly replicas: Pick<HostedReplicas, 'incarnation'>
   readonly configs: Pick<ChainConfigReceiver, 'isWriting'>
@@ -125,7 +125,7 @@ export class HealthMonitor {
     const silenceMs = this.#silenceMs
     for (const [server, link] of this.#links) {
       // A part of a large payload is a sign of life, too.
-      const receivedBytes = outgoing.carrier.receivedBytes?.(server) ?? 0
+      const receivedBytes = outgoing.sender.receivedBytes?.(server) ?? 0
       if (receivedBytes > link.receivedBytes) {
         link.sensor.onHeard()
         link.receivedAtMs = nowMs
@@ -146,7 +146,7 @@ export class HealthMonitor {
 
   /** Fails the requests that wait while this server is cut off, so that their clients go elsewhere. */
   #watchCutOff(stepMs: number): void {
-    const { id, view, options, ports, failWaiting } = this.#server
+    const { id, view, options, environment, failWaiting } = this.#server
     const reason = this.#cutOffDetector.onTick(stepMs, {
       self: id,
       protocol: options.protocol,
@@ -159,12 +159,12 @@ export class HealthMonitor {
     // Mutant: cut-off-unnoticed
     this.cutOff = reason === null ? null : `${id} is cut off: ${reason}`
     if (this.cutOff === null) {
-      if (wasCutOff) ports.logger.warn('this server is no longer cut off')
+      if (wasCutOff) environment.logger.warn('this server is no longer cut off')
       return
     }
     failWaiting(this.cutOff)
     if (wasCutOff) return
-    ports.logger.error(`${this.cutOff}. It refuses clients until that ends`)
+    environment.logger.error(`${this.cutOff}. It refuses clients until that ends`)
     this.onCutOff()
   }
 
@@ -194,13 +194,14 @@ export class HealthMonitor {
   }
 
   #watchDisk(stepMs: number): void {
-    const { ports, configs } = this.#server
-    const isWriting = configs.isWriting || ports.isStoreWriting?.() === true
-    if (this.#disk.onTick({ stepMs, isSpare: this.#isSpare, isWriting })) ports.probeDisk?.(this.beginSync())
+    const { environment, configs } = this.#server
+    const isWriting = configs.isWriting || environment.isStoreWriting?.() === true
+    if (this.#disk.onTick({ stepMs, isSpare: this.#isSpare, isWriting }))
+      environment.probeDisk?.(this.beginSync())
   }
 
   #logDisk({ isDiskHung }: HealthReport): void {
-    const { logger } = this.#server.ports
+    const { logger } = this.#server.environment
     if (isDiskHung === (this.#published?.isDiskHung ?? false)) return
     if (isDiskHung) logger.error({ runningMs: this.#disk.runningMs }, 'the disk hangs: a sync does not end')
     else logger.warn('the disk answers again')
@@ -210,12 +211,14 @@ export class HealthMonitor {
     const delayMs = this.#loop.onTick(this.#nowMs)
     if (delayMs === null) return
     const began = this.#loopTime()
-    const { ports, work } = this.#server
-    ports.timers.after(delayMs, () => this.#loop.onTimer(delayMs, began, this.#loopTime(), work.hasDelayed))
+    const { environment, work } = this.#server
+    environment.timers.after(delayMs, () =>
+      this.#loop.onTimer(delayMs, began, this.#loopTime(), work.hasDelayed),
+    )
   }
 
   #loopTime(): ClockAndCpuTime {
-    return { nowMs: this.#nowMs, cpuMs: this.#server.ports.cpuMs?.() ?? 0 }
+    return { nowMs: this.#nowMs, cpuMs: this.#server.environment.cpuMs?.() ?? 0 }
   }
 
   // The wall clock.
@@ -227,11 +230,11 @@ export class HealthMonitor {
 
   #voteOnClock(): void {
     const nowMs = this.#nowMs
-    this.wallClock.vote(nowMs, this.#server.ports.clock.wallMs)
+    this.wallClock.vote(nowMs, this.#server.environment.clock.wallMs)
   }
 
   #logClock({ isClockWrong }: HealthReport): void {
-    const { logger } = this.#server.ports
+    const { logger } = this.#server.environment
     if (isClockWrong === this.#published?.isClockWrong) return
     const aheadMs = Math.round(this.wallClock.offsetMs)
     if (isClockWrong)
@@ -310,7 +313,7 @@ export class HealthMonitor {
     link.receivedAtMs = this.#nowMs
     // A server under steady load sends signs all the time. They must not keep a dead connection open.
     if (isResponsive) return
-    this.#server.outgoing.carrier.excuseSilence?.(server)
+    this.#server.outgoing.sender.excuseSilence?.(server)
     this.#server.onBusy(server)
   }
 
@@ -345,7 +348,7 @@ export class HealthMonitor {
   }
 
   onProbe(from: ServerId, { sentAt, wasQueued, isUnheard }: HealthProbe): void {
-    const { outgoing, replicas, ports } = this.#server
+    const { outgoing, replicas, environment } = this.#server
     const nowMs = this.#nowMs
     outgoing.toServer(from, NO_CHAIN_ID, {
       type: 'probe-reply',
@@ -353,8 +356,8 @@ export class HealthMonitor {
       wasQueued: wasQueued || this.#isSaturated(from) || this.#server.work.hasDelayed,
       incarnation: replicas.incarnation,
       clock: {
-        wallMs: asMillis(Math.max(0, ports.clock.wallMs)),
-        trustedMs: asMillis(this.wallClock.trustedMs(nowMs, ports.clock.wallMs)),
+        wallMs: asMillis(Math.max(0, environment.clock.wallMs)),
+        trustedMs: asMillis(this.wallClock.trustedMs(nowMs, environment.clock.wallMs)),
       },
     })
     const link = this.#links.get(from)
@@ -407,16 +410,16 @@ export class HealthMonitor {
 
   #isSaturated(server: ServerId): boolean {
     return (
-      (this.#server.outgoing.carrier.waitingBytes?.(server) ?? 0) > HEALTH_SENSOR_PARAMETERS.saturatedBytes
+      (this.#server.outgoing.sender.waitingBytes?.(server) ?? 0) > HEALTH_SENSOR_PARAMETERS.saturatedBytes
     )
   }
 
   get #silenceMs(): number {
-    return serverSilenceTimeoutMs(this.#server.ports.memory?.options ?? {})
+    return serverSilenceTimeoutMs(this.#server.environment.savedState?.options ?? {})
   }
 
   get #nowMs(): number {
-    return this.#server.ports.clock.nowMs()
+    return this.#server.environment.clock.nowMs()
   }
 }
 

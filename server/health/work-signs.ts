@@ -25,7 +25,7 @@ export const HELD_AFTER_MS = 1000
 
 export interface DataServerForWorkSigns extends ServerContext {
   readonly iteration: Pick<CurrentIteration, 'schedule'>
-  readonly outgoing: Pick<OutgoingMessageBatcher, 'carrier'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'sender'>
   readonly replicas: Pick<HostedReplicas, 'incarnation'>
   /** Returns the servers that wait for signs of life from this one. */
   readonly probedServers: () => Iterable<ServerId>
@@ -86,17 +86,17 @@ export class WorkSigns {
   }
 
   get #nowMs(): number {
-    const { ports } = this.#server
-    return ports.stopwatchMs?.() ?? ports.clock.nowMs()
+    const { environment } = this.#server
+    return environment.stopwatchMs?.() ?? environment.clock.nowMs()
   }
 
   #look(): void {
-    const { ports, options, probedServers } = this.#server
+    const { environment, options, probedServers } = this.#server
     const nowMs = this.#nowMs
     this.#lookedAtUnits = this.#units
     this.#beganMs ??= nowMs
     if (nowMs - this.#beganMs >= LONG_MS) this.#ticksSinceLongWork = 0
-    if (this.hasDelayed || this.#units >= BULK_UNITS) this.#bulkAtMs = ports.clock.nowMs()
+    if (this.hasDelayed || this.#units >= BULK_UNITS) this.#bulkAtMs = environment.clock.nowMs()
     if (nowMs - this.#sentAtMs < SIGN_EVERY_MS || options.onWorkSign === undefined) return
     this.#sentAtMs = nowMs
     // Mutant: work-is-silent
@@ -111,7 +111,7 @@ export class WorkSigns {
     // work.
     const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
     const other = isNeeded ? options.workSignCarrier : undefined
-    const own = other?.isOnlyWay ? null : outgoing.carrier
+    const own = other?.isOnlyWay ? null : outgoing.sender
     const message: WorkSign = {
       type: 'work-sign',
       server: id,

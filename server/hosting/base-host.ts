@@ -222,7 +222,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
         () => this.config?.removed || this.step({ type: 'store-flushed' }),
         (error) => this.server.failStorage(error),
       )
-      .catch(this.server.ports.onBug)
+      .catch(this.server.environment.onBug)
   }
 
   reply(request: RequestId, result: WriteResult | ReadResult | ChangefeedPage | Failure): void {
@@ -257,6 +257,6 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
 
   /** Writes one line to the operator's log. */
   note(text: string): void {
-    this.server.ports.logger.info({ chain: this.chain }, text)
+    this.server.environment.logger.info({ chain: this.chain }, text)
   }
 }

@@ -48,7 +48,8 @@ export class ChainConfigReceiver {
 
   constructor(server: DataServerForConfigs) {
     this.#server = server
-    for (const { chain, epoch } of server.ports.memory?.configurations ?? []) this.#stored.set(chain, epoch)
+    for (const { chain, epoch } of server.environment.savedState?.configurations ?? [])
+      this.#stored.set(chain, epoch)
     this.#begun = new Map(this.#stored)
   }
 
@@ -92,11 +93,12 @@ export class ChainConfigReceiver {
   /** Begins to write a configuration to the disk, unless that has a newer one. */
   store(config: ChainConfig): void {
     const { chain, epoch } = config
-    const { ports, hasStorageFailed } = this.#server
-    if (epoch <= (this.#begun.get(chain) ?? -1) || ports.memory === undefined || hasStorageFailed()) return
+    const { environment, hasStorageFailed } = this.#server
+    if (epoch <= (this.#begun.get(chain) ?? -1) || environment.savedState === undefined || hasStorageFailed())
+      return
     this.#begun.set(chain, epoch)
     this.#writeCount++
-    ports.memory.learn(config, () => {
+    environment.savedState.learn(config, () => {
       this.#writeCount--
       this.#stored.set(chain, epoch)
       const waiting = this.#waiting.get(chain)
@@ -116,9 +118,9 @@ export class ChainConfigReceiver {
    * whose disk hangs still learns that it was dropped, and sends its clients to the others.
    */
   #mustWait(config: ChainConfig): boolean {
-    const { id, ports, replicas, space } = this.#server
+    const { id, environment, replicas, space } = this.#server
     const { chain, epoch } = config
-    if (ports.memory === undefined || epoch <= (this.#stored.get(chain) ?? -1)) return false
+    if (environment.savedState === undefined || epoch <= (this.#stored.get(chain) ?? -1)) return false
     if (config.removed) return true
     if (findMember(config, id) === null && config.joining?.server !== id) return false
     return replicas.has(chain) || !space.isDiskFull // without room, the server refuses the chain

@@ -43,7 +43,7 @@ export class DamageTracker {
 
   constructor(server: DataServerForDamage) {
     this.#server = server
-    this.#marks = new Map(server.ports.damage?.marks())
+    this.#marks = new Map(server.environment.damage?.marks())
   }
 
   /** Returns why a chain's data on this server is damaged, or null if no damage is known. */
@@ -53,7 +53,7 @@ export class DamageTracker {
 
   /** Whether the log or the chain's store lies aside because of damage, so that the replica may lack writes. */
   hasLostFiles(chain: ChainId): boolean {
-    return (this.#server.ports.damage?.listAside() ?? []).some(
+    return (this.#server.environment.damage?.listAside() ?? []).some(
       (files) => files.cause === 'log' || (files.chain === chain && files.cause !== 'diverged'),
     )
   }
@@ -65,12 +65,12 @@ export class DamageTracker {
    */
   report(chain: ChainId, wholeReason: string): void {
     if (this.#marks.has(chain)) return
-    const { ports, iteration, replicas } = this.#server
+    const { environment, iteration, replicas } = this.#server
     const reason = wholeReason.slice(0, REASON_CHARACTERS_MAX)
     this.#marks.set(chain, reason)
     this.#foundCount++
-    ports.logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
-    this.#onDisk(chain, 'store the damage mark', () => ports.damage?.mark(chain, reason))
+    environment.logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
+    this.#onDisk(chain, 'store the damage mark', () => environment.damage?.mark(chain, reason))
     if (!replicas.has(chain)) return
     this.#untold.add(chain)
     iteration.schedule()
@@ -86,7 +86,7 @@ export class DamageTracker {
     if (logged.has(key) || logged.size >= LOGGED_KEYS_MAX) return
     this.#loggedKeys.set(chain, logged.add(key))
     const name = JSON.stringify(new TextDecoder().decode(Uint8Array.from(key, (byte) => byte.charCodeAt(0))))
-    this.#server.ports.logger.error(
+    this.#server.environment.logger.error(
       { event: 'damaged-key', chain },
       `the key ${name} cannot be read, because it is damaged`,
     )
@@ -111,13 +111,16 @@ export class DamageTracker {
    * @returns whether the old store is kept.
    */
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[] = []): boolean {
-    const { ports, replicas } = this.#server
+    const { environment, replicas } = this.#server
     replicas.get(chain)?.store.catchUp()
     const path = this.#onDisk(chain, 'set the store aside', () =>
-      ports.damage?.setAside(chain, cause, entries),
+      environment.damage?.setAside(chain, cause, entries),
     )
     if (path === null) return false
-    ports.logger.warn({ event: 'set-aside', chain, path }, `the old store of ${chain} is kept in ${path}`)
+    environment.logger.warn(
+      { event: 'set-aside', chain, path },
+      `the old store of ${chain} is kept in ${path}`,
+    )
     return true
   }
 
@@ -125,7 +128,7 @@ export class DamageTracker {
   onRepaired(chain: ChainId): void {
     const reason = this.#marks.get(chain)
     if (reason === undefined) return
-    const { logger, clock } = this.#server.ports
+    const { logger, clock } = this.#server.environment
     this.forget(chain)
     this.#repairCount++
     this.#lastRepair = { chain, reason, atWallMs: clock.wallMs }
@@ -137,7 +140,7 @@ export class DamageTracker {
     if (!this.#marks.delete(chain)) return
     this.#untold.delete(chain)
     this.#loggedKeys.delete(chain)
-    this.#onDisk(chain, 'clear the damage mark', () => this.#server.ports.damage?.clear(chain))
+    this.#onDisk(chain, 'clear the damage mark', () => this.#server.environment.damage?.clear(chain))
   }
 
   /**
@@ -147,18 +150,18 @@ export class DamageTracker {
    */
   onTick(): void {
     if (!this.#mayHaveLogsAside || this.#marks.size > 0) return
-    const { view, ports } = this.#server
+    const { view, environment } = this.#server
     const chains = view.chains.filter(({ removed }) => !removed)
     const areAllKnown = rangesContainRanges(mergeRanges(chains.flatMap(({ slots }) => slots)), ALL_SLOTS)
     if (!areAllKnown || !chains.every((config) => this.#isSafeElsewhere(config))) return
     this.#mayHaveLogsAside = false
-    this.#onDisk(null, 'delete the damaged logs', () => ports.damage?.deleteLogs())
+    this.#onDisk(null, 'delete the damaged logs', () => environment.damage?.deleteLogs())
   }
 
   /** Whether other servers serve a chain, and the chain has never gone on without an acknowledged write. */
   #isSafeElsewhere(config: ChainConfig): boolean {
-    const { id, replicas, ports } = this.#server
-    const options = ports.memory?.options
+    const { id, replicas, environment } = this.#server
+    const options = environment.savedState?.options
     if (!options || config.lastMembers !== undefined || config.wentOnAlone !== undefined) return false
     const serving = servingMembers(config)
     // A configuration that names an earlier incarnation may still rely on the records of the damaged log.
@@ -181,7 +184,7 @@ export class DamageTracker {
   /** A status must not end the server, for example while it has no file descriptor left. */
   #listAsideForStatus(): DamageStatus['aside'] {
     try {
-      return this.#server.ports.damage?.listAside() ?? []
+      return this.#server.environment.damage?.listAside() ?? []
     } catch (error) {
       if (!(error instanceof Error && 'syscall' in error)) throw error
       return []
@@ -193,7 +196,7 @@ export class DamageTracker {
     try {
       return work() ?? null
     } catch (err) {
-      this.#server.ports.logger.error({ err, chain }, `${chain ?? 'this server'}: cannot ${what}`)
+      this.#server.environment.logger.error({ err, chain }, `${chain ?? 'this server'}: cannot ${what}`)
       return null
     }
   }

@@ -50,7 +50,7 @@ export interface DataServerForHost extends ServerContext {
   readonly iteration: Pick<CurrentIteration, 'touch' | 'hasTime'>
   readonly scheduler: ClientWorkScheduler
   readonly outgoing: OutgoingMessageBatcher
-  readonly shares: Pick<ChainSendQuotas, 'maySend' | 'note'>
+  readonly sendQuotas: Pick<ChainSendQuotas, 'maySend' | 'note'>
   readonly replicas: Pick<HostedReplicas, 'atPresentTime' | 'incarnation' | 'size'>
   readonly damage: DamageTracker
   readonly space: Pick<SpaceMonitor, 'spend'>

@@ -10,7 +10,7 @@ import type { CompactableFile } from '../../storage/durable-store.ts'
 import type { ServerContext } from '../context.ts'
 import type { DataServerEnvironment } from '../environment.ts'
 import type { WallClockSensor } from '../health/clock-sensor.ts'
-import type { RegistrationState } from '../membership/membership-ports.ts'
+import type { RegistrationState } from '../membership/membership-options.ts'
 import { CommittedEntryMemoryBudget } from './log-memory-budget.ts'
 import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
 
@@ -21,10 +21,10 @@ const NAME_SHOWN = 64
 export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   readonly #wallClock: WallClockSensor
   readonly #clock: DataServerEnvironment['clock']
-  readonly #window: CommittedEntryMemoryBudget
+  readonly #memoryBudget: CommittedEntryMemoryBudget
   #incarnation: Incarnation
   #lease = asMillis(0)
-  standing: RegistrationState = 'unregistered'
+  registrationState: RegistrationState = 'unregistered'
   /** The time that was left on the lease at its last renewal. It is negative if the lease had expired. */
   #leaseMarginMs = 0
   #leaseExpiries = 0
@@ -36,8 +36,8 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   constructor(server: ServerContext, wallClock: WallClockSensor) {
     super()
     this.#wallClock = wallClock
-    this.#clock = server.ports.clock
-    this.#window = new CommittedEntryMemoryBudget(
+    this.#clock = server.environment.clock
+    this.#memoryBudget = new CommittedEntryMemoryBudget(
       server.options.limits?.retainedBytesMax ?? CHAIN_LIMITS.retainedBytesMax,
     )
     this.#incarnation = server.options.incarnation
@@ -109,7 +109,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   /** Drops the committed entries that no longer fit into the memory that all replicas share. */
   forgetEntries(): void {
-    this.#window.advance(this)
+    this.#memoryBudget.advance(this)
   }
 
   // Lease and session.
@@ -168,8 +168,8 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       leaseMs: Math.max(0, Math.round(this.#lease - this.#clock.nowMs())),
       leaseMarginMs: Math.round(this.#leaseMarginMs),
       leaseExpiries: this.#leaseExpiries,
-      admitted: this.#alive && this.standing !== 'unregistered',
-      hearsCoordinators: this.standing === 'connected',
+      admitted: this.#alive && this.registrationState !== 'unregistered',
+      hearsCoordinators: this.registrationState === 'connected',
     }
   }
 

@@ -41,15 +41,15 @@ export class ReplicaLifecycle {
 
   /** Opens every chain that has a store or records here. @throws if a store cannot be opened. */
   restore(records: Iterable<ChainWalRecord>): void {
-    const { log, ports, view } = this.#server
+    const { log, environment, view } = this.#server
     const byChain = log.collect(records)
-    for (const chain of new Set([...byChain.keys(), ...ports.storedChains()])) {
+    for (const chain of new Set([...byChain.keys(), ...environment.storedChains()])) {
       if (view.isRemoved(chain)) {
         this.remove(chain)
         continue
       }
       const hosted = this.#openUnlessDamaged(chain, byChain.get(chain) ?? [])
-      if (hosted !== null) logIfEntryUndecodable(hosted, ports.logger)
+      if (hosted !== null) logIfEntryUndecodable(hosted, environment.logger)
     }
     this.#server.damage.tellReplicas()
   }
@@ -134,14 +134,16 @@ export class ReplicaLifecycle {
    * next start.
    */
   remove(chain: ChainId): void {
-    const { view, log, ports } = this.#server
+    const { view, log, environment } = this.#server
     if (!view.isRemoved(chain)) return
     const closed = this.#replicas.get(chain)?.store.close()
     this.#replicas.delete(chain)
     log.forget(chain)
     this.#server.damage.forget(chain)
-    if (closed === undefined) return ports.deleteStore(chain)
-    closed.then(() => ports.deleteStore(chain)).catch((error) => this.#server.failStorage(asError(error)))
+    if (closed === undefined) return environment.deleteStore(chain)
+    closed
+      .then(() => environment.deleteStore(chain))
+      .catch((error) => this.#server.failStorage(asError(error)))
   }
 
   /**
@@ -150,8 +152,11 @@ export class ReplicaLifecycle {
    */
   #refuseForRoom(config: ChainConfig): void {
     const { chain } = config
-    const { ports } = this.#server
-    ports.logger.error({ chain, ...ports.disk?.() }, `no room on the disk: ${chain} is refused. Make room`)
+    const { environment } = this.#server
+    environment.logger.error(
+      { chain, ...environment.disk?.() },
+      `no room on the disk: ${chain} is refused. Make room`,
+    )
     this.#reportFailed(config)
   }
 
@@ -177,7 +182,7 @@ export class ReplicaLifecycle {
   #open(chain: ChainId): ReplicaHost {
     const server = this.#server
     const { limits = {}, programRunner = noOpProgramRunner } = server.options
-    const store = server.ports.openStore(chain, {
+    const store = server.environment.openStore(chain, {
       onFlushed: (applied, memberEpoch) => this.#onStoreFlushed(chain, applied, memberEpoch),
       onFailure: (error) => server.failStorage(error),
       onWork: server.work.advance,

@@ -56,14 +56,14 @@ export class ScrubDriver implements ScrubConditions {
   }
 
   #scrubOwnRows(hosted: ReplicaHost): void {
-    const { id, damage, ports, hasStorageFailed } = this.#server
+    const { id, damage, environment, hasStorageFailed } = this.#server
     const { chain, store } = hosted
     if (damage.reasonFor(chain) !== null || hasStorageFailed() || store.isReceivingSnapshot) return
     const scrub = this.#states.get(hosted) ?? newScrubState()
     this.#states.set(hosted, scrub)
-    const [nowMs, wallMs] = [asMillis(ports.clock.nowMs()), asMillis(ports.clock.wallMs)]
+    const [nowMs, wallMs] = [asMillis(environment.clock.nowMs()), asMillis(environment.clock.wallMs)]
     const member = { self: id, store, limits: this.#limits, nowMs, wallMs, scrub }
-    const reason = scrubOwnRows(member, this, () => ports.clock.nowMs() - nowMs < TICK_WORK_MS)
+    const reason = scrubOwnRows(member, this, () => environment.clock.nowMs() - nowMs < TICK_WORK_MS)
     if (reason !== null) damage.report(chain, reason)
   }
 }

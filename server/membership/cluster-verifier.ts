@@ -11,7 +11,7 @@ import {
   clusterIdInZnodeData,
   clusterOptionsFromJson,
 } from '../../runtime/cluster-znodes.ts'
-import type { MembershipOptions } from './membership-ports.ts'
+import type { MembershipOptions } from './membership-options.ts'
 
 export const COORDINATOR_ACCESS_DENIED_MESSAGE =
   'the coordinators refuse this server: it may not access /catenary. Start it with the --secret-file of the cluster'
@@ -47,11 +47,11 @@ export class ClusterIdentityVerifier {
 
   /** Opens sessions until one reaches our own cluster. @returns null once `stop` was called. */
   async find(): Promise<ClusterVerifiedSession | null> {
-    const { server, coordinators, clusterId, ports, sessionTimeoutMs, memory } = this.#options
+    const { server, coordinators, clusterId, environment, sessionTimeoutMs, savedState } = this.#options
     for (let tries = 1; !this.#stopped; tries++) {
-      const askedMs = sessionTimeoutMs ?? memory?.options?.sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS
+      const askedMs = sessionTimeoutMs ?? savedState?.options?.sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS
       // Each attempt opens a new session, which starts at another address.
-      const client = ports.openSession({ servers: coordinators, sessionTimeoutMs: askedMs })
+      const client = environment.openSession({ servers: coordinators, sessionTimeoutMs: askedMs })
       this.#client = client
       const znode = await this.#readCluster(client)
       if (this.#stopped) return null
@@ -100,8 +100,8 @@ export class ClusterIdentityVerifier {
    * with its old data, and must be ignored.
    */
   #isNewest({ generation = 0 }: ClusterOptions): boolean {
-    const { memory, coordinators } = this.#options
-    if (generation >= (memory?.options?.generation ?? 0)) return true
+    const { savedState, coordinators } = this.#options
+    if (generation >= (savedState?.options?.generation ?? 0)) return true
     this.#complain(
       `one of the coordinators ${coordinators.join(', ')} was replaced when an operator recovered this cluster, but is running again: stop it, and never start it again with that data directory`,
     )
@@ -120,13 +120,13 @@ export class ClusterIdentityVerifier {
 
   /** Logs a problem once, not at each try. */
   #complain(problem: string): void {
-    if (problem !== this.#complaint) this.#options.ports.logger.error(problem)
+    if (problem !== this.#complaint) this.#options.environment.logger.error(problem)
     this.#complaint = problem
   }
 
   #pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      this.#options.ports.timers.after(ms, resolve)
+      this.#options.environment.timers.after(ms, resolve)
     })
   }
 

@@ -23,7 +23,7 @@ import {
 } from '../../runtime/cluster-znodes.ts'
 import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
 import { isConnectionOrSessionLost } from './coordinator-errors.ts'
-import type { DataServerForMembership } from './membership-ports.ts'
+import type { DataServerForMembership } from './membership-options.ts'
 
 interface LeaseOptions {
   readonly client: CoordinatorClient

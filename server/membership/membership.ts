@@ -32,7 +32,7 @@ import {
 import { coordinatorErrorCode, isConnectionOrSessionLost } from './coordinator-errors.ts'
 import type { IncarnationState } from './incarnation.ts'
 import { ServerLease } from './lease.ts'
-import type { DataServerForMembership, MembershipOptions } from './membership-ports.ts'
+import type { DataServerForMembership, MembershipOptions } from './membership-options.ts'
 import { StatusReportPublisher } from './reports.ts'
 
 const decoder = new TextDecoder()
@@ -42,7 +42,7 @@ const REFRESH_MS = 500
 export class ClusterMembershipAgent {
   readonly #options: MembershipOptions
   readonly #server: DataServerForMembership
-  readonly #ports: ControlPlaneEnvironment
+  readonly #environment: ControlPlaneEnvironment
   readonly #logger: ControlPlaneEnvironment['logger']
   readonly #ownTree: ClusterIdentityVerifier
   #incarnation: IncarnationState | null = null
@@ -51,8 +51,8 @@ export class ClusterMembershipAgent {
   constructor(options: MembershipOptions) {
     this.#options = options
     this.#server = options.server
-    this.#ports = options.ports
-    this.#logger = options.ports.logger
+    this.#environment = options.environment
+    this.#logger = options.environment.logger
     this.#ownTree = new ClusterIdentityVerifier(options)
   }
 
@@ -73,7 +73,7 @@ export class ClusterMembershipAgent {
   async #findTree(admit: () => Incarnation | Promise<Incarnation | null>): Promise<void> {
     const found = await this.#ownTree.find()
     if (found === null) return
-    this.#options.memory?.learnOptions(found.options)
+    this.#options.savedState?.learnOptions(found.options)
     const incarnation = await admit()
     if (this.#closed || incarnation === null) return found.client.close()
     this.#beginIncarnation(found, incarnation)
@@ -95,7 +95,7 @@ export class ClusterMembershipAgent {
       reports: new StatusReportPublisher({
         client,
         server: this.#server.id,
-        ports: this.#ports,
+        environment: this.#environment,
         isCurrent: () => this.#isCurrent(incarnation),
         onError: (error) => isConnectionOrSessionLost(error) || this.#onRefused(incarnation, error),
       }),
@@ -121,7 +121,7 @@ export class ClusterMembershipAgent {
     )
     incarnation.reports.repeatAll()
     incarnation.lease?.lookAgain()
-    incarnation.refreshes ??= this.#ports.timers.every(REFRESH_MS, () => {
+    incarnation.refreshes ??= this.#environment.timers.every(REFRESH_MS, () => {
       this.#inBackground(this.#publish(incarnation, 'if changed'))
       incarnation.reports.repeatUnconfirmed()
     })
@@ -138,7 +138,7 @@ export class ClusterMembershipAgent {
 
   /** Runs a task that is not awaited. The task handles its expected errors, so a rejection is a bug. */
   #inBackground(work: Promise<void>): void {
-    work.catch(this.#ports.onBug)
+    work.catch(this.#environment.onBug)
   }
 
   /**
@@ -313,7 +313,7 @@ export class ClusterMembershipAgent {
       server: this.#server,
       incarnation: incarnation.number,
       steadyMs: this.#options.steadyLeaseMs,
-      timers: this.#ports.timers,
+      timers: this.#environment.timers,
       takeConfigurations: () => this.#takeConfigurations(incarnation),
       onRefused: (error) => this.#onRefused(incarnation, error),
     })
@@ -401,10 +401,10 @@ export class ClusterMembershipAgent {
 
   /** Stores the options of the cluster, which an operator may have changed. */
   #learnOptions(options: ClusterOptions): void {
-    const { memory } = this.#options
-    if ((options.generation ?? 0) < (memory?.options?.generation ?? 0)) return
+    const { savedState } = this.#options
+    if ((options.generation ?? 0) < (savedState?.options?.generation ?? 0)) return
     try {
-      memory?.learnOptions(options)
+      savedState?.learnOptions(options)
     } catch (error) {
       this.#server.failStorage(error as Error)
     }
@@ -548,7 +548,7 @@ export class ClusterMembershipAgent {
 
   #pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      this.#ports.timers.after(ms, resolve)
+      this.#environment.timers.after(ms, resolve)
     })
   }
 

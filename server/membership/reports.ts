@@ -15,7 +15,7 @@ import type { ControlPlaneEnvironment } from '../../runtime/control-environment.
 interface ReportsOptions {
   readonly client: CoordinatorClient
   readonly server: ServerId
-  readonly ports: Pick<ControlPlaneEnvironment, 'timers' | 'onBug'>
+  readonly environment: Pick<ControlPlaneEnvironment, 'timers' | 'onBug'>
   /**
    * Whether these reports still belong to the server's current run (incarnation), and not to one that has
    * ended.
@@ -62,7 +62,7 @@ export class StatusReportPublisher {
     const known = this.#reports.get(path) ?? { isWriting: false, dataVersion: null }
     const own = Object.assign(known, { newest: report, isConfirmed: false })
     this.#reports.set(path, own)
-    if (!own.isWriting) this.#writeNewest(path, own).catch(this.#options.ports.onBug)
+    if (!own.isWriting) this.#writeNewest(path, own).catch(this.#options.environment.onBug)
   }
 
   repeatUnconfirmed(): void {
@@ -97,7 +97,7 @@ export class StatusReportPublisher {
    * @returns the new version of our znode, or null if the caller must retry.
    */
   async #tryWrite(path: string, json: string, dataVersion: number | null): Promise<number | null> {
-    const { client, ports, isCurrent } = this.#options
+    const { client, environment, isCurrent } = this.#options
     try {
       if (dataVersion !== null) {
         const { ephemeralOwner, version } = await client.setData(path, json, dataVersion)
@@ -113,7 +113,7 @@ export class StatusReportPublisher {
       if (!isCoordinatorError(error, 'NO_NODE', 'NODE_EXISTS', 'BAD_VERSION')) throw error
       // Wait for the manager to create the parent znode.
       if (error.code === 'NO_NODE')
-        await new Promise<void>((done) => ports.timers.after(PARENT_PAUSE_MS, done))
+        await new Promise<void>((done) => environment.timers.after(PARENT_PAUSE_MS, done))
     }
     return null
   }

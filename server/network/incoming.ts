@@ -40,7 +40,7 @@ export interface DataServerForIncoming extends ServerContext {
   readonly view: ClusterView
   readonly iteration: Pick<CurrentIteration, 'schedule'>
   readonly scheduler: ClientWorkScheduler
-  readonly outgoing: Pick<OutgoingMessageBatcher, 'carrier'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'sender'>
   readonly replicas: Pick<HostedReplicas, 'get' | 'tellTime' | 'stepChain'>
   readonly work: Pick<WorkSigns, 'advance' | 'nextStep'>
   readonly health: Pick<HealthMonitor, 'onHeard' | 'onWorkSign'>
@@ -50,7 +50,7 @@ export interface DataServerForIncoming extends ServerContext {
 
 export class IncomingMessageDispatcher {
   /** Counts the waiting requests of all clients. */
-  readonly held = new BufferMemoryLimit(WAITING_BYTES_MAX)
+  readonly memoryLimit = new BufferMemoryLimit(WAITING_BYTES_MAX)
   readonly #server: DataServerForIncoming
   readonly #inputs = new Map<string, ClientInput>()
 
@@ -166,11 +166,11 @@ export class IncomingMessageDispatcher {
    * that connection.
    */
   #onUnreadable(server: ServerId, { chain, seq, message }: UndecodableMessageError): void {
-    const { replicas, view, ports } = this.#server
+    const { replicas, view, environment } = this.#server
     const hosted = replicas.get(chain)
     if (hosted === undefined || !view.knows(server)) return
     replicas.stepChain(chain, { type: 'peer-down', server, decodeFailure: { seq, reason: message } })
-    logIfEntryUndecodable(hosted, ports.logger)
+    logIfEntryUndecodable(hosted, environment.logger)
   }
 }
 
@@ -267,12 +267,12 @@ class ClientInput implements BufferingConnection {
     this.#waiting = []
     this.#first = 0
     this.heldBytes = 0
-    this.#dispatcher.held.forget(this)
+    this.#dispatcher.memoryLimit.forget(this)
   }
 
   giveUp(reason: string): void {
     this.clear()
-    this.#server.outgoing.carrier.refuse?.(this.#client, reason)
+    this.#server.outgoing.sender.refuse?.(this.#client, reason)
   }
 
   #work(): void {
@@ -317,9 +317,9 @@ class ClientInput implements BufferingConnection {
 
   #balance(): void {
     const { outgoing } = this.#server
-    this.#dispatcher.held.look(this)
+    this.#dispatcher.memoryLimit.look(this)
     const isFull = this.heldBytes > PAUSE_BYTES
-    if (isFull !== this.#isPaused) outgoing.carrier.setPaused?.(this.#client, isFull)
+    if (isFull !== this.#isPaused) outgoing.sender.setPaused?.(this.#client, isFull)
     this.#isPaused = isFull
   }
 }

@@ -53,7 +53,7 @@ const NO_LINKS: MessageSender = {
 
 export class OutgoingMessageBatcher {
   /** Sends the batches. It is replaced once, when the server starts to listen. */
-  carrier = NO_LINKS
+  sender = NO_LINKS
   readonly #toServers = new Batches<ServerId, PeerMessageWithChainId>()
   readonly #toClients = new Batches<string, ServerToClientMessage>()
   /**
@@ -83,7 +83,7 @@ export class OutgoingMessageBatcher {
 
   /** Whether so many replies are queued for this client that it must not be sent more data. */
   isFull(client: string): boolean {
-    const waiting = this.carrier.waitingBytes?.(client) ?? 0
+    const waiting = this.sender.waitingBytes?.(client) ?? 0
     return waiting + this.#toClients.bytesOf(client) > UNREAD_BYTES_MAX
   }
 
@@ -101,7 +101,7 @@ export class OutgoingMessageBatcher {
     for (const batch of this.#toServers.take()) this.#sendServer(batch)
     for (const batch of this.#toClients.take()) this.#sendClient(batch)
     if (this.#refused.size > 0) this.#refused.clear()
-    this.carrier.flush()
+    this.sender.flush()
   }
 
   forgetClient(client: string): void {
@@ -111,14 +111,14 @@ export class OutgoingMessageBatcher {
   #sendServer(batch: Batch<ServerId, PeerMessageWithChainId>): void {
     if (batch.bytes > BATCH_PART_BYTES)
       for (const part of splitBatch(batch.items, ({ message }) => peerMessageBytes(message)))
-        this.carrier.toServer(batch.to, part)
-    else if (batch.items.length > 0) this.carrier.toServer(batch.to, batch.items)
+        this.sender.toServer(batch.to, part)
+    else if (batch.items.length > 0) this.sender.toServer(batch.to, batch.items)
     batch.items = []
     batch.bytes = 0
   }
 
   #sendClient(batch: Batch<string, ServerToClientMessage>): void {
-    if (batch.items.length > 0 && !this.carrier.toClient(batch.to, batch.items)) this.#refused.add(batch.to)
+    if (batch.items.length > 0 && !this.sender.toClient(batch.to, batch.items)) this.#refused.add(batch.to)
     batch.items = []
     batch.bytes = 0
   }
@@ -166,7 +166,7 @@ class Batches<Name, Item> {
 }
 
 /**
- * Creates the carrier of a real server, which encodes messages and sends them over a transport.
+ * Creates the sender of a real server, which encodes messages and sends them over a transport.
  *
  * @param notSent - called with the reason when the transport refuses a payload for another server.
  * @param clusterId - the cluster that receiving servers must belong to. Default: payloads name no cluster.

@@ -20,7 +20,7 @@ const WAITING_BYTES_MAX = 16 * 1024 * 1024
 export interface DataServerForPeers extends Pick<ServerContext, 'id'> {
   readonly view: ClusterView
   readonly iteration: Pick<CurrentIteration, 'schedule'>
-  readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'carrier'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'sender'>
   readonly replicas: Pick<HostedReplicas, 'get' | 'atPresentTime'>
   readonly configs: Pick<ChainConfigReceiver, 'holds'>
   readonly health: Pick<HealthMonitor, 'onProbe' | 'onProbeReply' | 'onWorkSign'>
@@ -79,7 +79,7 @@ export class PeerRouter {
     const { id, view, outgoing, iteration } = this.#server
     for (const name of to === undefined ? Object.keys(view.map.addresses) : [to]) {
       const server = asServerId(name)
-      const waiting = outgoing.carrier.waitingBytes?.(server) ?? 0
+      const waiting = outgoing.sender.waitingBytes?.(server) ?? 0
       if (server === id || waiting > WAITING_BYTES_MAX) continue
       outgoing.toServer(server, NO_CHAIN_ID, { type: 'pubsub', payload })
     }

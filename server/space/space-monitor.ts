@@ -84,13 +84,13 @@ export class SpaceMonitor {
 
   /** Measures the room, and tells the replicas of changes. No replica may be in the middle of a step. */
   look(): void {
-    const { ports, replicas, hasStorageFailed } = this.#server
+    const { environment, replicas, hasStorageFailed } = this.#server
     this.#bytesUntilLook = Number.POSITIVE_INFINITY
     const disk = !hasStorageFailed() ? this.measureDisk() : null
     if (disk === null) return
     const isPlenty = disk.freeBytes >= PLENTY_RESERVES * disk.reserveBytes
     const usages = new Map(Array.from(replicas.values(), (hosted) => [hosted, this.#measure(hosted)]))
-    const room = new DiskRoom(disk, isPlenty ? 0 : (ports.logBytes?.() ?? 0), [...usages.values()])
+    const room = new DiskRoom(disk, isPlenty ? 0 : (environment.logBytes?.() ?? 0), [...usages.values()])
     const stores = new Map<ChainId, StoreRoom>()
     for (const [hosted, usage] of usages) {
       const storeRoom = room.forStore(usage)
@@ -102,7 +102,7 @@ export class SpaceMonitor {
     this.#mustPause = room.needsPause
     const level = this.#worstLevel
     const isDue =
-      isSpaceAtOrBelow(level, 'low') && ports.clock.nowMs() - this.#flushedAtMs >= LOW_FLUSH_EVERY_MS
+      isSpaceAtOrBelow(level, 'low') && environment.clock.nowMs() - this.#flushedAtMs >= LOW_FLUSH_EVERY_MS
     if (room.needsFlush || isDue) this.#flushStores()
     this.#logChange(isSpaceAtOrBelow(level, 'full'), disk)
   }
@@ -110,7 +110,7 @@ export class SpaceMonitor {
   /** Returns the free space, or null if it is not known. No replica may be in the middle of a step. */
   measureDisk(): DiskSpace | null {
     try {
-      return this.#server.ports.disk?.() ?? null
+      return this.#server.environment.disk?.() ?? null
     } catch (cause) {
       // Writes to open files still succeed after the data directory was deleted, but nothing of them is kept.
       // After any other error, the next write finds out whether the disk has failed.
@@ -154,10 +154,10 @@ export class SpaceMonitor {
   }
 
   #flushStores(): void {
-    const { replicas, ports } = this.#server
+    const { replicas, environment } = this.#server
     if (this.#isFlushing) return
     this.#isFlushing = true
-    this.#flushedAtMs = ports.clock.nowMs()
+    this.#flushedAtMs = environment.clock.nowMs()
     Promise.all(Array.from(replicas.values(), ({ store }) => store.flush()))
       .then(
         () => {
@@ -167,11 +167,11 @@ export class SpaceMonitor {
         },
         (error) => this.#server.failStorage(asError(error)),
       )
-      .catch(ports.onBug)
+      .catch(environment.onBug)
   }
 
   #logChange(isFull: boolean, disk: DiskSpace): void {
-    const { logger, clock } = this.#server.ports
+    const { logger, clock } = this.#server.environment
     if (isFull === this.#logged.isFull || clock.nowMs() - this.#logged.atMs < LOG_EVERY_MS) return
     this.#logged = { isFull, atMs: clock.nowMs() }
     if (isFull) logger.error(disk, 'the disk is full, except for its reserve. Delete keys, or make room')

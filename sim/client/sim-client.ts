@@ -190,9 +190,9 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
   submit(operation: DistributiveOmit<SubmittedOperation, 'id'>, caller: OperationCallbacks): boolean {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
-    const [submitted, waiter] = this.#throughMirror({ ...operation, id }, caller)
-    if (!this.#beginsOnFastPath(submitted, waiter)) {
-      this.#waiters.set(id, waiter)
+    const [submitted, callbacks] = this.#throughMirror({ ...operation, id }, caller)
+    if (!this.#beginsOnFastPath(submitted, callbacks)) {
+      this.#waiters.set(id, callbacks)
       this.#step({ type: 'submit', nowMs: this.#now(), operation: submitted })
     }
     if (this.#isWaiting) this.#startTicking()
@@ -227,30 +227,30 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
     return this.#mirror !== null || this.#waiters.size + (this.#fastPath?.count ?? 0) > 0
   }
 
-  #beginsOnFastPath(operation: SubmittedOperation, waiter: OperationCallbacks): boolean {
+  #beginsOnFastPath(operation: SubmittedOperation, callbacks: OperationCallbacks): boolean {
     const fastPath = this.#options.hasFastPath && this.#clock === null ? this.#fastPath : null
     if (fastPath === null || operation.type === 'status' || operation.destination.type !== 'slot')
       return false
     fastPath.setNow(this.#now())
     if (operation.type === 'read') {
       const key = keyOfStrongGet(operation)
-      return key !== null && fastPath.reads.begin(key, waiter, operation)
+      return key !== null && fastPath.reads.begin(key, callbacks, operation)
     }
     const { command, lanes, timeoutMs } = operation
-    return command.type === 'put' && lanes === undefined && fastPath.puts.begin(command, waiter, timeoutMs)
+    return command.type === 'put' && lanes === undefined && fastPath.puts.begin(command, callbacks, timeoutMs)
   }
 
-  completeFastPut(waiter: OperationCallbacks, result: WriteResult): void {
-    this.#answers.push(() => waiter.done(result))
+  completeFastPut(callbacks: OperationCallbacks, result: WriteResult): void {
+    this.#answers.push(() => callbacks.done(result))
   }
 
-  completeFastRead(waiter: OperationCallbacks, found: VersionedValue | null, at: Seq): void {
-    this.#answers.push(() => waiter.done({ type: 'values', values: [found], committed: true, at }))
+  completeFastRead(callbacks: OperationCallbacks, found: VersionedValue | null, at: Seq): void {
+    this.#answers.push(() => callbacks.done({ type: 'values', values: [found], committed: true, at }))
   }
 
-  register(waiter: OperationCallbacks): RequestId {
+  register(callbacks: OperationCallbacks): RequestId {
     const id = asRequestId(this.#nextId++)
-    this.#waiters.set(id, waiter)
+    this.#waiters.set(id, callbacks)
     return id
   }
 
@@ -267,15 +267,15 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
   release(): void {}
 
   complete(id: RequestId, result: OperationResult): void {
-    const waiter = this.#waiters.get(id)
+    const callbacks = this.#waiters.get(id)
     this.#waiters.delete(id)
-    if (waiter !== undefined) this.#answers.push(() => waiter.done(result))
+    if (callbacks !== undefined) this.#answers.push(() => callbacks.done(result))
   }
 
   fail(id: RequestId, error: StoreError): void {
-    const waiter = this.#waiters.get(id)
+    const callbacks = this.#waiters.get(id)
     this.#waiters.delete(id)
-    if (waiter !== undefined) this.#answers.push(() => waiter.failed(error))
+    if (callbacks !== undefined) this.#answers.push(() => callbacks.failed(error))
   }
 
   #step(event: ClientStateMachineEvent): void {

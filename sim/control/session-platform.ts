@@ -29,27 +29,32 @@ const NO_LINK: CoordinatorSocket = { write: () => {}, destroy: () => {} }
  * this class ignores all calls once its incarnation has ended.
  */
 export class SimIncarnationTimersAndLinks {
-  readonly #site: SimProcessAndNetwork
+  readonly #processAndNetwork: SimProcessAndNetwork
   readonly #incarnation: number
 
-  constructor(site: SimProcessAndNetwork) {
-    this.#site = site
-    this.#incarnation = site.process.incarnation
+  constructor(processAndNetwork: SimProcessAndNetwork) {
+    this.#processAndNetwork = processAndNetwork
+    this.#incarnation = processAndNetwork.process.incarnation
   }
 
   get isOver(): boolean {
-    return !this.#site.process.alive || this.#site.process.incarnation !== this.#incarnation
+    return (
+      !this.#processAndNetwork.process.alive ||
+      this.#processAndNetwork.process.incarnation !== this.#incarnation
+    )
   }
 
   /** Timers that run by the process's own clock. */
   readonly timers: Timers = {
-    nowMs: () => this.#site.process.nowMs(),
-    after: (ms, run) => (this.isOver ? NO_TIMER : this.#site.process.promiseTimers.after(ms, run)),
-    every: (ms, run) => (this.isOver ? NO_TIMER : this.#site.process.promiseTimers.every(ms, run)),
+    nowMs: () => this.#processAndNetwork.process.nowMs(),
+    after: (ms, run) =>
+      this.isOver ? NO_TIMER : this.#processAndNetwork.process.promiseTimers.after(ms, run),
+    every: (ms, run) =>
+      this.isOver ? NO_TIMER : this.#processAndNetwork.process.promiseTimers.every(ms, run),
   }
 
   readonly onBug = (error: unknown): void => {
-    if (!this.isOver) this.#site.process.bug(error)
+    if (!this.isOver) this.#processAndNetwork.process.bug(error)
   }
 
   /**
@@ -57,12 +62,12 @@ export class SimIncarnationTimersAndLinks {
    * resolves or rejects promises. The timers and links of this class call it automatically.
    */
   promised(): void {
-    this.#site.process.kernel.scheduler.promised()
+    this.#processAndNetwork.process.kernel.scheduler.promised()
   }
 
   dial(host: string, events: CoordinatorSocketEvents): CoordinatorSocket {
     if (this.isOver) return NO_LINK
-    const { network, process } = this.#site
+    const { network, process } = this.#processAndNetwork
     const link: SimConnectionEndpoint = network.dial(
       process,
       network.standIn(process.name, host),
@@ -96,8 +101,8 @@ export class SimIncarnationTimersAndLinks {
  * session.
  */
 export function createSimSessionEnvironment(
-  site: SimProcessAndNetwork,
-  incarnation = new SimIncarnationTimersAndLinks(site),
+  processAndNetwork: SimProcessAndNetwork,
+  incarnation = new SimIncarnationTimersAndLinks(processAndNetwork),
 ): CoordinatorSessionEnvironment {
   return {
     timers: {
@@ -105,10 +110,10 @@ export function createSimSessionEnvironment(
       // This timer sends heartbeats, the most frequent event of a quiet cluster. For speed, it does not ask
       // the scheduler to run promise callbacks afterwards. That is safe: a heartbeat can settle a promise
       // only by closing the link, and closing a link already asks the scheduler.
-      every: (ms, run) => (incarnation.isOver ? NO_TIMER : site.process.timers.every(ms, run)),
+      every: (ms, run) => (incarnation.isOver ? NO_TIMER : processAndNetwork.process.timers.every(ms, run)),
     },
-    random: () => site.process.rng.fraction(),
-    uniqueId: () => site.process.rng.fraction().toString(36).slice(2),
+    random: () => processAndNetwork.process.rng.fraction(),
+    uniqueId: () => processAndNetwork.process.rng.fraction().toString(36).slice(2),
     dial: ({ host }, events) => incarnation.dial(host, events),
     onBug: incarnation.onBug,
   }

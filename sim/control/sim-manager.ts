@@ -6,7 +6,7 @@ import {
 import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
 import { checkRedundancyFirst } from '../rules/probation.ts'
 import { DEFAULT_SIM_CLUSTER_ID } from '../server/sim-data-server.ts'
-import { createSimControlPlaneEnvironment } from './control-ports.ts'
+import { createSimControlPlaneEnvironment } from './control-environment.ts'
 import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-platform.ts'
 
 type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
@@ -25,14 +25,14 @@ export class SimChainManager {
   readonly #manager: Manager
 
   constructor(
-    site: SimProcessAndNetwork,
+    processAndNetwork: SimProcessAndNetwork,
     { coordinators, clusterId = DEFAULT_SIM_CLUSTER_ID, ...options }: SimManagerOptions,
   ) {
-    this.#incarnation = new SimIncarnationTimersAndLinks(site)
+    this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
     this.#manager = new ManagerLoop(
       { ...options, coordinator: coordinators },
       {
-        ...createSimControlPlaneEnvironment(site, this.#incarnation),
+        ...createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),
         newClusterId: () => clusterId,
         treeAcl: null,
         onPlan: checkRedundancyFirst,

@@ -1,8 +1,8 @@
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import { ClusterMembershipAgent } from '../../server/membership/membership.ts'
-import type { MembershipOptions } from '../../server/membership/membership-ports.ts'
-import { createSimControlPlaneEnvironment } from './control-ports.ts'
+import type { MembershipOptions } from '../../server/membership/membership-options.ts'
+import { createSimControlPlaneEnvironment } from './control-environment.ts'
 import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-platform.ts'
 
 /**
@@ -14,11 +14,11 @@ export class SimMembershipAgent {
   readonly #membership: ClusterMembershipAgent
 
   /** @param options.coordinators - names of the coordinators' processes. */
-  constructor(site: SimProcessAndNetwork, options: Omit<MembershipOptions, 'ports'>) {
-    this.#incarnation = new SimIncarnationTimersAndLinks(site)
+  constructor(processAndNetwork: SimProcessAndNetwork, options: Omit<MembershipOptions, 'environment'>) {
+    this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
     this.#membership = new ClusterMembershipAgent({
       ...options,
-      ports: createSimControlPlaneEnvironment(site, this.#incarnation),
+      environment: createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),
     })
   }
 

@@ -10,6 +10,6 @@ import { createSimSessionEnvironment, type SimProcessAndNetwork } from './sessio
  * scheduler runs the resulting promise callbacks.
  */
 export const openSimCoordinatorSession = (
-  site: SimProcessAndNetwork,
+  processAndNetwork: SimProcessAndNetwork,
   options: CoordinatorOptions,
-): CoordinatorClient => openCoordinatorClient(options, createSimSessionEnvironment(site))
+): CoordinatorClient => openCoordinatorClient(options, createSimSessionEnvironment(processAndNetwork))

@@ -9,7 +9,7 @@ import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import type { DataDirectory } from '../../storage/directory/directory-identity.ts'
 import type { Wal } from '../../storage/wal/wal.ts'
-import { traceLogger } from '../control/control-ports.ts'
+import { traceLogger } from '../control/control-environment.ts'
 import { COORDINATOR_CLIENT_LISTENER_NAME, type SimProcessAndNetwork } from '../control/session-platform.ts'
 import { isReasonNotToStart, SimDataDirectory } from '../kernel/data-directory.ts'
 import { type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
@@ -190,7 +190,7 @@ export class SimCoordinator implements ObservedCoordinator {
     )
     this.#wal = wal
     const peers = new SimRaftPeerTransport(transport, (to) => member.headerFor(to), codec)
-    const member: CoordinatorMember = new CoordinatorMember(this.#settings, this.#ports(peers, data), {
+    const member: CoordinatorMember = new CoordinatorMember(this.#settings, this.#environment(peers, data), {
       storage,
       stored,
       snapshot,
@@ -198,7 +198,7 @@ export class SimCoordinator implements ObservedCoordinator {
     return member
   }
 
-  #ports(peers: SimRaftPeerTransport, identity: DataDirectory): CoordinatorMemberEnvironment {
+  #environment(peers: SimRaftPeerTransport, identity: DataDirectory): CoordinatorMemberEnvironment {
     const { process } = this.#options
     const rng = process.rng.fork(`member ${process.incarnation}`)
     return {

@@ -237,7 +237,7 @@ export class SimConnection {
     if (this.#broken || from.closed) return
     const to = this.#otherOf(from)
     const waits = to === null || (from === this.#near && !this.#opened)
-    const parcel: InFlightMessage = {
+    const inFlight: InFlightMessage = {
       id: this.#network.nextParcelId(),
       number: ++from.sent,
       payload,
@@ -248,30 +248,32 @@ export class SimConnection {
       dropped: false,
       onHandled: null,
     }
-    this.#network.watcher?.sent(this.#viewOf(from, parcel, null))
+    this.#network.watcher?.sent(this.#viewOf(from, inFlight, null))
     if (waits || from.held.length > 0 || this.#network.isCut(from.process.name, to.process.name))
-      from.held.push(parcel)
-    else this.#transmit(from, to, parcel)
+      from.held.push(inFlight)
+    else this.#transmit(from, to, inFlight)
   }
 
   #sendHeld(from: End): void {
     const to = this.#otherOf(from)
     if (to === null || this.#network.isCut(from.process.name, to.process.name)) return
-    for (const parcel of from.held.splice(0)) this.#transmit(from, to, parcel)
+    for (const inFlight of from.held.splice(0)) this.#transmit(from, to, inFlight)
   }
 
-  #transmit(from: End, to: End, parcel: InFlightMessage): void {
+  #transmit(from: End, to: End, inFlight: InFlightMessage): void {
     const { transit } = this.#network
-    if (transit === null) this.#leave(from, to, parcel)
+    if (transit === null) this.#leave(from, to, inFlight)
     else
-      parcel.onHandled = transit.carry(this.#viewOf(from, parcel, null), () => this.#leave(from, to, parcel))
+      inFlight.onHandled = transit.carry(this.#viewOf(from, inFlight, null), () =>
+        this.#leave(from, to, inFlight),
+      )
   }
 
-  #leave(from: End, to: End, parcel: InFlightMessage): void {
+  #leave(from: End, to: End, inFlight: InFlightMessage): void {
     const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from.process.name, to.process.name)
     to.lastArrivalUs = Math.max(to.lastArrivalUs + 1, arrivalUs)
-    to.coming.push(parcel)
-    parcel.dueUs = to.lastArrivalUs
+    to.coming.push(inFlight)
+    inFlight.dueUs = to.lastArrivalUs
     this.#scheduler.at(to.lastArrivalUs, to === this.#near ? this.#arriveNear : this.#arriveFar)
   }
 
@@ -285,21 +287,21 @@ export class SimConnection {
   /** Called when the oldest message in flight to this end arrives. */
   #take(to: End): void {
     const from = this.#otherOf(to)
-    const parcel = to.coming.shift()
-    if (parcel === undefined || from === null) return
+    const inFlight = to.coming.shift()
+    if (inFlight === undefined || from === null) return
     // A message that hits a cut is retransmitted after the cut, before all later messages.
     if (this.#network.isCut(from.process.name, to.process.name)) {
-      const later = from.held.findIndex(({ number }) => number > parcel.number)
-      from.held.splice(later < 0 ? from.held.length : later, 0, parcel)
+      const later = from.held.findIndex(({ number }) => number > inFlight.number)
+      from.held.splice(later < 0 ? from.held.length : later, 0, inFlight)
       return
     }
     // An earlier message may still be waiting for its retransmission after a cut. TCP keeps the order, so
     // this message waits too.
-    if (parcel.number !== to.received + 1) {
-      to.early.set(parcel.number, parcel)
+    if (inFlight.number !== to.received + 1) {
+      to.early.set(inFlight.number, inFlight)
       return
     }
-    this.#deliver(to, parcel)
+    this.#deliver(to, inFlight)
     while (to.early.size > 0) {
       const next = to.received + 1
       const early = to.early.get(next)
@@ -309,33 +311,35 @@ export class SimConnection {
     }
   }
 
-  #deliver(to: End, parcel: InFlightMessage): void {
+  #deliver(to: End, inFlight: InFlightMessage): void {
     to.received++
-    if (parcel.dropped) return
+    if (inFlight.dropped) return
     this.#network.delivered++
     if (!to.process.alive || to.process.incarnation !== to.incarnation) return
-    to.arrived.push(parcel)
+    to.arrived.push(inFlight)
     to.process.run(to === this.#near ? this.#receiveNear : this.#receiveFar)
   }
 
   /** Handles the next message that has arrived. */
   #receive(end: End): void {
     if (!end.closed) this.#finishOpening(end)
-    const parcel = end.arrived.shift()
-    if (end.closed || parcel === undefined) return
-    parcel.onHandled?.()
+    const inFlight = end.arrived.shift()
+    if (end.closed || inFlight === undefined) return
+    inFlight.onHandled?.()
     const { watcher } = this.#network
     const from = this.#otherOf(end)
     const payload =
-      watcher === null || from === null ? parcel.payload : watcher.handles(this.#viewOf(from, parcel, null))
+      watcher === null || from === null
+        ? inFlight.payload
+        : watcher.handles(this.#viewOf(from, inFlight, null))
     end.events?.onReceive(payload)
   }
 
   // Manual control, for the user of the teaching page.
 
-  #viewOf(from: End, parcel: InFlightMessage, held: InFlightMessageView['held']): InFlightMessageView {
+  #viewOf(from: End, inFlight: InFlightMessage, held: InFlightMessageView['held']): InFlightMessageView {
     const { name } = this.#near.process
-    const { id, payload, sentUs, dueUs } = parcel
+    const { id, payload, sentUs, dueUs } = inFlight
     const byDialler = from === this.#near
     const [a, b] = byDialler ? [name, this.#to] : [this.#to, name]
     const due = held === null ? dueUs : null
@@ -349,14 +353,14 @@ export class SimConnection {
       const from = end === null ? null : this.#otherOf(end)
       if (end === null) continue
       const waits = !this.#opened && end === this.#near
-      for (const parcel of end.held)
-        if (!parcel.dropped) views.push(this.#viewOf(end, parcel, waits ? 'connecting' : 'cut'))
+      for (const inFlight of end.held)
+        if (!inFlight.dropped) views.push(this.#viewOf(end, inFlight, waits ? 'connecting' : 'cut'))
       if (from === null) continue
       let behind = false
-      for (const parcel of end.coming) {
-        if (parcel.dropped) continue
-        views.push(this.#viewOf(from, parcel, parcel.stopped ? 'hand' : behind ? 'behind' : null))
-        behind ||= parcel.stopped
+      for (const inFlight of end.coming) {
+        if (inFlight.dropped) continue
+        views.push(this.#viewOf(from, inFlight, inFlight.stopped ? 'hand' : behind ? 'behind' : null))
+        behind ||= inFlight.stopped
       }
     }
     return views
@@ -367,17 +371,17 @@ export class SimConnection {
     if (this.#broken) return undefined
     for (const end of [this.#near, this.#far]) {
       if (end === null) continue
-      const waiting = end.held.find((parcel) => parcel.id === id)
+      const waiting = end.held.find((inFlight) => inFlight.id === id)
       if (waiting !== undefined && fault.type === 'deliver') return 'its link is cut, or not yet open'
-      const index = end.coming.findIndex((parcel) => parcel.id === id)
-      const parcel = waiting ?? end.coming[index]
-      if (parcel === undefined || parcel.dropped) continue
-      parcel.stops++
-      parcel.stopped = fault.type === 'hold' || fault.type === 'delay'
+      const index = end.coming.findIndex((inFlight) => inFlight.id === id)
+      const inFlight = waiting ?? end.coming[index]
+      if (inFlight === undefined || inFlight.dropped) continue
+      inFlight.stops++
+      inFlight.stopped = fault.type === 'hold' || fault.type === 'delay'
       if (fault.type === 'break') this.break('reset')
-      else if (fault.type === 'drop') this.#drop(parcel)
+      else if (fault.type === 'drop') this.#drop(inFlight)
       else if (fault.type === 'deliver') this.#deliverUpTo(end, index)
-      else if (fault.type === 'delay') this.#delay(parcel, fault.byUs)
+      else if (fault.type === 'delay') this.#delay(inFlight, fault.byUs)
       this.#goOn(this.#near)
       if (this.#far !== null) this.#goOn(this.#far)
       return null
@@ -385,17 +389,17 @@ export class SimConnection {
     return undefined
   }
 
-  #drop(parcel: InFlightMessage): void {
-    parcel.dropped = true
-    this.#network.watcher?.lost(parcel.id)
+  #drop(inFlight: InFlightMessage): void {
+    inFlight.dropped = true
+    this.#network.watcher?.lost(inFlight.id)
   }
 
-  #delay(parcel: InFlightMessage, byUs: number): void {
-    const { stops } = parcel
+  #delay(inFlight: InFlightMessage, byUs: number): void {
+    const { stops } = inFlight
     const { nowUs } = this.#scheduler
-    this.#scheduler.at(Math.max(parcel.dueUs, nowUs) + byUs, () => {
-      if (parcel.stops !== stops) return
-      parcel.stopped = false
+    this.#scheduler.at(Math.max(inFlight.dueUs, nowUs) + byUs, () => {
+      if (inFlight.stops !== stops) return
+      inFlight.stopped = false
       this.#goOn(this.#near)
       if (this.#far !== null) this.#goOn(this.#far)
     })

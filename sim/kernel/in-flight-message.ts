@@ -52,12 +52,12 @@ export type InFlightMessageAction =
   | { readonly type: 'delay'; readonly byUs: number }
 
 export interface NetworkEventListener {
-  sent(parcel: InFlightMessageView): void
+  sent(inFlight: InFlightMessageView): void
   /**
    * Called when the receiver handles the message. @returns the payload to deliver: the original or a
    * replacement.
    */
-  handles(parcel: InFlightMessageView): unknown
+  handles(inFlight: InFlightMessageView): unknown
   /** The message will never arrive. */
   lost(id: number): void
 }

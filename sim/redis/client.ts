@@ -25,7 +25,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
   waitsFor: string | null = 'a reply'
   protected readonly context: RedisWorkloadContext
   protected readonly rng: Rng
-  readonly #site: SimProcessAndNetwork
+  readonly #processAndNetwork: SimProcessAndNetwork
   readonly #patienceMs: number
   #incarnation: SimIncarnationTimersAndLinks
   #connections = new Map<string, SimRedisClientConnection>()
@@ -38,8 +38,8 @@ export abstract class SimRedisClient implements PluggableSimClient {
     this.name = name
     this.context = context
     this.rng = process.rng.fork('work')
-    this.#site = { process, network: cluster.network }
-    this.#incarnation = new SimIncarnationTimersAndLinks(this.#site)
+    this.#processAndNetwork = { process, network: cluster.network }
+    this.#incarnation = new SimIncarnationTimersAndLinks(this.#processAndNetwork)
     this.#patienceMs = this.rng.scale(...PATIENCE_MS)
     context.reconfigurationListeners.push(() => this.#hurry())
   }
@@ -54,8 +54,8 @@ export abstract class SimRedisClient implements PluggableSimClient {
   protected abstract greet(connection: SimRedisClientConnection): void
 
   start(): void {
-    this.#site.process.start(() => {
-      this.#incarnation = new SimIncarnationTimersAndLinks(this.#site)
+    this.#processAndNetwork.process.start(() => {
+      this.#incarnation = new SimIncarnationTimersAndLinks(this.#processAndNetwork)
       this.#connections = new Map()
       this.#wake = null
       this.#work().catch(this.#incarnation.onBug)
@@ -106,7 +106,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
   protected connectionTo(address: string): SimRedisClientConnection {
     const known = this.#connections.get(address)
     if (known?.isOpen) return known
-    const connection = new SimRedisClientConnection(this.#site, {
+    const connection = new SimRedisClientConnection(this.#processAndNetwork, {
       address,
       patienceMs: () => (this.context.phase === 'faults' ? this.#patienceMs : null),
       onSent: ([name = '']) => this.context.sent.add(name),

@@ -22,7 +22,7 @@ export class SimRedisClientConnection {
   isOpen = true
   /** Receives the server's push messages. */
   onPush: (message: readonly RespReply[]) => void = () => {}
-  readonly #site: SimProcessAndNetwork
+  readonly #processAndNetwork: SimProcessAndNetwork
   readonly #incarnation: SimIncarnationTimersAndLinks
   readonly #options: ConnectionOptions
   readonly #link: SimConnectionEndpoint
@@ -31,14 +31,14 @@ export class SimRedisClientConnection {
   #output = ''
   #timeout: TimerHandle | null = null
 
-  constructor(site: SimProcessAndNetwork, options: ConnectionOptions) {
+  constructor(processAndNetwork: SimProcessAndNetwork, options: ConnectionOptions) {
     const [server = '', port = ''] = options.address.split(':')
     this.address = options.address
     this.server = server
-    this.#site = site
-    this.#incarnation = new SimIncarnationTimersAndLinks(site)
+    this.#processAndNetwork = processAndNetwork
+    this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
     this.#options = options
-    this.#link = site.network.dial(site.process, server, port, {
+    this.#link = processAndNetwork.network.dial(processAndNetwork.process, server, port, {
       onReceive: (payload) => this.#onText(String(payload)),
       onDown: () => this.close(),
     })
@@ -51,7 +51,7 @@ export class SimRedisClientConnection {
    */
   send(words: RedisCommandWithArguments, onReply: (reply: RespReply | null) => void = () => {}): void {
     if (!this.isOpen) return onReply(null)
-    this.#site.process.note('asks', () => `${this.address}: ${words.join(' ')}`)
+    this.#processAndNetwork.process.note('asks', () => `${this.address}: ${words.join(' ')}`)
     this.#options.onSent(words)
     if (this.#output === '') this.#incarnation.timers.after(0, () => this.#flush())
     this.#output += encodeRequest(words)
@@ -64,7 +64,7 @@ export class SimRedisClientConnection {
 
   close(): void {
     if (!this.isOpen) return
-    this.#site.process.note('has lost', () => this.address)
+    this.#processAndNetwork.process.note('has lost', () => this.address)
     this.isOpen = false
     this.#link.close()
     this.#timeout?.cancel()
@@ -72,7 +72,7 @@ export class SimRedisClientConnection {
   }
 
   #flush(): void {
-    const { rng } = this.#site.process
+    const { rng } = this.#processAndNetwork.process
     const text = this.#output
     const cut = rng.chance(SPLIT_SHARE) ? rng.below(text.length) : 0
     this.#output = ''
@@ -98,7 +98,7 @@ export class SimRedisClientConnection {
     ) {
       const { reply, end } = next
       this.#input = this.#input.slice(end)
-      this.#site.process.note('hears', () => `${this.address}: ${JSON.stringify(reply)}`)
+      this.#processAndNetwork.process.note('hears', () => `${this.address}: ${JSON.stringify(reply)}`)
       if (typeof reply !== 'string' && PUSHES.includes(String(reply[0]))) this.onPush(reply)
       else this.#onReply(reply)
     }

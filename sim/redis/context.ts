@@ -2,9 +2,9 @@ import type { Entry } from '../../protocol/entry.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { CommittedKeyHistory, type CommittedKeyWrite } from './committed-keys.ts'
+import { createSimRedisListenerEnvironment } from './environment.ts'
 import { RedisKeyGroupPool } from './key-groups.ts'
 import { RedisReferenceModel } from './model.ts'
-import { createSimRedisListenerRuntime } from './ports.ts'
 
 /** The commit of an entry. */
 export interface ObservedCommit {
@@ -44,7 +44,7 @@ export class RedisWorkloadContext {
     this.cluster = cluster
     this.isProxy = isProxy
     this.model = new RedisReferenceModel(
-      createSimRedisListenerRuntime({ network: cluster.network, process: cluster.addProcess('model') }),
+      createSimRedisListenerEnvironment({ network: cluster.network, process: cluster.addProcess('model') }),
     )
     this.groups = new RedisKeyGroupPool(rng, this.model.dumpOf('restored'))
     cluster.observer.chains.onCommitted = (chain, entry) => this.#onCommitted(chain, entry)

@@ -15,7 +15,7 @@ import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../cont
 import { SimTransport } from '../kernel/transport.ts'
 import type { SimServerExtension } from '../server/extension.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
-import { createSimRedisListenerRuntime } from './ports.ts'
+import { createSimRedisListenerEnvironment } from './environment.ts'
 import { SimRedisServerSocket } from './socket.ts'
 
 export const SIM_REDIS_PORT = 6379
@@ -24,12 +24,12 @@ const PROXY = 'proxy-'
 
 /** Makes the Redis parts of one incarnation of a server. */
 export function createSimRedisServerExtension(
-  site: SimProcessAndNetwork,
+  processAndNetwork: SimProcessAndNetwork,
   proxies: boolean,
 ): SimServerExtension {
-  site.process.usesPromises = true
-  const programs = new SharedProgramServices(createSimRedisListenerRuntime(site))
-  const { process } = site
+  processAndNetwork.process.usesPromises = true
+  const programs = new SharedProgramServices(createSimRedisListenerEnvironment(processAndNetwork))
+  const { process } = processAndNetwork
   // A unit of work takes as long as on a warm server, on a quarter of a core, or on a cold one with less.
   const usPerUnit = process.rng.fork('work').pick([1, 4, 40, 40])
   programs.readSliceUnits = 1 // A long read pauses after each page.
@@ -51,34 +51,35 @@ export function createSimRedisServerExtension(
         process.occupy(Math.round(units * usPerUnit))
         server.work.advance(units)
       }
-      listen(site, server, programs, proxies)
+      listen(processAndNetwork, server, programs, proxies)
     },
   }
 }
 
 function listen(
-  site: SimProcessAndNetwork,
+  processAndNetwork: SimProcessAndNetwork,
   server: DataServer,
   programs: SharedProgramServices,
   proxies: boolean,
 ): void {
-  const { network, process } = site
-  const { ports } = programs
+  const { network, process } = processAndNetwork
+  const { environment } = programs
   const local = new LocalReplicaRedisStore(server)
-  const dial = (self: string, events: TransportEvents) => proxyTransport(site, PROXY + self, events)
+  const dial = (self: string, events: TransportEvents) =>
+    proxyTransport(processAndNetwork, PROXY + self, events)
   const listener = new RedisListenerCore({
-    store: proxies ? new ProxyingRedisStore({ local, ports, address: null, dial }) : local,
+    store: proxies ? new ProxyingRedisStore({ local, environment, address: null, dial }) : local,
     programs,
     host: process.name,
     proxies,
     version: 'simulated',
     onProtocolError: (remote, reason) => process.note('redis closes', () => `${remote}: ${reason}`),
-    onBug: new SimIncarnationTimersAndLinks(site).onBug,
+    onBug: new SimIncarnationTimersAndLinks(processAndNetwork).onBug,
   })
   listener.port = SIM_REDIS_PORT
   for (const port of [SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT])
     network.listen(process, `${port}`, (link) => {
-      const socket = new SimRedisServerSocket(link, ports.nextIteration)
+      const socket = new SimRedisServerSocket(link, environment.nextIteration)
       return {
         onOpen: () => listener.accept(socket, port === SIM_REDIS_REPLICA_PORT),
         onReceive: (payload) => socket.onReceive(payload),
@@ -91,13 +92,17 @@ function listen(
  * Creates the transport over which a Redis proxy forwards requests to other servers. It carries bytes, and
  * finds servers by their names.
  */
-function proxyTransport(site: SimProcessAndNetwork, self: string, events: TransportEvents): Transport {
+function proxyTransport(
+  processAndNetwork: SimProcessAndNetwork,
+  self: string,
+  events: TransportEvents,
+): Transport {
   const bytesOf = (payload: unknown) =>
     payload instanceof Uint8Array
       ? payload
       : encodeServerToClientBatch((payload as { messages: ServerToClientMessage[] }).messages)
   const transport = new SimTransport({
-    ...site,
+    ...processAndNetwork,
     self,
     listener: DATA_SERVER_LISTENER_NAME,
     listens: false,

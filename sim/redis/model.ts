@@ -7,7 +7,7 @@ import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { Mutation } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { decodeProgramAnswer, encodeProgram } from '../../protocol/programs.ts'
-import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
+import type { RedisListenerEnvironment } from '../../redis/listener/environment.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
@@ -25,8 +25,8 @@ const ANY_KEY = { isOnlyChain: true, use: () => {}, useAll: () => {} }
 export class RedisReferenceModel {
   readonly #programRunner: ProgramRunner
 
-  constructor(ports: RedisListenerRuntime) {
-    this.#programRunner = createProgramRunner(new SharedProgramServices(ports))
+  constructor(environment: RedisListenerEnvironment) {
+    this.#programRunner = createProgramRunner(new SharedProgramServices(environment))
   }
 
   /**

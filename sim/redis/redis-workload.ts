@@ -51,8 +51,8 @@ export function drawProxyModePredicate(rng: Rng): (server: string) => boolean {
 }
 
 export const createRedisExtensionFactory =
-  (isProxy: (server: string) => boolean) => (site: SimProcessAndNetwork) =>
-    createSimRedisServerExtension(site, isProxy(site.process.name))
+  (isProxy: (server: string) => boolean) => (processAndNetwork: SimProcessAndNetwork) =>
+    createSimRedisServerExtension(processAndNetwork, isProxy(processAndNetwork.process.name))
 
 export class RedisWorkload {
   readonly #context: RedisWorkloadContext

@@ -1,4 +1,4 @@
-import type { ClientSocket } from '../../redis/listener/ports.ts'
+import type { ClientSocket } from '../../redis/listener/environment.ts'
 import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from '../kernel/connection.ts'
 
 /** The server's end of a Redis connection. The link carries texts with one character for each byte. */

@@ -35,7 +35,7 @@ import { FSYNC_BY_DURABILITY } from '../../storage/chain-log/chain-log.ts'
 import type { ChainWalRecord } from '../../storage/chain-log/chain-records.ts'
 import { DamageFiles, type StoreFiles } from '../../storage/damage-files.ts'
 import { runKvOperationProgram } from '../client/programs.ts'
-import { createSimControlPlaneEnvironment, traceLogger } from '../control/control-ports.ts'
+import { createSimControlPlaneEnvironment, traceLogger } from '../control/control-environment.ts'
 import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
 import { isReasonNotToStart, SimDataDirectory } from '../kernel/data-directory.ts'
 import { type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
@@ -103,7 +103,7 @@ interface SimDataServerOptions {
   readonly hasIntruder?: boolean
   readonly hooks?: ServerHooks
   /** Creates the server's extension, such as the Redis listener, at each start of its process. */
-  readonly extend?: ((site: SimProcessAndNetwork) => SimServerExtension) | undefined
+  readonly extend?: ((processAndNetwork: SimProcessAndNetwork) => SimServerExtension) | undefined
 }
 
 /**
@@ -147,7 +147,7 @@ export class SimDataServer {
   readonly #guesses: Rng
   /** The newest epoch of each chain that was found on the disk in this incarnation. */
   readonly #storedEpochs = new Map<ChainId, number>()
-  #memory: SavedClusterState | null = null
+  #savedState: SavedClusterState | null = null
   #server: DataServer | null = null
   #membership: ClusterMembershipAgent | null = null
   #extension: SimServerExtension | undefined
@@ -206,7 +206,7 @@ export class SimDataServer {
     if (server === null) return
     server.loseSession()
     this.process.kernel.scheduler.promised()
-    this.#membership?.stop().catch(server.ports.onBug)
+    this.#membership?.stop().catch(server.environment.onBug)
     this.process.timers.after(STOP_MS, () => this.process.crash('stop'))
   }
 
@@ -255,8 +255,8 @@ export class SimDataServer {
   // Observers use the following members.
 
   /** The state of its cluster that the server has stored. */
-  get memory(): SavedClusterState {
-    return this.#memory ?? openSavedClusterState(this.#directory.inspect())
+  get savedState(): SavedClusterState {
+    return this.#savedState ?? openSavedClusterState(this.#directory.inspect())
   }
 
   /** The damage marks on the disk, and the files that lie aside. */
@@ -303,7 +303,7 @@ export class SimDataServer {
   }
 
   get hearsCoordinators(): boolean {
-    return this.#server?.replicas.standing === 'connected'
+    return this.#server?.replicas.registrationState === 'connected'
   }
 
   nowMs(): number {
@@ -329,21 +329,21 @@ export class SimDataServer {
 
   #begin(): void {
     const { network, process, coordinators, sessionTimeoutMs, settings, makeHost } = this.#options
-    const site = { network, process }
-    const running = new SimIncarnationTimersAndLinks(site)
+    const processAndNetwork = { network, process }
+    const running = new SimIncarnationTimersAndLinks(processAndNetwork)
     const data = this.#directory.open()
-    const memory = openSavedClusterState(data)
+    const savedState = openSavedClusterState(data)
     data.adoptCluster(this.clusterId)
     const incarnation = data.nextIncarnation()
     const wiring = new MembershipWiring()
-    this.#extension = this.#options.extend?.(site)
+    this.#extension = this.#options.extend?.(processAndNetwork)
     const protocol = replicationProtocolByName(settings?.replication ?? 'craq', (label) =>
       process.rng.fork(`${label} ${process.incarnation}`),
     )
     const server: DataServer = recoverDataServer(
       {
         data,
-        memory,
+        savedState,
         id: this.id,
         incarnation,
         clusterId: this.clusterId,
@@ -358,7 +358,7 @@ export class SimDataServer {
           onWorkSign: () => process.inWork(() => wiring.agent?.keepAlive()),
           workSignCarrier: {
             send: (to, message) =>
-              process.inWork(() => server.outgoing.carrier.toServer(to, [{ chain: NO_CHAIN_ID, message }])),
+              process.inWork(() => server.outgoing.sender.toServer(to, [{ chain: NO_CHAIN_ID, message }])),
             setAddress: () => {},
             isOnlyWay: true,
           },
@@ -377,15 +377,15 @@ export class SimDataServer {
       },
     })
     this.#server = server
-    this.#memory = memory
+    this.#savedState = savedState
     addLeasesToTrace(server, process)
-    server.listen(this.#carrier(transport), null)
+    server.listen(this.#sender(transport), null)
     this.#extension?.open(server)
     wiring.join(incarnation, {
       server,
       coordinators,
       data,
-      memory,
+      savedState,
       sessionTimeoutMs,
       steadyLeaseMs: this.#options.steadyLeaseMs,
       registration: {
@@ -396,7 +396,7 @@ export class SimDataServer {
         ...(this.#options.site !== undefined && { site: this.#options.site }),
         ...this.#extension?.registration,
       },
-      ports: createSimControlPlaneEnvironment(site, running),
+      environment: createSimControlPlaneEnvironment(processAndNetwork, running),
     })
     this.#membership = wiring.agent
   }
@@ -405,7 +405,7 @@ export class SimDataServer {
     this.#versionAnswers.clear()
     this.#server = null
     this.#membership = null
-    this.#memory = null
+    this.#savedState = null
     this.#storedEpochs.clear()
     this.#replicas = new Map()
     this.#index.reset()
@@ -545,7 +545,7 @@ export class SimDataServer {
     }
   }
 
-  #carrier(transport: SimTransport): MessageSender {
+  #sender(transport: SimTransport): MessageSender {
     const codec = this.#options.codec ?? false
     const cluster = this.clusterId
     const { network } = this.#options

@@ -32,7 +32,7 @@ export function replayOperation(state: ReplayedKeyValueState, operation: History
   })
   const before = new Map(kvOperationKeys(input).map((key) => [key, state.get(key) ?? untouched(key)]))
   const after = applyToKeyValueModel(before, input, output, true)
-  for (const [key, cell] of after ?? []) state.set(key, cell)
+  for (const [key, keyState] of after ?? []) state.set(key, keyState)
   if (after !== null) return null
   const wrong = shows.find(({ key, value }) => before.get(key)?.value !== value)
   if (wrong === undefined) return `does not fit here, where ${formatReplayedState(before)}`
@@ -49,7 +49,7 @@ export function formatReplayedState(state: ReadonlyMap<string, ModelKeyState>, m
   return truncateText(words.join(', '), max)
 }
 
-function cellText(cell: ModelKeyState | undefined): string {
-  if (cell === undefined) return 'absent'
-  return `${formatLabelValue(cell.value, 80)}${cell.isExact ? ` (v${cell.version})` : ''}`
+function cellText(keyState: ModelKeyState | undefined): string {
+  if (keyState === undefined) return 'absent'
+  return `${formatLabelValue(keyState.value, 80)}${keyState.isExact ? ` (v${keyState.version})` : ''}`
 }

@@ -10,7 +10,7 @@ import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import { SimNetworkCable } from './cable.ts'
 
 interface ZnodeSessionOptions {
-  readonly site: SimProcessAndNetwork
+  readonly processAndNetwork: SimProcessAndNetwork
   /** Names of coordinators' processes. */
   readonly servers: readonly string[]
   readonly sessionTimeoutMs: number
@@ -47,11 +47,13 @@ export class AutoRenewingZnodeSession {
 
   constructor(options: ZnodeSessionOptions) {
     this.#options = options
-    const { site, servers, sessionTimeoutMs, renewExpired, observer } = options
+    const { processAndNetwork, servers, sessionTimeoutMs, renewExpired, observer } = options
     this.observer = observer
     this.name = observer.name
-    this.incarnation = new SimIncarnationTimersAndLinks(site)
-    const platform = observer.watching(this.cable.over(createSimSessionEnvironment(site, this.incarnation)))
+    this.incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    const platform = observer.watching(
+      this.cable.over(createSimSessionEnvironment(processAndNetwork, this.incarnation)),
+    )
     this.#client = openCoordinatorClient({ servers, sessionTimeoutMs, renewExpired }, platform)
     this.#client.onState((state) => {
       if (state === 'connected') this.#id = this.#client.session.sessionId

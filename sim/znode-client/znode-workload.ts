@@ -146,7 +146,7 @@ export class ZnodeWorkload {
     const { process, network, coordinators, sessionTimeoutMs, observe, run } = this.#options
     this.#isReader = this.#rng.chance(READER_SHARE)
     this.#session = new AutoRenewingZnodeSession({
-      site: { process, network },
+      processAndNetwork: { process, network },
       servers: coordinators,
       sessionTimeoutMs,
       renewExpired: this.#rng.chance(0.5),

@@ -15,7 +15,7 @@ import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { EventLoop } from '../../protocol/timers.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { RedisListenerCore } from '../../redis/listener/listener.ts'
-import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
+import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
 import type { DataServer } from '../../server/data-server.ts'
@@ -23,7 +23,7 @@ import type { DataServerEnvironment } from '../../server/environment.ts'
 import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-network.ts'
 import { startMemoryServers } from '../support/memory-servers.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
-import { portsWithoutDisk } from '../support/solo-server.ts'
+import { environmentWithoutDisk } from '../support/solo-server.ts'
 
 const KEYS = Array.from({ length: 1024 }, (_, i) => `user/${i}`)
 const VALUE = new Uint8Array(100).fill(7)
@@ -92,14 +92,14 @@ const open: MemoryNetwork['open'] = (self, events): Transport => {
   }
 }
 
-function countingPorts(id: string, onBug: (error: unknown) => void): DataServerEnvironment {
+function countingEnvironment(id: string, onBug: (error: unknown) => void): DataServerEnvironment {
   const loop = loopOf(id)
   const sync = (onDurable: () => void) => {
     costs.logWrites++
     loop.input.push(onDurable)
   }
   return {
-    ...portsWithoutDisk(onBug, sync),
+    ...environmentWithoutDisk(onBug, sync),
     clock: new SuspendDetector({ monotonicMs: readClock, wallMs: readClock }),
     timers: loop.timers,
     atIterationEnd: loop.nextIteration,
@@ -138,7 +138,7 @@ function connectRedis(server: DataServer): (packet: Buffer) => void {
     throw error
   }
   const listener = new RedisListenerCore({
-    programs: new SharedProgramServices({ ...nodeJsRedisListenerRuntime, timers, wallMs, nextIteration }),
+    programs: new SharedProgramServices({ ...nodeJsRedisListenerEnvironment, timers, wallMs, nextIteration }),
     store: new LocalReplicaRedisStore(server),
     host: server.id,
     version: 'test',
@@ -180,7 +180,12 @@ async function costsOf(rounds: number, round: (number: number) => Promise<unknow
 
 async function measureCosts() {
   const network = { ...links, open } as MemoryNetwork
-  const { servers } = await startMemoryServers({ servers: 3, chains: 1, network, portsOf: countingPorts })
+  const { servers } = await startMemoryServers({
+    servers: 3,
+    chains: 1,
+    network,
+    environmentFor: countingEnvironment,
+  })
   await settle()
   const client = await startClient()
   const sendToRedis = connectRedis(servers[0] as DataServer)

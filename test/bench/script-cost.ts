@@ -11,7 +11,7 @@ import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { RedisProgram } from '../../redis/programs/program.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
 import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
-import { host, runProgram } from '../support/program-host.ts'
+import { programServices, runProgram } from '../support/program-host.ts'
 
 const PROGRAMS = 200_000
 const SCRIPT = `local count = redis.call('INCR', KEYS[1])
@@ -32,7 +32,7 @@ function run(requests: readonly (readonly string[])[], seq: number): void {
     return { command: lookUpCommand(args), args }
   })
   for (const write of runProgram(
-    new RedisProgram(given, { protocol: 2, principal: null, listener: { host, proxies: false } }),
+    new RedisProgram(given, { protocol: 2, principal: null, listener: { programServices, proxies: false } }),
     state,
   ).writes) {
     if (write.type === 'delete') stored.delete(write.key)

@@ -212,7 +212,7 @@ const readBack = (reads: readonly (VersionedValue | null)[]): WriteResult => ({
 /** Encodes the payloads in which a server sends these messages, and decodes each at the other end. */
 function carried(messages: readonly ChainMessage[]): ChainMessage[] {
   const arrived: ChainMessage[] = []
-  const carrier: MessageSender = {
+  const sender: MessageSender = {
     toServer: (_, items) => {
       const payload = encodePeerBatch(items)
       expect(payload.length).toBeLessThanOrEqual(TRANSPORT_LIMITS.frameBytesMax)
@@ -224,7 +224,7 @@ function carried(messages: readonly ChainMessage[]): ChainMessage[] {
     close: async () => {},
   }
   const outgoing = new OutgoingMessageBatcher()
-  outgoing.carrier = carrier
+  outgoing.sender = sender
   for (const message of messages) outgoing.toServer(n2, asChainId('c0'), message)
   outgoing.flush()
   return arrived

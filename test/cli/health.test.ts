@@ -61,7 +61,7 @@ test('a server that was replaced is no problem', () => {
 
 test('the session timeout of each server is shown, and may differ from the setting', () => {
   const n2 = { server: 'n2', sessionTimeoutMs: 7000, followedTimeoutMs: 7000 } as ServerRegistration
-  const findings = seen(three, { tree: { options: CLUSTER, servers: new Map([['n2', n2]]), drains: [] } })
+  const findings = seen(three, { metadata: { options: CLUSTER, servers: new Map([['n2', n2]]), drains: [] } })
   expect(formatHealthReport(findings, [])).toMatch(/n2 .* 128 .* 7000/)
   expect(describeHealthProblems(findings)).toEqual([])
 })
@@ -196,7 +196,7 @@ const treeWithN3 = (registration: object, drains: string[] = []) => ({
 const N3 = { name: 'n3', number: 3, host: 'old', coordinator: 'a:2181', isRemoved: false }
 
 test('a drained node is named as the cause of a short chain, and is otherwise no problem', () => {
-  const more = { tree: treeWithN3({}, ['n3']), nodes: [N3] }
+  const more = { metadata: treeWithN3({}, ['n3']), nodes: [N3] }
   const two = { epoch: 5, members: servingMembers('n1', 'n2') }
   expect(describeHealthProblems(seen([answer('n1', {}, two), answer('n2', {}, two)], more))).toEqual([
     'n3 is drained: undo that by `catenary chain add n3`, or finish by `catenary node remove n3`',
@@ -235,9 +235,9 @@ test('a refused clone is not reported once the server has moved to its machine',
   const clones = [{ server: 'n3', host: 'new', original: 'first', atWallMs: Date.now() }]
   const count = (more: Partial<CollectedClusterState>) =>
     describeHealthProblems(seen(three, { clones, ...more })).length
-  expect(count({ tree: treeWithN3({ host: 'old', copyId: 'first' }) })).toBe(1)
-  expect(count({ tree: treeWithN3({ host: 'new', copyId: 'first' }) })).toBe(1) // both at one address
-  expect(count({ tree: treeWithN3({ host: 'new', copyId: 'second' }) })).toBe(0)
+  expect(count({ metadata: treeWithN3({ host: 'old', copyId: 'first' }) })).toBe(1)
+  expect(count({ metadata: treeWithN3({ host: 'new', copyId: 'first' }) })).toBe(1) // both at one address
+  expect(count({ metadata: treeWithN3({ host: 'new', copyId: 'second' }) })).toBe(0)
   expect(count({ nodes: [{ ...N3, host: 'new' }] })).toBe(0) // while it restarts there
 })
 
@@ -259,7 +259,7 @@ test('an unfinished upgrade is a reminder that names the older processes, and no
     )
     const findings = seen(three, {
       coordinators: [coordinator({ protocolVersion: ofCoordinator })],
-      tree: { options: { ...CLUSTER, protocolVersion: ofCluster }, servers, drains: [] },
+      metadata: { options: { ...CLUSTER, protocolVersion: ofCluster }, servers, drains: [] },
     })
     return formatHealthReport(findings, describeHealthProblems(findings))
   }

@@ -11,7 +11,7 @@ import type { SingleRequestLoadOperation } from '../../compare/load/target.ts'
 import { bytes, submitAll, submitOne } from './peer-kit.ts'
 
 /** Runs a driver without a socket, and records its answers and the bytes that it writes. */
-function world(driverOf: (wire: DriverConnection) => StoreProtocolDriver) {
+function world(driverOf: (connection: DriverConnection) => StoreProtocolDriver) {
   const out = new ByteQueue()
   const answers: string[] = []
   const operations: SingleRequestLoadOperation[] = []
@@ -52,7 +52,7 @@ const update = (key: string, value: string) => ({ type: 'update', key, value: by
 
 describe('redis', () => {
   test('replies in pieces, in order', () => {
-    const it = world((wire) => new RedisDriver(wire, 0))
+    const it = world((connection) => new RedisDriver(connection, 0))
     it.feed(Buffer.from('+PONG\r\n'))
     expect(it.isReady()).toBe(true)
     it.submit(read('a'))
@@ -67,7 +67,7 @@ describe('redis', () => {
   })
 
   test('the writes of one iteration count once their WAITAOF has told of every server', () => {
-    const it = world((wire) => new RedisDriver(wire, 2))
+    const it = world((connection) => new RedisDriver(connection, 2))
     it.feed(Buffer.from('+PONG\r\n'))
     for (const values of [['1', '2'], ['3'], ['4'], []]) {
       for (const value of values) it.submit(update('a', value))
@@ -87,7 +87,7 @@ describe('redis', () => {
 })
 
 describe('jetstream', () => {
-  const make = () => world((wire) => new JetStreamDriver(wire, { bucket: 'b', inbox: '_B.x' }))
+  const make = () => world((connection) => new JetStreamDriver(connection, { bucket: 'b', inbox: '_B.x' }))
 
   test('answers go by their subject, whatever their order', () => {
     const it = make()
@@ -154,7 +154,8 @@ describe('etcd', () => {
     frame(0, 0, stream, [0, 0, 0, 0, 8, 0x12, 6, 0x0a, 1, 97, 0x2a, 1, 118]),
     frame(1, 5, stream, [0x88]),
   ]
-  const make = () => world((wire) => new EtcdDriver(wire, { authority: 'h:1', serializable: false }))
+  const make = () =>
+    world((connection) => new EtcdDriver(connection, { authority: 'h:1', serializable: false }))
   /** Type, stream and length of each frame. */
   const frames = (written: Buffer) => {
     const found: [type: number | undefined, stream: number, length: number][] = []
@@ -203,7 +204,7 @@ describe('zookeeper', () => {
   const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
 
   test('sync and read are one operation; what is there is written all the same', () => {
-    const it = world((wire) => new ZooKeeperDriver(wire, true))
+    const it = world((connection) => new ZooKeeperDriver(connection, true))
     it.feed(packet(0, 30_000, 0, 1, 0))
     it.feed(reply(0, -110))
     expect(it.isReady()).toBe(true)

@@ -53,7 +53,7 @@ test('of those that do not read what they asked for, whoever has most of it has 
   }
   // A socket that is not read does not notice a close, so wait for the listener's report.
   while (solo.protocolErrors.count === 0) await new Promise((resolve) => setTimeout(resolve, 5))
-  expect(solo.listener.unread.total).toBeLessThanOrEqual(6 * MIB)
+  expect(solo.listener.memoryLimit.total).toBeLessThanOrEqual(6 * MIB)
   good.socket.write('GET k\r\n')
   expect((await answer(good.socket, value.length)).slice(0, 9)).toBe('$2097152\r')
 })

@@ -6,7 +6,7 @@ import { RedisProgram } from '../../redis/programs/program.ts'
 import { encodePubSubMessageForServers } from '../../redis/pubsub/channels.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
 import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
-import { host, runProgram } from '../support/program-host.ts'
+import { programServices, runProgram } from '../support/program-host.ts'
 import { protocolOf } from '../support/protocols.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -165,7 +165,7 @@ describe('messages of scripts', () => {
       const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
         protocol: 2,
         principal,
-        listener: { host, proxies: false },
+        listener: { programServices, proxies: false },
       })
       const { type, keys, payload } = program
       const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(0) }

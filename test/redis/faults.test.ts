@@ -8,7 +8,7 @@ import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
 import { decodeProgramAnswer } from '../../protocol/programs.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
-import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
+import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
 import { RedisProgram, runProgram } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { lookUpCommand, REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
@@ -88,16 +88,16 @@ const EMPTY: ProgramStoreView = {
  * was refused.
  */
 function run(requests: readonly string[][], state = EMPTY) {
-  const host = new SharedProgramServices(nodeJsRedisListenerRuntime, () => {})
+  const programServices = new SharedProgramServices(nodeJsRedisListenerEnvironment, () => {})
   const given = requests
     .map((words) => RespRequestArguments.of(words))
     .map((args) => ({ command: lookUpCommand(args), args }))
   const program = new RedisProgram(given, {
     protocol: 2,
     principal: null,
-    listener: { host, proxies: false },
+    listener: { programServices, proxies: false },
   })
-  const { writes, reply } = runProgram(program, state, host)
+  const { writes, reply } = runProgram(program, state, programServices)
   const answer = decodeProgramAnswer(reply)
   return { writes: writes.length, error: answer.type === 'refused' ? `${Buffer.from(answer.reason)}` : null }
 }

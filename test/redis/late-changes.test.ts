@@ -10,7 +10,7 @@ import { RedisClientState } from '../../redis/connection/client-state.ts'
 import type { KeyChangeFeedFollower } from '../../redis/pubsub/change-follower.ts'
 import { ClientCacheTracking } from '../../redis/pubsub/tracking.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
-import { host } from '../support/program-host.ts'
+import { programServices } from '../support/program-host.ts'
 
 class Client extends RedisClientState {
   principal = UNRESTRICTED_PRINCIPAL
@@ -31,7 +31,11 @@ test('a second read of a key does not hide a change from the reply of the first'
     begin: () => {},
     hasPassed: () => false,
   }
-  const listener = { changes: changes as KeyChangeFeedFollower, ports: host.ports, proxies: false }
+  const listener = {
+    changes: changes as KeyChangeFeedFollower,
+    environment: programServices.environment,
+    proxies: false,
+  }
   const tracking = new ClientCacheTracking({ listener, find: () => null, bytesMax: 1024 })
   const client = new Client()
   const key = asKey('list')

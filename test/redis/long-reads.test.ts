@@ -30,7 +30,7 @@ beforeAll(async () => {
 })
 
 beforeEach(async () => {
-  solo.listener.host.readSliceUnits = Number.POSITIVE_INFINITY
+  solo.listener.programServices.readSliceUnits = Number.POSITIVE_INFINITY
   ;[pieces, afterPiece] = [0, () => {}]
   const members = numbers(MEMBERS)
   await wire.ask('DEL', '{k}set', '{k}list', '{k}hash')
@@ -49,7 +49,7 @@ afterAll(async () => {
 })
 
 function cutIntoPieces(): void {
-  solo.listener.host.readSliceUnits = 500
+  solo.listener.programServices.readSliceUnits = 500
 }
 
 /**

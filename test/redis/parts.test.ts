@@ -14,7 +14,7 @@ import {
   RespRequestReader,
   splitInlineCommand,
 } from '../../redis/resp/request-reader.ts'
-import { host } from '../support/program-host.ts'
+import { programServices } from '../support/program-host.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
 
 const LIMITS = { bulkBytesMax: 1024, requestBytesMax: 4096 }
@@ -104,7 +104,7 @@ test('a program travels in a message with others, and is then encoded', () => {
   const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
     protocol: 2,
     principal: null,
-    listener: { host, proxies: false },
+    listener: { programServices, proxies: false },
   })
   const message = { type: 'write', call: 1, chain: asChainId('c0'), identity: null } as const
   const command = { type: 'delete', key: asKey('k'), condition: null } as const
@@ -127,7 +127,7 @@ test('however many connections a user has, his writes leave room for those of ot
   const listener = {
     store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
     writesOnWay: new InFlightWriteCounter(),
-    host: { onWork: () => {} },
+    programServices: { onWork: () => {} },
     wallMs: () => 0,
     routeFor,
   }

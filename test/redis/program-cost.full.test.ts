@@ -11,7 +11,7 @@ import { ProgramKeyspace } from '../../redis/programs/program-keyspace.ts'
 import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
 import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
-import { host } from '../support/program-host.ts'
+import { programServices } from '../support/program-host.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -98,7 +98,7 @@ test('a command with more arguments or findings than fit on the stack is refused
   const run = (words: readonly string[]) => () => {
     const args = RespRequestArguments.of(words)
     REDIS_COMMANDS_BY_NAME.get(args.text(0))?.run?.(
-      new ProgramKeyspace(state, 0, null, host),
+      new ProgramKeyspace(state, 0, null, programServices),
       args,
       new ReplyWriter(),
     )
@@ -141,11 +141,16 @@ test('short calls of a long script cannot fill the memory', async () => {
 
 test('a disk that takes seconds for each page ends a walk, unless other replicas run the same program', () => {
   let nowMs = 0
-  const timers = { ...host.ports.timers, nowMs: () => nowMs }
-  const timed = new SharedProgramServices({ ...host.ports, timers })
+  const timers = { ...programServices.environment.timers, nowMs: () => nowMs }
+  const timed = new SharedProgramServices({ ...programServices.environment, timers })
   const walk = (more: Partial<ProgramStoreView>) => () => {
-    const space = new ProgramKeyspace({ newestFrom: () => [], ...more } as ProgramStoreView, 0, null, timed)
-    for (let i = 0; i < 1000; i++, nowMs += 1000) space.itemsFrom(asKey('k'), null, 1)
+    const keyspace = new ProgramKeyspace(
+      { newestFrom: () => [], ...more } as ProgramStoreView,
+      0,
+      null,
+      timed,
+    )
+    for (let i = 0; i < 1000; i++, nowMs += 1000) keyspace.itemsFrom(asKey('k'), null, 1)
   }
   expect(walk({})).toThrow(/^TRYAGAIN /)
   expect(walk({ isRepeated: true })).not.toThrow()

@@ -18,10 +18,10 @@ import { decodeLatin1 } from '../../redis/resp/numbers.ts'
 import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { LoneHead } from '../support/lone-head.ts'
-import { host, runProgram } from '../support/program-host.ts'
+import { programServices, runProgram } from '../support/program-host.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 1)
-const ASKER = { protocol: 2, principal: null, listener: { host, proxies: false } } as const
+const ASKER = { protocol: 2, principal: null, listener: { programServices, proxies: false } } as const
 
 type Request = readonly (string | number)[]
 

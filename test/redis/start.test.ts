@@ -8,7 +8,7 @@ import type { RedisStore } from '../../redis/routing/redis-store.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { NO_PEERS } from '../support/lone-broker.ts'
-import { host } from '../support/program-host.ts'
+import { programServices } from '../support/program-host.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 import { handScheduler } from '../support/scheduler.ts'
 
@@ -39,7 +39,7 @@ test('nobody is told of a cluster without chains: the listener opens when all sl
   const events = { onProtocolError: nothing, onBug: nothing }
   const listener = await openRedisListener({
     store,
-    programs: host,
+    programs: programServices,
     host: '127.0.0.1',
     port: 0,
     version: '1',

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asServerId, NO_SEQ } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { CRAQ } from '../support/protocols.ts'
-import { portsWithoutDisk } from '../support/solo-server.ts'
+import { environmentWithoutDisk } from '../support/solo-server.ts'
 
 const [n1, incarnation] = [asServerId('n1'), asIncarnation(1)]
 const unexpected = (error: unknown) => {
@@ -12,7 +12,7 @@ const unexpected = (error: unknown) => {
 }
 
 test('chains whose steps are slow make one in an iteration, one chain after another', async () => {
-  const ports = portsWithoutDisk(unexpected)
+  const environment = environmentWithoutDisk(unexpected)
   let nowMs = 1000
   /** For each iteration of the event loop, the chains that did a step of background work in it. */
   const steps: string[][] = [[]]
@@ -28,7 +28,7 @@ test('chains whose steps are slow make one in an iteration, one chain after anot
       onStorageFailed: unexpected,
     },
     {
-      ...ports,
+      ...environment,
       clock: { nowMs: () => nowMs, wallMs: 1000, wokeAtMs: Number.NEGATIVE_INFINITY },
       atIterationEnd: (end) =>
         setImmediate(() => {
@@ -36,7 +36,7 @@ test('chains whose steps are slow make one in an iteration, one chain after anot
           end()
         }),
       openStore: (chain, events) => {
-        const store = ports.openStore(chain, events)
+        const store = environment.openStore(chain, events)
         for (const key of ['a', 'b'].map(asKey))
           store.putSnapshotItem({
             key,
@@ -57,8 +57,8 @@ test('chains whose steps are slow make one in an iteration, one chain after anot
       },
     },
   )
-  const carrier = { toServer: () => {}, toClient: () => true, flush: () => {}, setAddress: () => {} }
-  server.listen({ ...carrier, close: () => Promise.resolve() }, null)
+  const sender = { toServer: () => {}, toClient: () => true, flush: () => {}, setAddress: () => {} }
+  server.listen({ ...sender, close: () => Promise.resolve() }, null)
   const members = [{ server: n1, incarnation, serving: true, leaving: false }]
   const chains = ['c0', 'c1', 'c2'].map(asChainId)
   await Promise.all(

@@ -11,7 +11,7 @@ import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { CRAQ } from '../support/protocols.ts'
-import { portsWithoutDisk } from '../support/solo-server.ts'
+import { environmentWithoutDisk } from '../support/solo-server.ts'
 
 const [id, chain, key, incarnation] = [asServerId('n1'), asChainId('c0'), asKey('k'), asIncarnation(1)]
 const SCRIPT_MS = 70
@@ -63,7 +63,7 @@ async function startServer() {
         return { writes: [], reply: new Uint8Array(0) }
       },
     },
-    { ...portsWithoutDisk(unexpected), clock, atIterationEnd: (end) => ends.push(end) },
+    { ...environmentWithoutDisk(unexpected), clock, atIterationEnd: (end) => ends.push(end) },
   )
   onTestFinished(() => server.stop())
   server.listen(

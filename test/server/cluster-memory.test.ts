@@ -48,14 +48,14 @@ test('a restarted server remembers the options of its cluster and the newest con
 })
 
 test('configurations of any length replace each other', async () => {
-  const memory = new SavedClusterState(nodeStorage, directory)
+  const savedState = new SavedClusterState(nodeStorage, directory)
   const ranges = (count: number) => Array.from({ length: count }, (_, i) => [2 * i, 2 * i] as const)
   // The sizes lie on both sides of a limit: a configuration of up to 49 slot ranges fits into one disk
   // sector, and is overwritten in place.
   for (const [epoch, count] of [1, 30, 2, 49, 50, 49, 500, 3, 0].entries()) {
     const next = { ...config('c0', epoch + 1), slots: ranges(count) }
-    memory.learn(next)
-    await memory.flush()
+    savedState.learn(next)
+    await savedState.flush()
     expect(new SavedClusterState(nodeStorage, directory).configurations).toEqual([next])
   }
 })
@@ -75,9 +75,9 @@ test('what cannot be read is not remembered, and is learnt anew', async () => {
   )
   writeFileSync(join(directory, 'configurations', 'c0.json'), '{"chain":"c0","ep')
   writeFileSync(join(directory, 'cluster.json'), 'x')
-  const memory = new SavedClusterState(nodeStorage, directory)
-  expect([memory.options, memory.configurations]).toEqual([null, []])
-  memory.learn(config('c0', 5))
-  await memory.flush()
+  const savedState = new SavedClusterState(nodeStorage, directory)
+  expect([savedState.options, savedState.configurations]).toEqual([null, []])
+  savedState.learn(config('c0', 5))
+  await savedState.flush()
   expect(new SavedClusterState(nodeStorage, directory).configurations).toEqual([config('c0', 5)])
 })

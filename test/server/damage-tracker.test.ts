@@ -6,7 +6,7 @@ test('the status is given even if no file descriptor is left to list the files t
   const listAside = () => {
     throw Object.assign(new Error('too many open files'), { code: 'EMFILE', syscall: 'scandir' })
   }
-  const server = { ports: { damage: { marks: () => [], listAside } } } as unknown as DataServerForDamage
+  const server = { environment: { damage: { marks: () => [], listAside } } } as unknown as DataServerForDamage
   expect(new DamageTracker(server).status.aside).toEqual([])
 })
 
@@ -23,8 +23,8 @@ test.each([
   ['another chain is not known yet', false, { ...WHOLE, slots: [[0, 99]] }],
 ])('if %s, whether n4 deletes its damaged log is %s', (_, deletes, config) => {
   const damage = { marks: () => [], deleteLogs: vi.fn() }
-  const ports = { damage, memory: { options: { replicationFactor: 3 } } }
-  const server = { id: 'n4', ports, view: { chains: [config] }, replicas: { incarnation: 2 } }
+  const environment = { damage, memory: { options: { replicationFactor: 3 } } }
+  const server = { id: 'n4', environment, view: { chains: [config] }, replicas: { incarnation: 2 } }
   new DamageTracker(server as unknown as DataServerForDamage).onTick()
   expect(damage.deleteLogs).toHaveBeenCalledTimes(Number(deletes))
 })

@@ -21,7 +21,7 @@ async function start(protocol: ReplicationProtocolName = 'craq') {
   const solo = await startSoloServer({
     proxies: true,
     protocol: protocolOf(protocol),
-    ports: { openStore: (_, { onDamage }) => Object.assign(store, { onDamage }) },
+    environment: { openStore: (_, { onDamage }) => Object.assign(store, { onDamage }) },
   })
   const redis = await RedisWire.open(solo.listener.port)
   onTestFinished(async () => {

@@ -61,7 +61,7 @@ test('a backup has the write', async () => {
       close: () => {},
     }
   })
-  const logger = server.ports.logger
+  const logger = server.environment.logger
   const http = await openHttpListener({
     host: '127.0.0.1',
     port: 0,

@@ -9,7 +9,7 @@ import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '..
 import { DataServer } from '../../server/data-server.ts'
 import type { FsyncPolicy } from '../../storage/wal/wal.ts'
 import { CRAQ } from '../support/protocols.ts'
-import { portsWithoutDisk } from '../support/solo-server.ts'
+import { environmentWithoutDisk } from '../support/solo-server.ts'
 
 const [n1, n2] = [asServerId('n1'), asServerId('n2')]
 const c0 = asChainId('c0')
@@ -26,7 +26,7 @@ const unexpected = (error: unknown) => {
 async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
   const did: string[] = []
   const ends: (() => void)[] = []
-  const ports = portsWithoutDisk(unexpected)
+  const environment = environmentWithoutDisk(unexpected)
   const server = new DataServer(
     {
       id: n1,
@@ -38,9 +38,9 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
       onStorageFailed: unexpected,
     },
     {
-      ...ports,
+      ...environment,
       atIterationEnd: (end) => ends.push(end),
-      memory: {
+      savedState: {
         options: null,
         configurations: [],
         learn: ({ epoch }, onStored) =>
@@ -50,7 +50,7 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
           }),
       },
       openWal: (events) => {
-        const { wal, ...rest } = ports.openWal(events)
+        const { wal, ...rest } = environment.openWal(events)
         const write = () => {
           did.push('write the log')
           wal.write()

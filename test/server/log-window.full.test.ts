@@ -20,7 +20,7 @@ class FakeLog {
 }
 
 function serverOf(chains: number) {
-  const window = new CommittedEntryMemoryBudget(WINDOW_BYTES)
+  const memoryBudget = new CommittedEntryMemoryBudget(WINDOW_BYTES)
   const logs = Array.from({ length: chains }, () => new FakeLog())
   const replicas = new Map(logs.map((log, i) => [asChainId(`c${i}`), log]))
   return {
@@ -31,7 +31,7 @@ function serverOf(chains: number) {
           log.loggedBytes += bytes[i] ?? 0
           log.keptBytes += bytes[i] ?? 0
         }
-        window.advance(replicas)
+        memoryBudget.advance(replicas)
       }
       return logs.map(({ keptBytes }) => keptBytes)
     },

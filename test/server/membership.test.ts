@@ -9,7 +9,7 @@ import { asIncarnation, asServerId } from '../../protocol/ids.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { nodeControlPlaneEnvironment } from '../../runtime/node-control-environment.ts'
 import { ClusterMembershipAgent } from '../../server/membership/membership.ts'
-import type { DataServerForMembership } from '../../server/membership/membership-ports.ts'
+import type { DataServerForMembership } from '../../server/membership/membership-options.ts'
 import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { useCountedTime } from '../support/counted-time.ts'
@@ -26,10 +26,10 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
   const note = (...words: unknown[]) => void said.push(String(words.at(-1)))
   const logger: Logger = { debug: () => {}, info: () => {}, warn: note, error: note }
   let leases = 0
-  const memory: { options: ClusterOptions | null; learnOptions(options: ClusterOptions): void } = {
+  const savedState: { options: ClusterOptions | null; learnOptions(options: ClusterOptions): void } = {
     options: null,
     learnOptions: (options) => {
-      memory.options = options
+      savedState.options = options
     },
   }
   const server: DataServerForMembership = {
@@ -55,7 +55,7 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
     clusterId: CLUSTER.clusterId,
     coordinators,
     sessionTimeoutMs,
-    memory,
+    savedState,
     registration: {
       server: server.id,
       host: '127.0.0.1',
@@ -65,13 +65,13 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
       dataId: 'd',
     },
     nextIncarnation: () => asIncarnation(2),
-    ports: { ...nodeControlPlaneEnvironment(logger), onBug: (error: unknown) => void bugs.push(error) },
+    environment: { ...nodeControlPlaneEnvironment(logger), onBug: (error: unknown) => void bugs.push(error) },
   })
   const leasesOfReader = () => {
     membership.noteReader(false)
     return leases
   }
-  return { membership, said, bugs, memory, leases: leasesOfReader }
+  return { membership, said, bugs, savedState, leases: leasesOfReader }
 }
 
 test('a server whose registration the coordinators refuse says so, and registers once they take it', async () => {
@@ -103,11 +103,11 @@ test('a server that asks for a longer session than it gets keeps its lease, and 
   const client = coordinator({ servers })
   await ensureClusterParentZnodes(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
-  const { membership, leases, memory } = memberOf(servers, 3_600_000)
+  const { membership, leases, savedState } = memberOf(servers, 3_600_000)
   membership.start(asIncarnation(1))
   await eventually('it renews its lease again and again', () => leases() > 3)
   await changeClusterOptions(client, () => ({ replicationFactor: 5 }))
-  await eventually('it knows what an operator has changed', () => memory.options?.replicationFactor === 5)
+  await eventually('it knows what an operator has changed', () => savedState.options?.replicationFactor === 5)
   await membership.stop()
   await client.close()
   await ensemble.stop()

@@ -16,8 +16,8 @@ test('a report takes one request, and ends in a znode of its own session whateve
   await other.ensurePath(replicaReportsParentPath(chain))
   const errors: unknown[] = []
   const onError = (error: unknown) => void errors.push(error)
-  const ports = { timers: nodeTimers, onBug: onError }
-  const reports = new StatusReportPublisher({ client, server, ports, isCurrent: () => true, onError })
+  const environment = { timers: nodeTimers, onBug: onError }
+  const reports = new StatusReportPublisher({ client, server, environment, isCurrent: () => true, onError })
   const report = async (epoch: number) => {
     const incarnation = asIncarnation(1)
     reports.send(chain, { server, incarnation, epoch: asEpoch(epoch), state: 'member', suspects: null })

@@ -9,7 +9,7 @@ import type { ClientToServerMessage, ServerToClientMessage } from '../../protoco
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { CRAQ, replicaIn } from '../support/protocols.ts'
-import { portsWithoutDisk } from '../support/solo-server.ts'
+import { environmentWithoutDisk } from '../support/solo-server.ts'
 
 const [id, chain, incarnation] = [asServerId('n1'), asChainId('c0'), asIncarnation(1)]
 const unexpected = (error: unknown) => {
@@ -21,8 +21,8 @@ async function startServer() {
   const ends: (() => void)[] = []
   const heard: ServerToClientMessage[] = []
   const warnings: unknown[] = []
-  const ports = portsWithoutDisk(unexpected)
-  const logger = { ...ports.logger, warn: (fields: unknown) => void warnings.push(fields) }
+  const environment = environmentWithoutDisk(unexpected)
+  const logger = { ...environment.logger, warn: (fields: unknown) => void warnings.push(fields) }
   const server = new DataServer(
     {
       id,
@@ -33,7 +33,7 @@ async function startServer() {
       onReport: () => {},
       onStorageFailed: unexpected,
     },
-    { ...ports, logger, clock, atIterationEnd: (end) => ends.push(end) },
+    { ...environment, logger, clock, atIterationEnd: (end) => ends.push(end) },
   )
   onTestFinished(() => server.stop())
   const toClient = (_: string, messages: readonly ServerToClientMessage[]) => heard.push(...messages) > 0

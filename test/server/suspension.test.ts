@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { CRAQ } from '../support/protocols.ts'
-import { portsWithoutDisk } from '../support/solo-server.ts'
+import { environmentWithoutDisk } from '../support/solo-server.ts'
 
 const id = asServerId('n1')
 const incarnation = asIncarnation(1)
@@ -24,7 +24,7 @@ function start() {
   const options = { id, incarnation, clusterId: 'c', protocol: CRAQ, onStorageFailed: unexpected }
   const server = new DataServer(
     { ...options, fsync: 'sync', onReport: () => {} },
-    { ...portsWithoutDisk(unexpected), clock, atIterationEnd: () => {} },
+    { ...environmentWithoutDisk(unexpected), clock, atIterationEnd: () => {} },
   )
   const open = (chain: string) =>
     server.learnConfig({

@@ -13,8 +13,8 @@ const incarnation = asIncarnation(1)
 /** Connects the signs of n1 to the monitor of n2. Each has only the parts of a server that it uses. */
 function twoServers() {
   const seen = { nowMs: 0, signs: 0, excuses: 0 }
-  const ports = { clock: { nowMs: () => seen.nowMs }, timers: { after: () => {} } }
-  const shared = { ports, iteration: { schedule: () => {} } }
+  const environment = { clock: { nowMs: () => seen.nowMs }, timers: { after: () => {} } }
+  const shared = { environment, iteration: { schedule: () => {} } }
   const members = [{ server: N1 }, { server: N2 }]
   const monitor = new HealthMonitor({
     ...shared,
@@ -26,7 +26,7 @@ function twoServers() {
     replicas: { incarnation },
     durability: () => 'sync',
     configs: {},
-    outgoing: { toServer: () => {}, carrier: { excuseSilence: () => seen.excuses++ } },
+    outgoing: { toServer: () => {}, sender: { excuseSilence: () => seen.excuses++ } },
     onBusy: () => {},
   } as unknown as DataServerForHealth)
   monitor.learnIncarnation(N1, incarnation)

@@ -75,31 +75,31 @@ function beAnybody(session: Session, rng: Rng): void {
   })
 }
 
-function disturb(world: Ensemble, rng: Rng): void {
-  const name = rng.pick(world.members)
-  const process = world.processOf(name)
+function disturb(ensemble: Ensemble, rng: Rng): void {
+  const name = rng.pick(ensemble.members)
+  const process = ensemble.processOf(name)
   const client = rng.pick(['ann', 'bob', 'one'])
   switch (rng.below(4)) {
     case 0:
       if (process.alive) process.crash()
       break
     case 1:
-      world.isolate(name)
+      ensemble.isolate(name)
       break
     case 2:
-      for (const each of world.members) world.processOf(each).crash('power cut')
+      for (const each of ensemble.members) ensemble.processOf(each).crash('power cut')
       break
     default:
-      world.network.break(client, name)
+      ensemble.network.break(client, name)
   }
-  world.scheduler.after(FAULT_US / 2, () => {
-    world.heal()
-    for (const each of world.members) if (!world.processOf(each).alive) world.at(each).start()
+  ensemble.scheduler.after(FAULT_US / 2, () => {
+    ensemble.heal()
+    for (const each of ensemble.members) if (!ensemble.processOf(each).alive) ensemble.at(each).start()
   })
 }
 
-const treeOf = (world: Ensemble, name: string): ZnodeTree => {
-  const { member } = world.at(name)
+const treeOf = (ensemble: Ensemble, name: string): ZnodeTree => {
+  const { member } = ensemble.at(name)
   if (member === null) throw new Error(`${name} is down`)
   return member.tree
 }
@@ -107,10 +107,10 @@ const below = ({ nodes }: ZnodeTree, path: string) =>
   [...nodes.keys()].filter((other) => other.startsWith(path))
 
 test.each([1, 2, 3])('ACLs, quotas and lifetimes hold whatever happens: seed %i', async (seed) => {
-  const world = new Ensemble(seed, { settings: { snapshotEntries: 40, containerCheckMs: 100 } })
-  await world.elected()
-  const rng = world.rng.fork('access')
-  const ann = world.session('ann')
+  const ensemble = new Ensemble(seed, { settings: { snapshotEntries: 40, containerCheckMs: 100 } })
+  await ensemble.elected()
+  const rng = ensemble.rng.fork('access')
+  const ann = ensemble.session('ann')
   await ann.ask((client) => client.addAuth('digest', 'ann:1'))
   await ann.ask((client) => client.create('/ann', 'x', { acl: HERS }))
   await ann.ask((client) => client.create('/app', null))
@@ -118,34 +118,34 @@ test.each([1, 2, 3])('ACLs, quotas and lifetimes hold whatever happens: seed %i'
   const limits = `count=1,bytes=1=;countHardLimit=${COUNT_MAX}`
   await ann.ask((client) => client.create(`${QUOTA}/zookeeper_limits`, limits))
   await ann.ask((client) => client.create(`${QUOTA}/zookeeper_stats`, ''))
-  const bob = world.session('bob')
+  const bob = ensemble.session('bob')
   await bob.ask((client) => client.addAuth('digest', 'bob:1'))
   await bob.ask((client) => client.sync('/'))
 
   const wrongs: Wrongs = []
   beAnn(ann, rng, wrongs)
   beBob(bob, rng, wrongs)
-  const others = [world.session('one'), world.session('two')]
+  const others = [ensemble.session('one'), ensemble.session('two')]
   for (const other of others) beAnybody(other, rng)
   let fullest = 0
   for (let faults = 8; faults > 0; faults -= 1) {
-    disturb(world, rng)
-    await world.scheduler.runUntil(world.scheduler.nowUs + FAULT_US, () => {
-      for (const { member } of world.coordinators.values())
+    disturb(ensemble, rng)
+    await ensemble.scheduler.runUntil(ensemble.scheduler.nowUs + FAULT_US, () => {
+      for (const { member } of ensemble.coordinators.values())
         fullest = Math.max(
           fullest,
           member === null ? 0 : 1 + (member.tree.nodes.get('/app')?.children.size ?? 0),
         )
-      return world.bugs.length > 0
+      return ensemble.bugs.length > 0
     })
   }
   for (const { process } of [ann, bob, ...others]) process.crash('done')
-  await world.seconds(12) // sessions and TTLs expire
+  await ensemble.seconds(12) // sessions and TTLs expire
 
-  expect(world.bugs).toEqual([])
+  expect(ensemble.bugs).toEqual([])
   expect(wrongs).toEqual([])
   expect(fullest).toBe(COUNT_MAX)
-  const trees = world.members.map((name) => treeOf(world, name))
+  const trees = ensemble.members.map((name) => treeOf(ensemble, name))
   const [tree] = trees
   if (tree === undefined) throw new Error('no members')
   for (const other of trees) expect(encodeTreeSnapshot(other)).toEqual(encodeTreeSnapshot(tree))

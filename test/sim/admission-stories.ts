@@ -20,38 +20,40 @@ const [ONE, TWO, THREE, FOUR] = ['coordinator-1', 'coordinator-2', 'coordinator-
 const OPERATOR = '127.0.0.1'
 const SNAPSHOTS_OFTEN = { snapshotEntries: 10, raftLimits: { retainedEntriesMax: 2 } }
 
-function memberOf(world: Ensemble, name: string) {
-  const { member } = world.at(name)
+function memberOf(ensemble: Ensemble, name: string) {
+  const { member } = ensemble.at(name)
   assert.ok(member !== null, `${name} is down`)
   return member
 }
 
-const allServe = (world: Ensemble, names: readonly string[]) =>
-  world.must(`${names.join(', ')} serve`, () => names.every((name) => memberOf(world, name).isServing))
-const allHave = (world: Ensemble, names: readonly string[], path: string) =>
-  world.must(`all have ${path}`, () => names.every((name) => memberOf(world, name).tree.nodes.has(path)))
+const allServe = (ensemble: Ensemble, names: readonly string[]) =>
+  ensemble.must(`${names.join(', ')} serve`, () => names.every((name) => memberOf(ensemble, name).isServing))
+const allHave = (ensemble: Ensemble, names: readonly string[], path: string) =>
+  ensemble.must(`all have ${path}`, () =>
+    names.every((name) => memberOf(ensemble, name).tree.nodes.has(path)),
+  )
 const row = (name: string, role = 'participant') => `server.${name.at(-1)}=${name}:1:1001:${role};${name}:1`
 
-function assertAbstains(world: Ensemble, name: string, admission: 'waiting' | 'refused'): void {
-  const status = memberOf(world, name).status()
+function assertAbstains(ensemble: Ensemble, name: string, admission: 'waiting' | 'refused'): void {
+  const status = memberOf(ensemble, name).status()
   assert.deepEqual([status.admission, status.votedFor, status.lastIndex], [admission, null, 0])
-  assert.deepEqual(world.bugs, [])
+  assert.deepEqual(ensemble.bugs, [])
 }
 
 /** Only 1 and 2 have a znode. Then 2 is emptied, 1 stops, and 3 returns. They must elect nobody. */
-async function emptyBesideStale(world: Ensemble, admission: 'waiting' | 'refused'): Promise<void> {
-  await allServe(world, [ONE, TWO, THREE])
-  await world.seconds(1)
-  world.processOf(THREE).crash()
-  await world.session('writer', { at: [ONE] }).ask((client) => client.create('/acknowledged', 'yes'))
-  world.processOf(ONE).crash()
-  world.empty(TWO)
-  world.at(THREE).start()
-  await world.seconds(10)
-  assertAbstains(world, TWO, admission)
-  assert.equal(world.leader(), null)
-  world.at(ONE).start()
-  await allHave(world, [ONE, THREE], '/acknowledged')
+async function emptyBesideStale(ensemble: Ensemble, admission: 'waiting' | 'refused'): Promise<void> {
+  await allServe(ensemble, [ONE, TWO, THREE])
+  await ensemble.seconds(1)
+  ensemble.processOf(THREE).crash()
+  await ensemble.session('writer', { at: [ONE] }).ask((client) => client.create('/acknowledged', 'yes'))
+  ensemble.processOf(ONE).crash()
+  ensemble.empty(TWO)
+  ensemble.at(THREE).start()
+  await ensemble.seconds(10)
+  assertAbstains(ensemble, TWO, admission)
+  assert.equal(ensemble.leader(), null)
+  ensemble.at(ONE).start()
+  await allHave(ensemble, [ONE, THREE], '/acknowledged')
 }
 
 /** Founds an ensemble whose members name no directories, and then lets them do so, as after an upgrade. */
@@ -66,85 +68,85 @@ async function upgradedEnsemble(): Promise<Ensemble> {
       ),
     decode: decodeCoordinatorMessageBatch,
   }
-  const world = new Ensemble(1, { codec })
-  await allServe(world, [ONE, TWO, THREE])
+  const ensemble = new Ensemble(1, { codec })
+  await allServe(ensemble, [ONE, TWO, THREE])
   isUpgraded = true
-  return world
+  return ensemble
 }
 
 export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = {
   'an emptied coordinator elects nobody who lacks a znode, and is replaced': async () => {
-    const world = new Ensemble(1, { spares: 1 })
-    await emptyBesideStale(world, 'refused')
-    await world.seconds(2)
-    assertAbstains(world, TWO, 'refused')
-    await world.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR), leaving: '2' }))
-    world.processOf(ONE).crash()
-    await world.session('client-2', { at: [FOUR] }).ask((client) => client.create('/later', null))
-    await allHave(world, [THREE, FOUR], '/acknowledged')
-    assert.deepEqual(world.bugs, [])
+    const ensemble = new Ensemble(1, { spares: 1 })
+    await emptyBesideStale(ensemble, 'refused')
+    await ensemble.seconds(2)
+    assertAbstains(ensemble, TWO, 'refused')
+    await ensemble.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR), leaving: '2' }))
+    ensemble.processOf(ONE).crash()
+    await ensemble.session('client-2', { at: [FOUR] }).ask((client) => client.create('/later', null))
+    await allHave(ensemble, [THREE, FOUR], '/acknowledged')
+    assert.deepEqual(ensemble.bugs, [])
   },
 
   'the first entry of an ensemble admits its founders': async () => {
-    const world = new Ensemble(2, { absent: [THREE] })
-    await world.must('a first entry is committed', () =>
-      [ONE, TWO].some((name) => memberOf(world, name).raft.commit > 0),
+    const ensemble = new Ensemble(2, { absent: [THREE] })
+    await ensemble.must('a first entry is committed', () =>
+      [ONE, TWO].some((name) => memberOf(ensemble, name).raft.commit > 0),
     )
-    const follower = world.leader() === ONE ? TWO : ONE
-    world.empty(follower)
-    await world.seconds(5)
-    const { lastIndex, votedFor } = memberOf(world, follower).status()
-    assert.deepEqual([lastIndex, votedFor, world.leader(), world.bugs], [0, null, null, []])
+    const follower = ensemble.leader() === ONE ? TWO : ONE
+    ensemble.empty(follower)
+    await ensemble.seconds(5)
+    const { lastIndex, votedFor } = memberOf(ensemble, follower).status()
+    assert.deepEqual([lastIndex, votedFor, ensemble.leader(), ensemble.bugs], [0, null, null, []])
   },
 
   'a late first start is admitted, gets a snapshot, and then votes': async () => {
-    const world = new Ensemble(3, { absent: [THREE], settings: SNAPSHOTS_OFTEN })
-    await world.elected()
-    const session = world.session('client-1')
+    const ensemble = new Ensemble(3, { absent: [THREE], settings: SNAPSHOTS_OFTEN })
+    await ensemble.elected()
+    const session = ensemble.session('client-1')
     for (let n = 0; n < 30; n++) await session.ask((client) => client.create(`/a${n}`, null))
-    const version = () => memberOf(world, ONE).tree.nodes.get('/zookeeper/config')?.mzxid
+    const version = () => memberOf(ensemble, ONE).tree.nodes.get('/zookeeper/config')?.mzxid
     const before = version()
-    world.at(THREE).start()
-    await allHave(world, [THREE], '/a29')
-    await world.seconds(1)
-    assert.ok(memberOf(world, THREE).status().snapshotIndex > 0)
+    ensemble.at(THREE).start()
+    await allHave(ensemble, [THREE], '/a29')
+    await ensemble.seconds(1)
+    assert.ok(memberOf(ensemble, THREE).status().snapshotIndex > 0)
     assert.equal(version(), before, 'an admission has changed /zookeeper/config')
-    const leader = await world.elected()
-    world.processOf(leader).crash()
-    await world.elected()
+    const leader = await ensemble.elected()
+    ensemble.processOf(leader).crash()
+    await ensemble.elected()
     // The snapshots have the directories, too.
-    for (const name of world.members) world.processOf(name).crash()
-    world.empty(leader)
-    for (const name of world.members) if (name !== leader) world.at(name).start()
-    await world.seconds(5)
-    assertAbstains(world, leader, 'refused')
+    for (const name of ensemble.members) ensemble.processOf(name).crash()
+    ensemble.empty(leader)
+    for (const name of ensemble.members) if (name !== leader) ensemble.at(name).start()
+    await ensemble.seconds(5)
+    assertAbstains(ensemble, leader, 'refused')
   },
 
   'a late first start waits for a leader, because it may have been admitted and emptied': async () => {
-    const world = new Ensemble(4, { absent: [THREE] })
-    await allServe(world, [ONE, TWO])
-    world.processOf(ONE).crash()
-    await world.seconds(2)
-    world.at(THREE).start()
-    await world.seconds(5)
-    assertAbstains(world, THREE, 'waiting')
-    world.at(ONE).start()
-    await allServe(world, [ONE, TWO, THREE])
-    assert.equal(memberOf(world, THREE).status().admission, undefined)
+    const ensemble = new Ensemble(4, { absent: [THREE] })
+    await allServe(ensemble, [ONE, TWO])
+    ensemble.processOf(ONE).crash()
+    await ensemble.seconds(2)
+    ensemble.at(THREE).start()
+    await ensemble.seconds(5)
+    assertAbstains(ensemble, THREE, 'waiting')
+    ensemble.at(ONE).start()
+    await allServe(ensemble, [ONE, TWO, THREE])
+    assert.equal(memberOf(ensemble, THREE).status().admission, undefined)
   },
 
   'the peers refuse an emptied coordinator that does not refrain': async () => {
-    const world = new Ensemble(5)
-    await allServe(world, [ONE, TWO, THREE])
-    const name = await world.elected()
-    const leader = memberOf(world, name)
-    const session = world.session('client-1', { at: [name] })
+    const ensemble = new Ensemble(5)
+    await allServe(ensemble, [ONE, TWO, THREE])
+    const name = await ensemble.elected()
+    const leader = memberOf(ensemble, name)
+    const session = ensemble.session('client-1', { at: [name] })
     await session.ask((client) => client.sync())
-    const [emptied = '', other = ''] = world.members.filter((one) => one !== name)
-    for (const one of [emptied, other]) world.processOf(one).crash()
+    const [emptied = '', other = ''] = ensemble.members.filter((one) => one !== name)
+    for (const one of [emptied, other]) ensemble.processOf(one).crash()
     const { ensembleId } = leader.headerFor(asRaftMemberId(emptied))
     const tell = (message: RaftMessage) =>
-      world.processOf(name).run(() => {
+      ensemble.processOf(name).run(() => {
         const messages = [{ type: 'raft', message }] as const
         const directories = { sender: 'a new directory', receiver: null }
         leader.onPayload(asRaftMemberId(emptied), { ensembleId, directories, messages })
@@ -154,7 +156,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       () => session.client.create('/unsafe', null),
       () => {},
     )
-    await world.seconds(0.1)
+    await ensemble.seconds(0.1)
     const { raft } = leader
     assert.ok(raft.commit < raft.log.last)
     tell({
@@ -163,91 +165,91 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       round: 0,
       outcome: { type: 'matched', index: raft.log.last },
     })
-    await world.seconds(0.01)
+    await ensemble.seconds(0.01)
     assert.ok(raft.commit < raft.log.last, 'its acknowledgement was counted')
-    await world.must('a pre-vote', () => raft.role.type === 'pre-candidate')
+    await ensemble.must('a pre-vote', () => raft.role.type === 'pre-candidate')
     tell({ type: 'pre-vote-reply', term: raft.term, forTerm: raft.term, granted: true })
-    await world.seconds(0.01)
+    await ensemble.seconds(0.01)
     assert.equal(raft.role.type, 'pre-candidate', 'its vote was counted')
   },
 
   'two emptied coordinators found no second ensemble beside the third': async () => {
-    const world = new Ensemble(6)
-    await allServe(world, [ONE, TWO, THREE])
-    for (const name of [TWO, THREE]) world.empty(name)
-    await world.seconds(10)
-    assert.equal(world.leader(), null)
-    for (const name of [TWO, THREE]) assertAbstains(world, name, 'refused')
+    const ensemble = new Ensemble(6)
+    await allServe(ensemble, [ONE, TWO, THREE])
+    for (const name of [TWO, THREE]) ensemble.empty(name)
+    await ensemble.seconds(10)
+    assert.equal(ensemble.leader(), null)
+    for (const name of [TWO, THREE]) assertAbstains(ensemble, name, 'refused')
   },
 
   'two coordinators that were removed and emptied found no second ensemble, and can be added again':
     async () => {
-      const world = new Ensemble(9)
-      await allServe(world, [ONE, TWO, THREE])
-      const operator = world.session(OPERATOR, { at: [ONE] })
+      const ensemble = new Ensemble(9)
+      await allServe(ensemble, [ONE, TWO, THREE])
+      const operator = ensemble.session(OPERATOR, { at: [ONE] })
       await operator.ask((client) => client.reconfig({ leaving: '2,3' }))
-      await world.must('it leads alone', () => memberOf(world, ONE).leads)
-      for (const name of [TWO, THREE]) world.empty(name)
-      await world.seconds(10)
-      for (const name of [TWO, THREE]) assert.equal(memberOf(world, name).status().lastIndex, 0)
+      await ensemble.must('it leads alone', () => memberOf(ensemble, ONE).leads)
+      for (const name of [TWO, THREE]) ensemble.empty(name)
+      await ensemble.seconds(10)
+      for (const name of [TWO, THREE]) assert.equal(memberOf(ensemble, name).status().lastIndex, 0)
       await operator.ask((client) => client.reconfig({ joining: `${row(TWO)},${row(THREE)}` }))
-      await allServe(world, [ONE, TWO, THREE])
+      await allServe(ensemble, [ONE, TWO, THREE])
     },
 
   'an emptied learner is refused, too': async () => {
-    const world = new Ensemble(7, { spares: 1 })
-    await world.elected()
-    await world.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR, 'observer') }))
-    await allServe(world, [FOUR])
-    world.empty(FOUR)
-    await world.seconds(5)
-    assertAbstains(world, FOUR, 'refused')
+    const ensemble = new Ensemble(7, { spares: 1 })
+    await ensemble.elected()
+    await ensemble.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR, 'observer') }))
+    await allServe(ensemble, [FOUR])
+    ensemble.empty(FOUR)
+    await ensemble.seconds(5)
+    assertAbstains(ensemble, FOUR, 'refused')
   },
 
   'a coordinator that was added again does not stand while it replays the time of its lost directory':
     async () => {
-      const world = new Ensemble(8, {
+      const ensemble = new Ensemble(8, {
         settings: { raftLimits: { batchEntriesMax: 1, inflightEntriesMax: 1 } },
       })
-      await allServe(world, [ONE, TWO, THREE])
-      await world.seconds(1)
-      const operator = world.session(OPERATOR, { at: [ONE] })
-      world.processOf(THREE).crash()
+      await allServe(ensemble, [ONE, TWO, THREE])
+      await ensemble.seconds(1)
+      const operator = ensemble.session(OPERATOR, { at: [ONE] })
+      ensemble.processOf(THREE).crash()
       for (let n = 0; n < 20; n++) await operator.ask((client) => client.create(`/a${n}`, null))
-      world.at(THREE).start()
-      await allHave(world, [THREE], '/a19')
-      world.empty(TWO)
-      await world.seconds(3)
+      ensemble.at(THREE).start()
+      await allHave(ensemble, [THREE], '/a19')
+      ensemble.empty(TWO)
+      await ensemble.seconds(3)
       await operator.ask((client) => client.reconfig({ leaving: '2' }))
       operator.begin(
         () => operator.client.reconfig({ joining: row(TWO) }),
         () => {},
       )
-      const { raft } = memberOf(world, TWO)
-      await world.must('it has a part of the log', () => raft.log.last > 5)
-      world.isolate(TWO)
-      await world.seconds(3)
+      const { raft } = memberOf(ensemble, TWO)
+      await ensemble.must('it has a part of the log', () => raft.log.last > 5)
+      ensemble.isolate(TWO)
+      await ensemble.seconds(3)
       assert.deepEqual([raft.voters.includes(raft.self), raft.role.type], [true, 'follower'])
-      world.heal()
-      await world.must('it has its vote', () => memberOf(world, ONE).raft.voters.length === 3)
-      await world.seconds(1)
-      world.processOf(THREE).crash()
-      await world.session('client-1', { at: [TWO] }).ask((client) => client.create('/later', null))
-      assert.deepEqual(world.bugs, [])
+      ensemble.heal()
+      await ensemble.must('it has its vote', () => memberOf(ensemble, ONE).raft.voters.length === 3)
+      await ensemble.seconds(1)
+      ensemble.processOf(THREE).crash()
+      await ensemble.session('client-1', { at: [TWO] }).ask((client) => client.create('/later', null))
+      assert.deepEqual(ensemble.bugs, [])
     },
 
   'before an upgrade is finished, an emptied coordinator does not vote, but takes the log of a leader':
     async () => {
-      const world = await upgradedEnsemble()
-      await emptyBesideStale(world, 'waiting')
-      await allHave(world, [TWO], '/acknowledged')
-      assert.equal(memberOf(world, TWO).status().admission, undefined)
+      const ensemble = await upgradedEnsemble()
+      await emptyBesideStale(ensemble, 'waiting')
+      await allHave(ensemble, [TWO], '/acknowledged')
+      assert.equal(memberOf(ensemble, TWO).status().admission, undefined)
     },
 
   'an ensemble of 0.3.0 admits its directories only when the upgrade is finished': async () => {
-    const world = await upgradedEnsemble()
+    const ensemble = await upgradedEnsemble()
     const admitted = () =>
-      world.members.map((name) => admittedDirectory(memberOf(world, ONE).raft, asRaftMemberId(name)))
+      ensemble.members.map((name) => admittedDirectory(memberOf(ensemble, ONE).raft, asRaftMemberId(name)))
     const options = (protocolVersion: number) =>
       JSON.stringify({
         clusterId: 'c',
@@ -258,17 +260,17 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
         sessionTimeoutMs: 4000,
         protocolVersion,
       })
-    const session = world.session('client-1', { at: [ONE] })
+    const session = ensemble.session('client-1', { at: [ONE] })
     await session.ask((client) => client.ensurePath('/catenary'))
     await session.ask((client) => client.create(CLUSTER_ZNODE_PATHS.cluster, options(9)))
-    await world.seconds(2)
+    await ensemble.seconds(2)
     assert.deepEqual(admitted(), [null, null, null])
     await session.ask((client) => client.setData(CLUSTER_ZNODE_PATHS.cluster, options(10)))
-    await world.seconds(2)
+    await ensemble.seconds(2)
     assert.deepEqual(
       admitted(),
-      [ONE, TWO, THREE].map((name) => world.at(name).dataId),
+      [ONE, TWO, THREE].map((name) => ensemble.at(name).dataId),
     )
-    await emptyBesideStale(world, 'refused')
+    await emptyBesideStale(ensemble, 'refused')
   },
 }

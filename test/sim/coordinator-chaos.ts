@@ -38,11 +38,11 @@ export async function chaos(options: {
   readonly acknowledged: number
   /** Number of configurations that appeared in any member's log. */
   readonly changes: number
-  readonly world: Ensemble
+  readonly ensemble: Ensemble
 }> {
   const { seed, seconds } = options
   const harsh = { ...PEACE, ...options.harsh }
-  const world = new Ensemble(seed, {
+  const ensemble = new Ensemble(seed, {
     harsh: options.harsh === undefined ? null : harsh,
     settings: {
       snapshotEntries: 60,
@@ -54,33 +54,33 @@ export async function chaos(options: {
     spares: options.spares ?? 0,
   })
   const outcomes: Outcomes = { acknowledged: new Set(), asked: new Set() }
-  const observer = new Observer(world)
-  const sessions = Array.from({ length: CLIENTS }, (_, n) => world.session(`client-${n + 1}`))
+  const observer = new Observer(ensemble)
+  const sessions = Array.from({ length: CLIENTS }, (_, n) => ensemble.session(`client-${n + 1}`))
   for (const session of sessions) keepCreating(session, outcomes)
   const change = { ends: false }
-  if (options.spares) keepChanging(world, change)
-  const rng = world.rng.fork('faults')
+  if (options.spares) keepChanging(ensemble, change)
+  const rng = ensemble.rng.fork('faults')
   const untilUs = seconds * 1_000_000
   const calm = options.spares ? 6 : 1 // a membership change needs some time without faults
-  while (world.scheduler.nowUs < untilUs) {
-    await observer.run(world.scheduler.nowUs + calm * rng.scale(EVENT_US, 100 * EVENT_US))
-    disturb(world, rng)
+  while (ensemble.scheduler.nowUs < untilUs) {
+    await observer.run(ensemble.scheduler.nowUs + calm * rng.scale(EVENT_US, 100 * EVENT_US))
+    disturb(ensemble, rng)
   }
   change.ends = true
-  heal(world)
+  heal(ensemble)
   Object.assign(harsh, PEACE)
-  await observer.run(world.scheduler.nowUs + 10_000_000)
+  await observer.run(ensemble.scheduler.nowUs + 10_000_000)
   const before = outcomes.acknowledged.size
-  await observer.run(world.scheduler.nowUs + 2_000_000)
+  await observer.run(ensemble.scheduler.nowUs + 2_000_000)
   if (outcomes.acknowledged.size === before) throw new Error('nothing moves after the faults')
   for (const { process } of sessions) process.crash('done')
-  await observer.run(world.scheduler.nowUs + 10_000_000)
-  examine(world, outcomes)
+  await observer.run(ensemble.scheduler.nowUs + 10_000_000)
+  examine(ensemble, outcomes)
   return {
-    hash: world.trace.hash,
+    hash: ensemble.trace.hash,
     acknowledged: outcomes.acknowledged.size,
     changes: observer.configurations,
-    world,
+    ensemble,
   }
 }
 
@@ -104,12 +104,12 @@ function keepCreating(session: Session, outcomes: Outcomes): void {
 }
 
 /** An operator adds and removes members, often both at once. */
-function keepChanging(world: Ensemble, change: { ends: boolean }): void {
-  const operator = world.session('127.0.0.1')
-  const rng = world.rng.fork('operator')
+function keepChanging(ensemble: Ensemble, change: { ends: boolean }): void {
+  const operator = ensemble.session('127.0.0.1')
+  const rng = ensemble.rng.fork('operator')
   const next = () => {
     if (change.ends) return
-    const numbers = world.members.map((_, n) => n + 1)
+    const numbers = ensemble.members.map((_, n) => n + 1)
     const [joining, leaving] = [rng.pick(numbers), rng.pick(numbers)]
     const row = `server.${joining}=coordinator-${joining}:1:1${rng.chance(0.1) ? ':observer' : ''};coordinator-${joining}:1`
     const kind = rng.below(3)
@@ -128,11 +128,11 @@ function keepChanging(world: Ensemble, change: { ends: boolean }): void {
   next()
 }
 
-function disturb(world: Ensemble, rng: Rng): void {
-  const name = rng.pick(world.members)
-  const other = rng.pick([...world.processes.keys()])
-  const process = world.processOf(name)
-  const coordinator = world.at(name)
+function disturb(ensemble: Ensemble, rng: Rng): void {
+  const name = rng.pick(ensemble.members)
+  const other = rng.pick([...ensemble.processes.keys()])
+  const process = ensemble.processOf(name)
+  const coordinator = ensemble.at(name)
   switch (rng.below(12)) {
     case 0:
       if (process.alive) process.crash()
@@ -142,38 +142,38 @@ function disturb(world: Ensemble, rng: Rng): void {
       if (!process.alive) coordinator.start()
       return
     case 3:
-      return world.network.cut(name, other)
+      return ensemble.network.cut(name, other)
     case 4:
-      return world.isolate(name)
+      return ensemble.isolate(name)
     case 5:
-      return world.heal()
+      return ensemble.heal()
     case 6:
       return process.paused ? process.resume() : process.pause()
     case 7:
       coordinator.disk.slowness = rng.pick([1, 20, 100])
       return
     case 8:
-      return world.network.break(name, other)
+      return ensemble.network.break(name, other)
     case 9:
       return process.slowDown(rng.pick([0, 0, 500]))
     case 10:
       return process.setClockRate(rng.pick([0.9, 1, 1.1]))
     default:
       // All members crash at once.
-      for (const each of world.members) world.processOf(each).crash('power cut')
+      for (const each of ensemble.members) ensemble.processOf(each).crash('power cut')
       return
   }
 }
 
-function heal(world: Ensemble): void {
-  world.heal()
-  for (const name of world.members) {
-    for (const other of world.processes.keys()) world.network.break(name, other)
-    const process = world.processOf(name)
+function heal(ensemble: Ensemble): void {
+  ensemble.heal()
+  for (const name of ensemble.members) {
+    for (const other of ensemble.processes.keys()) ensemble.network.break(name, other)
+    const process = ensemble.processOf(name)
     process.resume()
     process.slowDown(0)
-    world.at(name).disk.slowness = 1
-    if (!process.alive) world.at(name).start()
+    ensemble.at(name).disk.slowness = 1
+    if (!process.alive) ensemble.at(name).start()
   }
 }
 
@@ -182,11 +182,11 @@ function heal(world: Ensemble): void {
  * most one voter. `Ensemble` checks the other invariants.
  */
 class Observer {
-  readonly #world: Ensemble
+  readonly #ensemble: Ensemble
   readonly #configurations = new Set<string>()
 
-  constructor(world: Ensemble) {
-    this.#world = world
+  constructor(ensemble: Ensemble) {
+    this.#ensemble = ensemble
   }
 
   get configurations(): number {
@@ -194,7 +194,7 @@ class Observer {
   }
 
   async run(untilUs: number): Promise<void> {
-    const { scheduler, bugs, coordinators } = this.#world
+    const { scheduler, bugs, coordinators } = this.#ensemble
     await scheduler.runUntil(untilUs, () => {
       for (const { member } of coordinators.values()) if (member !== null) this.#note(member.raft)
       return bugs.length > 0
@@ -216,13 +216,13 @@ class Observer {
   }
 }
 
-function examine(world: Ensemble, { acknowledged, asked }: Outcomes): void {
-  const leader = world.at(world.leader() ?? '').member
+function examine(ensemble: Ensemble, { acknowledged, asked }: Outcomes): void {
+  const leader = ensemble.at(ensemble.leader() ?? '').member
   const belongs = new Set<string>(leader?.raft.memberships.at(-1)?.members.map(({ id }) => id))
-  const trees = world.members
+  const trees = ensemble.members
     .filter((name) => belongs.has(name))
     .map((name) => {
-      const { member } = world.at(name)
+      const { member } = ensemble.at(name)
       if (member === null) throw new Error(`${name} is down`)
       return [...member.tree.nodes.keys()].filter((path) => path.startsWith('/client-')).sort()
     })

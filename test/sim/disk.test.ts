@@ -216,12 +216,12 @@ test('a configuration that a killed server left in the page cache is synced at t
   const config = cluster.config(C0)
   if (config === null) throw new Error('the chain has no configuration')
   const { world, process, disk, start } = machine(1)
-  const memory = openSavedClusterState(start())
-  process.run(() => memory.learn(config))
+  const savedState = openSavedClusterState(start())
+  process.run(() => savedState.learn(config))
   await world.seconds(1)
   const newer = { ...config, epoch: asEpoch(config.epoch + 1) }
   disk.hang()
-  process.run(() => memory.learn(newer))
+  process.run(() => savedState.learn(newer))
   await world.seconds(1)
   for (const keeps of ['all', 'none'] as const) {
     disk.keeps = keeps

@@ -137,19 +137,19 @@ export class Ensemble extends SimWorld {
 export class Session {
   readonly process: SimProcess
   readonly client: CoordinatorClient
-  readonly #world: Ensemble
+  readonly #ensemble: Ensemble
 
-  constructor(world: Ensemble, process: SimProcess, client: CoordinatorClient) {
-    this.#world = world
+  constructor(ensemble: Ensemble, process: SimProcess, client: CoordinatorClient) {
+    this.#ensemble = ensemble
     this.process = process
     this.client = client
   }
 
   /** Starts `work` in the client's process a moment from now. `told` gets its result or error. */
   begin<T>(work: () => Promise<T>, told: (end: { value: T } | { error: unknown }) => void): void {
-    this.#world.scheduler.after(0, () =>
+    this.#ensemble.scheduler.after(0, () =>
       this.process.run(() => {
-        this.#world.scheduler.promised()
+        this.#ensemble.scheduler.promised()
         work().then(
           (value) => told({ value }),
           (error: unknown) => told({ error }),
@@ -165,7 +165,7 @@ export class Session {
       () => work(this.client),
       (end) => ends.push(end),
     )
-    await this.#world.must('an answer', () => ends.length > 0)
+    await this.#ensemble.must('an answer', () => ends.length > 0)
     const [end] = ends
     if (end === undefined || 'error' in end) throw end?.error
     return end.value

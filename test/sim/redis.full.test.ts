@@ -20,7 +20,7 @@ import {
   UNSUPPORTED_COMMAND_TEMPLATES,
 } from '../../sim/redis/templates.ts'
 import { simulate } from '../../sim/simulate.ts'
-import { host } from '../support/program-host.ts'
+import { programServices } from '../support/program-host.ts'
 
 const SHORT = { redis: true, faultSeconds: 3, servers: 3, faults: ['slot-moves', 'crash'] } as const
 
@@ -52,7 +52,7 @@ test('every command of the table is drawn', () => {
 })
 
 test('every template makes a command that the model carries out', () => {
-  const model = new RedisReferenceModel(host.ports)
+  const model = new RedisReferenceModel(programServices.environment)
   const rng = new Rng(1)
   const groups = new RedisKeyGroupPool(rng, model.dumpOf('restored'))
   const errors = new Set<RespReply>()
@@ -86,7 +86,7 @@ test('Redis clients are refused where their checks do not apply', async () => {
 })
 
 describe('the check of a group of keys', () => {
-  const model = new RedisReferenceModel(host.ports)
+  const model = new RedisReferenceModel(programServices.environment)
   const groups = new RedisKeyGroupPool(new Rng(1), '')
   const [one, other] = [{}, {}]
   type Row = readonly [

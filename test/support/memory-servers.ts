@@ -18,7 +18,7 @@ import { createMessageSender } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork, type MemoryNetwork } from './memory-network.ts'
 import { runProgram } from './program-host.ts'
 import { CRAQ } from './protocols.ts'
-import { portsWithoutDisk } from './solo-server.ts'
+import { environmentWithoutDisk } from './solo-server.ts'
 
 const INCARNATION = asIncarnation(1)
 
@@ -44,7 +44,7 @@ export async function startMemoryServers(options: {
   /** Default: a network that delivers by itself. */
   readonly network?: MemoryNetwork
   /** Default: real clocks and timers, and no disk. */
-  readonly portsOf?: (id: ServerId, onBug: (error: unknown) => void) => DataServerEnvironment
+  readonly environmentFor?: (id: ServerId, onBug: (error: unknown) => void) => DataServerEnvironment
 }): Promise<MemoryServers> {
   const network = options.network ?? createMemoryNetwork({ limits: options.transport ?? {} })
   const broken: string[] = []
@@ -66,7 +66,7 @@ export async function startMemoryServers(options: {
         onReport: () => {},
         onStorageFailed: onBug,
       },
-      options.portsOf?.(id, onBug) ?? portsWithoutDisk(onBug),
+      options.environmentFor?.(id, onBug) ?? environmentWithoutDisk(onBug),
     )
     const transport = network.open(id, {
       onPayload: server.incoming.onPayload,

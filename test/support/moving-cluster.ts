@@ -13,8 +13,8 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../../protocol/ids.ts'
 import { mergeRanges, type SlotRange, subtractRanges } from '../../protocol/slots.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
 import { openRedisListener, type TcpRedisListener } from '../../redis/listener/node-listener.ts'
-import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
@@ -25,7 +25,7 @@ import { createMessageSender } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork } from './memory-network.ts'
 import { CRAQ } from './protocols.ts'
 import { RedisWire } from './redis-wire.ts'
-import { portsWithoutDisk } from './solo-server.ts'
+import { environmentWithoutDisk } from './solo-server.ts'
 
 export const PATIENCE = { timeout: 60_000, interval: 5 }
 const INCARNATION = asIncarnation(1)
@@ -86,8 +86,11 @@ export class MovingCluster {
 
   async #open(id: string, registered: ListenerKind): Promise<void> {
     const onBug = (error: unknown) => void this.#bugs.push(error)
-    const timers = { ...nodeJsRedisListenerRuntime.timers, nowMs: () => performance.now() + this.#skippedMs }
-    const programs = new SharedProgramServices({ ...nodeJsRedisListenerRuntime, timers })
+    const timers = {
+      ...nodeJsRedisListenerEnvironment.timers,
+      nowMs: () => performance.now() + this.#skippedMs,
+    }
+    const programs = new SharedProgramServices({ ...nodeJsRedisListenerEnvironment, timers })
     const server = new DataServer(
       {
         id: asServerId(id),
@@ -99,7 +102,7 @@ export class MovingCluster {
         onReport: (chain, report) => this.#reports.set(`${chain} ${id}`, report),
         onStorageFailed: onBug,
       },
-      portsWithoutDisk(onBug),
+      environmentWithoutDisk(onBug),
     )
     const events = { onPayload: server.incoming.onPayload, onDown: (peer: string) => server.onDown(peer) }
     const sender = createMessageSender(this.network.open(id, events), { messages: 0, payloads: 0, bytes: 0 })
@@ -126,7 +129,7 @@ export class MovingCluster {
       })
     const proxy = new ProxyingRedisStore({
       local: new LocalReplicaRedisStore(server),
-      ports: programs.ports,
+      environment: programs.environment,
       address: null,
       dial: (self, handlers) => {
         this.#clients.set(id, self)
@@ -171,13 +174,13 @@ export class MovingCluster {
   async client(options: Partial<Parameters<typeof createClientState>[0]> = {}): Promise<Client> {
     const state = createClientState({
       bootstrap: IDS,
-      rng: nodeJsRedisListenerRuntime.rng,
+      rng: nodeJsRedisListenerEnvironment.rng,
       zone: null,
       exactlyOnce: true,
       limits: DEFAULT_CLIENT_LIMITS,
       ...options,
     })
-    const engine = new ClientEngine({ state, bootstrap: new Map(), loop: nodeJsRedisListenerRuntime })
+    const engine = new ClientEngine({ state, bootstrap: new Map(), loop: nodeJsRedisListenerEnvironment })
     const name = `client-${this.#engines.push(engine)}`
     await engine.start(this.network.open(name, engine.events), PATIENCE.timeout)
     return new Client({ engine, timeoutMs: PATIENCE.timeout, readPolicy: 'head' })

@@ -1,4 +1,4 @@
-import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
+import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { ERR_TOO_MUCH_LUA, WorkMeter } from '../../redis/programs/work-meter.ts'
@@ -6,8 +6,8 @@ import { ERR_TOO_MUCH_LUA, WorkMeter } from '../../redis/programs/work-meter.ts'
 /**
  * A shared runner of Redis commands and scripts, for tests that do not care which scripts are in its cache.
  */
-export const host = new SharedProgramServices(nodeJsRedisListenerRuntime)
-export const runProgram = createProgramRunner(host)
+export const programServices = new SharedProgramServices(nodeJsRedisListenerEnvironment)
+export const runProgram = createProgramRunner(programServices)
 
 /** Creates the limit on the work of one script. */
 export const luaMeter = (): WorkMeter => new WorkMeter(null, ERR_TOO_MUCH_LUA)

@@ -18,13 +18,13 @@ import { splitSlotsEvenly } from '../../protocol/slots.ts'
 import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import type { RedisAuthenticator } from '../../redis/access/logins.ts'
+import type { RedisListenerEnvironment } from '../../redis/listener/environment.ts'
+import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
 import {
   openRedisListener,
   type TcpRedisListener,
   type TcpRedisListenerOptions,
 } from '../../redis/listener/node-listener.ts'
-import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
-import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
@@ -76,9 +76,9 @@ interface SoloOptions {
   /** Another server that is the head of the chains. This server is then its successor. */
   readonly head?: { readonly server: ServerId; readonly redisPort: number }
   /** The random numbers of Redis commands. Default: `Math.random`. */
-  readonly rng?: RedisListenerRuntime['rng']
-  /** Replaces some ports of the data server. */
-  readonly ports?: Partial<DataServerEnvironment>
+  readonly rng?: RedisListenerEnvironment['rng']
+  /** Replaces some parts of the data server's environment. */
+  readonly environment?: Partial<DataServerEnvironment>
   /** Decides which users may connect. Default: everybody. */
   readonly access?: RedisAuthenticator
 }
@@ -98,11 +98,11 @@ export class VolatileStore extends MemoryStore {
 }
 
 /**
- * In-memory versions of all ports (external dependencies) of a data server.
+ * Returns an environment for a data server that keeps everything in memory.
  *
  * @param sync - stands for a sync of the log. Default: it ends in the next iteration of the event loop.
  */
-export function portsWithoutDisk(
+export function environmentWithoutDisk(
   onBug: (error: unknown) => void,
   sync: (onDurable: () => void) => void = setImmediate,
 ): DataServerEnvironment {
@@ -150,8 +150,8 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   const bugs: unknown[] = []
   const protocolErrors = { count: 0 }
   const onBug = (error: unknown) => void bugs.push(error)
-  const { rng = nodeJsRedisListenerRuntime.rng } = options
-  const programs = new SharedProgramServices({ ...nodeJsRedisListenerRuntime, rng }, onBug)
+  const { rng = nodeJsRedisListenerEnvironment.rng } = options
+  const programs = new SharedProgramServices({ ...nodeJsRedisListenerEnvironment, rng }, onBug)
   const server = new DataServer(
     {
       id: ID,
@@ -164,7 +164,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
       protocol: options.protocol ?? CRAQ,
       limits: options.limits ?? {},
     },
-    { ...portsWithoutDisk(onBug), ...options.ports },
+    { ...environmentWithoutDisk(onBug), ...options.environment },
   )
   if (options.native === undefined) server.listen(DEAF_CARRIER, null)
   else await listenOverTcp(server, options.native)

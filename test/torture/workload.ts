@@ -205,12 +205,12 @@ export class TortureWorkload {
 const clientOver = (engine: ClientEngine, name: string): WorkloadClient => ({
   process: { name, alive: true, incarnation: 1, timers: nodeTimers, note: () => {}, onCrash: () => {} },
   boot: () => {},
-  submit: (operation, waiter) => {
+  submit: (operation, callbacks) => {
     engine.submit(
       { ...operation, id: engine.newId() },
       {
-        done: (result) => queueMicrotask(() => waiter.done(result)),
-        failed: (error) => queueMicrotask(() => waiter.failed(error)),
+        done: (result) => queueMicrotask(() => callbacks.done(result)),
+        failed: (error) => queueMicrotask(() => callbacks.failed(error)),
       },
     )
     return true

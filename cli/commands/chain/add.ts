@@ -45,7 +45,7 @@ export const chainAddCommand = defineCommand({
   handler: async (args) => {
     const { ids: servers, wait } = args
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
-      const tree = await readClusterMetadata(client)
+      const metadata = await readClusterMetadata(client)
       const nodes = await readClusterNodes(client).catch(() => []) // Apache ZooKeeper may list no members
       const removed = nodes.find(({ name, isRemoved }) => isRemoved && servers.includes(name))
       if (removed !== undefined)
@@ -56,19 +56,19 @@ export const chainAddCommand = defineCommand({
       for (const server of servers) {
         const wasDrained = (await nullIfNoNode(client.delete(drainOrderPath(server)))) !== null
         if (wasDrained) printToStdout(`${server} is no longer drained`)
-        const isOnProbation = tree.probations.some((record) => record.server === server && !record.isOver)
+        const isOnProbation = metadata.probations.some((record) => record.server === server && !record.isOver)
         if (isOnProbation) {
           await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
           await submitChainManagerOrder(client, liftProbationOrderPath(server), null)
           printToStdout(`the manager lifts the probation of ${server}`)
         }
         // Refuse a server that is not registered, unless it was drained or on probation: it may be restarting.
-        if (!tree.servers.has(server) && !wasDrained && !isOnProbation) unknown.push(server)
+        if (!metadata.servers.has(server) && !wasDrained && !isOnProbation) unknown.push(server)
       }
       if (unknown.length > 0) {
         const how = nodes.length > 0 ? 'catenary node' : `catenary server --id ${unknown[0]} --data DIRECTORY`
         throw new Error(
-          `${unknown.join(', ')} not running (${describeRegisteredServers(tree)}): start it with ${how}; the manager then adds it by itself`,
+          `${unknown.join(', ')} not running (${describeRegisteredServers(metadata)}): start it with ${how}; the manager then adds it by itself`,
         )
       }
       if (!wait) return
@@ -93,20 +93,22 @@ export const chainAddCommand = defineCommand({
  * Returns the reason why `catenary chain add` must still wait for this server, or null if the command is
  * done.
  */
-export function describePendingJoin(tree: ClusterMetadata, server: string): string | null {
-  if (!tree.servers.has(server)) return `${server} is not registered: is it running?`
-  if (tree.orders.lifts?.includes(asServerId(server))) return `${server} is still on probation`
-  const chains = chainsWithServer(tree, server)
+export function describePendingJoin(metadata: ClusterMetadata, server: string): string | null {
+  if (!metadata.servers.has(server)) return `${server} is not registered: is it running?`
+  if (metadata.orders.lifts?.includes(asServerId(server))) return `${server} is still on probation`
+  const chains = chainsWithServer(metadata, server)
   const serves = chains.some(({ members }) =>
     members.some((member) => member.server === server && member.serving),
   )
   if (serves) return null
-  const incomplete = underReplicatedChainNames(tree)
+  const incomplete = underReplicatedChainNames(metadata)
   if (chains.length === 0 && incomplete.length === 0) return null
   const stories = chains.map(
     ({ chain, members, joining }) => `${chain}: ${formatChainMembers(members, joining)}`,
   )
   if (stories.length > 0) return stories.join('; ')
-  const why = tree.notes.filter(({ chain }) => incomplete.includes(chain)).map(({ reason }) => `; ${reason}`)
+  const why = metadata.notes
+    .filter(({ chain }) => incomplete.includes(chain))
+    .map(({ reason }) => `; ${reason}`)
   return `${server} is in no chain yet; members are missing in ${incomplete.join(', ')}${why.join('')}`
 }

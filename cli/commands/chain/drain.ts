@@ -38,11 +38,13 @@ export const drainCommand = defineCommand({
   handler: async (args) => {
     const { server, force, wait } = args
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
-      const tree = await readClusterMetadata(client)
-      if (!tree.servers.has(server) && chainsWithServer(tree, server).length === 0) {
-        throw new Error(`no server ${server} is registered or in a chain; ${describeRegisteredServers(tree)}`)
+      const metadata = await readClusterMetadata(client)
+      if (!metadata.servers.has(server) && chainsWithServer(metadata, server).length === 0) {
+        throw new Error(
+          `no server ${server} is registered or in a chain; ${describeRegisteredServers(metadata)}`,
+        )
       }
-      if (hasFixedMembers(tree.options.replication) && chainsWithServer(tree, server).length > 0)
+      if (hasFixedMembers(metadata.options.replication) && chainsWithServer(metadata, server).length > 0)
         throw new Error(`the members of a quorum never change, so ${server} cannot be drained`)
       await submitDrainOrder(client, server, force ? 'at-once' : 'once-replaced')
       if (!wait) return printToStdout(`${server} is marked for draining`)
@@ -57,8 +59,8 @@ export const drainCommand = defineCommand({
 })
 
 /** Describes which chains the server is still in, or returns null if it is in none. */
-export function describeChainsLeftToDrain(tree: ClusterMetadata, server: string): string | null {
-  const chains = chainsWithServer(tree, server)
+export function describeChainsLeftToDrain(metadata: ClusterMetadata, server: string): string | null {
+  const chains = chainsWithServer(metadata, server)
   if (chains.length === 0) return null
-  return `${server} is in ${chains.map((config) => describeChainProgress(tree, config)).join('; ')}`
+  return `${server} is in ${chains.map((config) => describeChainProgress(metadata, config)).join('; ')}`
 }

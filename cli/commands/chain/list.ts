@@ -22,10 +22,12 @@ export const listChainsCommand = defineCommand({
     '$0 chain list --json': 'for other programs',
   },
   handler: async (args) => {
-    const tree = await withDiscoveredCoordinatorSession(args, readClusterMetadata)
-    if (args.json) printJson(treeJson(tree))
+    const metadata = await withDiscoveredCoordinatorSession(args, readClusterMetadata)
+    if (args.json) printJson(treeJson(metadata))
     else
-      printToStdout([chainTable(tree), ...formatChainStatusNotes(tree.notes), serverTable(tree)].join('\n'))
+      printToStdout(
+        [chainTable(metadata), ...formatChainStatusNotes(metadata.notes), serverTable(metadata)].join('\n'),
+      )
   },
 })
 
@@ -52,29 +54,29 @@ const slotsText = ({ slots }: NonNullable<ChainZnode['config']>) =>
 const zoneText = ({ site, zone }: ServerRegistration) =>
   site === undefined ? zone : `${zone} in site ${site}`.trim()
 
-function serverTable(tree: ClusterMetadata): string {
-  const gone = tree.chains
+function serverTable(metadata: ClusterMetadata): string {
+  const gone = metadata.chains
     .flatMap(({ config }) => config?.members.map((member) => member.server as string) ?? [])
-    .filter((server) => !tree.servers.has(server))
-  const rows = [...tree.servers.values()].map((server) => [
+    .filter((server) => !metadata.servers.has(server))
+  const rows = [...metadata.servers.values()].map((server) => [
     server.server,
     formatAddress(server),
     zoneText(server),
-    chainsText(tree, server.server),
-    tree.drains.includes(server.server) ? 'is being drained' : '',
+    chainsText(metadata, server.server),
+    metadata.drains.includes(server.server) ? 'is being drained' : '',
   ])
   const goneRows = [...new Set(gone)].map((server) => [
     server,
     '',
     '',
-    chainsText(tree, server),
+    chainsText(metadata, server),
     'not registered',
   ])
   return formatTable(['server', 'address', 'zone', 'chains', 'remarks'], [...rows, ...goneRows])
 }
 
-const chainsText = (tree: ClusterMetadata, server: string) =>
-  chainsWithServer(tree, server)
+const chainsText = (metadata: ClusterMetadata, server: string) =>
+  chainsWithServer(metadata, server)
     .map(({ chain }) => chain)
     .join(' ')
 

@@ -47,17 +47,17 @@ export const moveHeadCommand = defineCommand({
   handler: async (args) => {
     const { chain, to, wait } = args
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
-      const tree = await readClusterMetadata(client)
-      const { config } = requireChainByName(tree, chain)
-      if (hasFixedMembers(tree.options.replication))
+      const metadata = await readClusterMetadata(client)
+      const { config } = requireChainByName(metadata, chain)
+      if (hasFixedMembers(metadata.options.replication))
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
       if (config === null) throw new Error(`the znode of ${chain} has no valid configuration`)
       if (headOf(config)?.server === to) return printToStdout(`${to} is the head of ${chain} already`)
-      const report = tree.servers.has(to)
+      const report = metadata.servers.has(to)
         ? healthReportFromJson((await textAt(client, healthReportPath(to))) ?? '')
         : null
       const health = new Map(report === null ? [] : [[report.server, report]])
-      const refusal = whyCannotBeHead({ ...buildChainManagerView(tree), health }, config, asServerId(to))
+      const refusal = whyCannotBeHead({ ...buildChainManagerView(metadata), health }, config, asServerId(to))
       if (refusal !== null) throw new Error(refusal)
       await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
       await submitChainManagerOrder(client, headChangeOrderPath(chain), to)
@@ -79,8 +79,8 @@ export const moveHeadCommand = defineCommand({
  * Returns a progress message while the request to make `to` the head is pending, or null once the chain
  * manager has finished with it.
  */
-function stillMoving(tree: ClusterMetadata, chain: string, to: string): string | null {
-  if (!tree.orders.heads.has(asChainId(chain))) return null
-  const { config } = requireChainByName(tree, chain)
-  return `${to} is not the head yet${config === null ? '' : `; ${describeChainProgress(tree, config)}`}`
+function stillMoving(metadata: ClusterMetadata, chain: string, to: string): string | null {
+  if (!metadata.orders.heads.has(asChainId(chain))) return null
+  const { config } = requireChainByName(metadata, chain)
+  return `${to} is not the head yet${config === null ? '' : `; ${describeChainProgress(metadata, config)}`}`
 }

@@ -23,14 +23,14 @@ export const removeChainCommand = defineCommand({
   handler: async (args) =>
     withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client) => {
       const chain = asChainId(args.chain)
-      const tree = await readClusterMetadata(client)
-      if (tree.removed.includes(chain)) return printToStdout(`${chain} has been removed`)
-      const slots = requireChainByName(tree, chain).config?.slots ?? []
+      const metadata = await readClusterMetadata(client)
+      if (metadata.removed.includes(chain)) return printToStdout(`${chain} has been removed`)
+      const slots = requireChainByName(metadata, chain).config?.slots ?? []
       if (slots.length > 0)
         throw new Error(
           `${chain} has slots ${formatSlotRanges(slots)}: give them to other chains first, with catenary slots move`,
         )
-      checkSlotsMayMove(tree)
+      checkSlotsMayMove(metadata)
       await changeClusterOptions(client, (now) =>
         isChainMeantToExist(now, chain) ? { unwantedChains: [...(now.unwantedChains ?? []), chain] } : {},
       )

@@ -54,14 +54,14 @@ export const resetChainCommand = defineCommand({
   handler: async (args) => {
     const { chain, to, yes } = args
     await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
-      const tree = await readClusterMetadata(client)
-      const znode = requireChainByName(tree, chain)
-      const seed = tree.servers.get(to)
-      printToStderr(formatChainResetCandidates(tree, znode))
+      const metadata = await readClusterMetadata(client)
+      const znode = requireChainByName(metadata, chain)
+      const seed = metadata.servers.get(to)
+      printToStderr(formatChainResetCandidates(metadata, znode))
       if (seed === undefined)
-        throw new Error(`${to} is not registered (${describeRegisteredServers(tree)}): start it first`)
+        throw new Error(`${to} is not registered (${describeRegisteredServers(metadata)}): start it first`)
       const order: ChainResetOrder = { server: asServerId(to), incarnation: seed.incarnation }
-      const outcome = predictChainReset(tree, znode, order, await readHealthOfMembers(client, znode))
+      const outcome = predictChainReset(metadata, znode, order, await readHealthOfMembers(client, znode))
       if ('refused' in outcome) throw new Error(outcome.refused)
       printToStderr(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
       if (!yes) await confirm(chain)
@@ -101,8 +101,8 @@ async function untilTaken(client: CoordinatorClient, chain: string): Promise<voi
 }
 
 /** Lists all servers with the data that they have of the chain, the most complete first. */
-export function formatChainResetCandidates(tree: ClusterMetadata, { chain, config }: ChainZnode): string {
-  const rows = [...tree.servers.values()].map((server) => {
+export function formatChainResetCandidates(metadata: ClusterMetadata, { chain, config }: ChainZnode): string {
+  const rows = [...metadata.servers.values()].map((server) => {
     const held = server.holds[asChainId(chain)]
     const member = config?.members.find((other) => other.server === server.server)
     const role =
@@ -120,7 +120,7 @@ export function formatChainResetCandidates(tree: ClusterMetadata, { chain, confi
     return y.epoch - x.epoch || y.seq - x.seq
   })
   const known = config === null ? [] : [...lastMembersOf(config), ...toServerIds(config.members)]
-  const silent = [...new Set(known)].filter((server) => !tree.servers.has(server))
+  const silent = [...new Set(known)].filter((server) => !metadata.servers.has(server))
   const cells = [
     ...rows.map(({ server, held, role }) =>
       held === undefined
@@ -149,14 +149,19 @@ const roleText = (role: string, { unreadable, damage }: StoredChainData) =>
  * cluster's state.
  */
 export function predictChainReset(
-  tree: ClusterMetadata,
+  metadata: ClusterMetadata,
   { chain, config, dataVersion }: ChainZnode,
   order: ChainResetOrder,
   health: ReadonlyMap<ServerId, HealthReport> = new Map(),
 ) {
-  const index = tree.chains.findIndex((other) => other.chain === chain)
+  const index = metadata.chains.findIndex((other) => other.chain === chain)
   const chainView = { config, dataVersion, reports: [], reset: order }
-  return planForcedChainReset({ ...buildChainManagerView(tree), health }, asChainId(chain), chainView, index)
+  return planForcedChainReset(
+    { ...buildChainManagerView(metadata), health },
+    asChainId(chain),
+    chainView,
+    index,
+  )
 }
 
 /** Reads the members' health reports, because a member whose disk hangs does not prevent a reset. */

@@ -29,8 +29,8 @@ export const gradeCommand = defineCommand({
       const { gradeSubmission, formatGrade, formatRecordedStepLines, violatedProperties } = await import(
         '../../../learn/grade/grade.ts'
       )
-      const student = await loadSubmission(file, parseDurationMs(timeout, '--timeout'))
-      const { grade, verdict } = await gradeSubmission(student).finally(student.close)
+      const submission = await loadSubmission(file, parseDurationMs(timeout, '--timeout'))
+      const { grade, verdict } = await gradeSubmission(submission).finally(submission.close)
       if (json) printJson(grade)
       else printToStdout(formatGrade(grade))
       if (grade.passed) return

@@ -18,7 +18,7 @@ export const listNodesCommand = defineCommand({
   examples: { '$0 node list': '' },
   handler: (args) =>
     withDiscoveredCoordinatorSession(args, async (client, target) => {
-      const [nodes, tree] = await Promise.all([readClusterNodes(client), readClusterMetadata(client)])
+      const [nodes, metadata] = await Promise.all([readClusterNodes(client), readClusterMetadata(client)])
       if (nodes.length === 0)
         throw new Error('no process of this cluster was started by `catenary node`: see `catenary health`')
       const config = await readEnsembleConfig(client)
@@ -29,7 +29,7 @@ export const listNodesCommand = defineCommand({
         .map(({ name, host, coordinator }) => ({
           node: name,
           host,
-          data: describeServer(tree, name),
+          data: describeServer(metadata, name),
           coordinator: describeCoordinator(seen.find((one) => one.client === coordinator)),
         }))
       if (args.json) printJson(rows)
@@ -37,11 +37,11 @@ export const listNodesCommand = defineCommand({
     }),
 })
 
-export function describeServer(tree: ClusterMetadata, server: string): string {
-  const incarnation = tree.servers.get(server)?.incarnation
+export function describeServer(metadata: ClusterMetadata, server: string): string {
+  const incarnation = metadata.servers.get(server)?.incarnation
   if (incarnation === undefined) return 'down'
-  const chains = chainsWithServer(tree, server)
-  if (chains.length === 0) return tree.drains.includes(server) ? 'drained' : 'spare'
+  const chains = chainsWithServer(metadata, server)
+  if (chains.length === 0) return metadata.drains.includes(server) ? 'drained' : 'spare'
   const memberships = chains.flatMap(({ members }) => members.filter((one) => one.server === server))
   // A chain that is down still lists the member as it was before its restart.
   if (memberships.some((one) => one.incarnation !== incarnation)) return 'restarted, not serving yet'

@@ -83,17 +83,17 @@ async function remove(
   const remaining = nodes.flatMap((one) => (one.isRemoved || one.name === name ? [] : one.name))
   const node = nodes.find((one) => one.name === name)
   if (node === undefined) throw new Error(`there is no node ${name}: \`catenary node list\` shows the nodes`)
-  const tree = await readClusterMetadata(client)
-  checkOtherCopies(tree, name)
+  const metadata = await readClusterMetadata(client)
+  checkOtherCopies(metadata, name)
   await checkRemainingMajority(client, node, target)
-  if (!removal.yes && leavesOneCopy(tree, name))
+  if (!removal.yes && leavesOneCopy(metadata, name))
     throw new Error(
       `without ${name}, the data would have only one copy. Add a node first, or repeat the command with --yes`,
     )
 
   // The order stays for ever. So the server joins no chain if it returns, before it has learnt of its
   // removal.
-  await submitDrainOrder(client, name, hasReplacement(tree, name) ? 'once-replaced' : 'at-once')
+  await submitDrainOrder(client, name, hasReplacement(metadata, name) ? 'once-replaced' : 'at-once')
   removal.hasBegun = true
   await waitForClusterState(client, (now) => describeChainsLeftToDrain(now, name), halfDoneText(name))
 
@@ -102,7 +102,7 @@ async function remove(
   await checkRemainingMajority(client, drained, target)
   if (drained.coordinator !== null) await client.reconfig({ leaving: String(node.number) })
   await markRemovedInRoster(client, node.number)
-  const hasDeletedSecret = await awaitDeletedSecret(client, node, tree.servers.has(name) ? CONFIRM_MS : 0)
+  const hasDeletedSecret = await awaitDeletedSecret(client, node, metadata.servers.has(name) ? CONFIRM_MS : 0)
   return { node, remaining, hasDeletedSecret }
 }
 
@@ -160,15 +160,15 @@ const otherUsableServers = ({ servers, drains }: ClusterMetadata, name: string):
   [...servers.keys()].filter((id) => id !== name && !drains.includes(id))
 
 /** Whether this server runs, and holds one of two copies that no other server can take over. */
-const leavesOneCopy = (tree: ClusterMetadata, name: string): boolean =>
-  tree.servers.has(name) &&
-  otherUsableServers(tree, name).length < 2 &&
-  chainsWithServer(tree, name).some(({ chain }) => desiredChainLength(tree.options, chain) > 1)
+const leavesOneCopy = (metadata: ClusterMetadata, name: string): boolean =>
+  metadata.servers.has(name) &&
+  otherUsableServers(metadata, name).length < 2 &&
+  chainsWithServer(metadata, name).some(({ chain }) => desiredChainLength(metadata.options, chain) > 1)
 
 /** Whether enough other servers run to give each of this server's chains all its members. */
-function hasReplacement(tree: ClusterMetadata, name: string): boolean {
-  const others = otherUsableServers(tree, name)
-  return chainsWithServer(tree, name).every(
-    ({ chain }) => others.length >= desiredChainLength(tree.options, chain),
+function hasReplacement(metadata: ClusterMetadata, name: string): boolean {
+  const others = otherUsableServers(metadata, name)
+  return chainsWithServer(metadata, name).every(
+    ({ chain }) => others.length >= desiredChainLength(metadata.options, chain),
   )
 }

@@ -25,10 +25,10 @@ export const listSlotsCommand = defineCommand({
     'One member of each chain reads all of its data for this. The command asks it through its http port.',
   handler: async (args) => {
     const target = await discoverCluster(resolveClusterTarget(args))
-    const tree = await withCoordinatorSession(target, {}, readClusterMetadata)
+    const metadata = await withCoordinatorSession(target, {}, readClusterMetadata)
     const chains = []
-    for (const { chain, config } of tree.chains) {
-      const sizes = await fetchChainSlotSizes(target, tree, chain).catch(({ message }: Error) =>
+    for (const { chain, config } of metadata.chains) {
+      const sizes = await fetchChainSlotSizes(target, metadata, chain).catch(({ message }: Error) =>
         printToStderr(message),
       )
       const sizeOf = (slots: readonly SlotRange[]) => ({
@@ -39,9 +39,11 @@ export const listSlotsCommand = defineCommand({
       const { slots = [], moving = null } = config ?? {}
       chains.push({ chain, ...sizeOf(slots), ranges: slots.map((range) => sizeOf([range])), moving })
     }
-    const targets = [...tree.slotOrders, ...chains.flatMap(({ moving }) => moving ?? [])].map(({ to }) => to)
-    const notes = tree.notes.filter(({ chain }) => targets.includes(chain))
-    if (args.json) return printJson({ chains, orders: tree.slotOrders, notes })
+    const targets = [...metadata.slotOrders, ...chains.flatMap(({ moving }) => moving ?? [])].map(
+      ({ to }) => to,
+    )
+    const notes = metadata.notes.filter(({ chain }) => targets.includes(chain))
+    if (args.json) return printJson({ chains, orders: metadata.slotOrders, notes })
     const rows = chains.flatMap((one) =>
       (one.ranges.length > 0 ? one.ranges : [one]).map(({ slots, keys, bytes }) => {
         const leaving = intersectRanges(slots, one.moving?.slots ?? [])
@@ -50,7 +52,7 @@ export const listSlotsCommand = defineCommand({
       }),
     )
     printToStdout(formatTable(['chain', 'range', 'slots', 'keys', 'bytes', 'on the way'], rows))
-    for (const { name, to, slots } of tree.slotOrders)
+    for (const { name, to, slots } of metadata.slotOrders)
       printToStdout(`${name}: ${to} will get ${formatSlotRanges(slots)}`)
     for (const line of formatChainStatusNotes(notes)) printToStdout(line)
   },

@@ -35,11 +35,11 @@ export const moveSlotsCommand = defineCommand({
     const { to, wait } = args
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
       const slots = rangesIn(args.slots)
-      const tree = await readClusterMetadata(client)
-      const known = tree.chains.map(({ chain }) => chain)
+      const metadata = await readClusterMetadata(client)
+      const known = metadata.chains.map(({ chain }) => chain)
       if (!known.includes(asChainId(to)))
         throw new Error(`there is no chain ${to}; the chains are ${known.join(', ')}`)
-      if (!isChainMeantToExist(tree.options, asChainId(to)))
+      if (!isChainMeantToExist(metadata.options, asChainId(to)))
         throw new Error(`${to} is being removed, and takes no slots`)
       await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
       await client.multi([slotMoveOrderCreateOp({ to: asChainId(to), slots })])
@@ -57,8 +57,8 @@ export const moveSlotsCommand = defineCommand({
  * Describes the slots that the chain still lacks, or returns null if it has them all.
  * @throws if the order was cancelled.
  */
-function missing(tree: ClusterMetadata, to: string, slots: readonly SlotRange[]): string | null {
-  const { chains, notes, slotOrders } = tree
+function missing(metadata: ClusterMetadata, to: string, slots: readonly SlotRange[]): string | null {
+  const { chains, notes, slotOrders } = metadata
   const own = chains.find(({ chain }) => chain === to)?.config?.slots ?? []
   const left = subtractRanges(slots, own)
   if (left.length === 0) return null

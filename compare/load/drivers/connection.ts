@@ -74,7 +74,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   readonly out = new ByteQueue()
   /** Why the connection was last lost, or null if it never was. */
   lastError: string | null = null
-  readonly #driverOf: (wire: DriverConnection) => StoreProtocolDriver
+  readonly #driverOf: (connection: DriverConnection) => StoreProtocolDriver
   readonly #via: string | undefined
   readonly #patienceTicks: number
   readonly #ticker = setInterval(() => this.#onTick(), TICK_MS).unref()
@@ -98,7 +98,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   constructor(
     endpoint: string,
     { retries, via }: { readonly retries: boolean; readonly via?: string | undefined },
-    driverOf: (wire: DriverConnection) => StoreProtocolDriver,
+    driverOf: (connection: DriverConnection) => StoreProtocolDriver,
   ) {
     this.endpoint = endpoint
     this.#via = via

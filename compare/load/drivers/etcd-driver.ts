@@ -39,7 +39,7 @@ const streamOf = (call: number) => 2 * call + 1
 const callOf = (streamId: number) => (streamId - 1) / 2
 
 export class EtcdDriver implements StoreProtocolDriver {
-  readonly #wire: DriverConnection
+  readonly #connection: DriverConnection
   readonly #authority: string
   readonly #serializable: boolean
   readonly #rangeHeaders: Uint8Array
@@ -54,10 +54,10 @@ export class EtcdDriver implements StoreProtocolDriver {
   #receivedBytes = 0
 
   constructor(
-    wire: DriverConnection,
+    connection: DriverConnection,
     options: { readonly authority: string; readonly serializable: boolean },
   ) {
-    this.#wire = wire
+    this.#connection = connection
     this.#authority = options.authority
     this.#serializable = options.serializable
     this.#rangeHeaders = encodeGrpcHeaders('/etcdserverpb.KV/Range', options.authority)
@@ -65,14 +65,14 @@ export class EtcdDriver implements StoreProtocolDriver {
   }
 
   begin(): void {
-    writeConnectionPreface(this.#wire.out)
+    writeConnectionPreface(this.#connection.out)
   }
 
   request(call: number, operation: SingleRequestLoadOperation): void {
     const streamId = streamOf(call)
     const headers = 'value' in operation ? this.#putHeaders : this.#rangeHeaders
     writeHttp2Frame(
-      this.#wire.out,
+      this.#connection.out,
       HTTP2_FRAME_TYPES.headers,
       HTTP2_FRAME_FLAGS.endHeaders,
       streamId,
@@ -84,7 +84,7 @@ export class EtcdDriver implements StoreProtocolDriver {
 
   cancel(call: number): void {
     writeHttp2Frame(
-      this.#wire.out,
+      this.#connection.out,
       HTTP2_FRAME_TYPES.resetStream,
       0,
       streamOf(call),
@@ -146,7 +146,7 @@ export class EtcdDriver implements StoreProtocolDriver {
         if (bytes <= 0) return true
         const flags = bytes === request.bytes.length ? HTTP2_FRAME_FLAGS.endStream : 0
         writeHttp2Frame(
-          this.#wire.out,
+          this.#connection.out,
           HTTP2_FRAME_TYPES.data,
           flags,
           request.streamId,
@@ -158,7 +158,7 @@ export class EtcdDriver implements StoreProtocolDriver {
       }
       return false
     })
-    this.#wire.flushSoon()
+    this.#connection.flushSoon()
   }
 
   #onFrame(type: number, flags: number, streamId: number, payload: Buffer): void {
@@ -172,7 +172,7 @@ export class EtcdDriver implements StoreProtocolDriver {
         if ((flags & HTTP2_FRAME_FLAGS.endStream) !== 0) this.#onEnd(streamId)
         return
       case HTTP2_FRAME_TYPES.resetStream:
-        return this.#wire.answer(
+        return this.#connection.answer(
           callOf(streamId),
           `${this.#authority} reset the stream with code ${payload.readUInt32BE()}`,
         )
@@ -181,8 +181,8 @@ export class EtcdDriver implements StoreProtocolDriver {
         return
       case HTTP2_FRAME_TYPES.ping:
         if ((flags & HTTP2_FRAME_FLAGS.ack) === 0)
-          writeHttp2Frame(this.#wire.out, HTTP2_FRAME_TYPES.ping, HTTP2_FRAME_FLAGS.ack, 0, payload)
-        return this.#wire.flushSoon()
+          writeHttp2Frame(this.#connection.out, HTTP2_FRAME_TYPES.ping, HTTP2_FRAME_FLAGS.ack, 0, payload)
+        return this.#connection.flushSoon()
       case HTTP2_FRAME_TYPES.goAway:
         throw new StoreProtocolError('the server is going away')
       case HTTP2_FRAME_TYPES.windowUpdate:
@@ -195,14 +195,14 @@ export class EtcdDriver implements StoreProtocolDriver {
   #onReceived(bytes: number): void {
     this.#receivedBytes += bytes
     if (this.#receivedBytes < REPLENISH_BYTES) return
-    writeWindowUpdate(this.#wire.out, this.#receivedBytes)
+    writeWindowUpdate(this.#connection.out, this.#receivedBytes)
     this.#receivedBytes = 0
-    this.#wire.flushSoon()
+    this.#connection.flushSoon()
   }
 
   #onEnd(streamId: number): void {
     const isAnswered = this.#answered.delete(streamId)
-    this.#wire.answer(callOf(streamId), isAnswered ? null : `${this.#authority} refused: see its log`)
+    this.#connection.answer(callOf(streamId), isAnswered ? null : `${this.#authority} refused: see its log`)
   }
 
   #onSettings(settings: Buffer): void {
@@ -214,8 +214,14 @@ export class EtcdDriver implements StoreProtocolDriver {
       for (const request of this.#unsent) request.window += value - this.#streamWindow
       this.#streamWindow = value
     }
-    writeHttp2Frame(this.#wire.out, HTTP2_FRAME_TYPES.settings, HTTP2_FRAME_FLAGS.ack, 0, new Uint8Array(0))
-    this.#wire.ready()
+    writeHttp2Frame(
+      this.#connection.out,
+      HTTP2_FRAME_TYPES.settings,
+      HTTP2_FRAME_FLAGS.ack,
+      0,
+      new Uint8Array(0),
+    )
+    this.#connection.ready()
     this.#send()
   }
 

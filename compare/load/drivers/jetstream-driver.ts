@@ -20,14 +20,14 @@ const NO_RESPONDERS_PAUSE_MS = 250
 const PUB_ACK = '{"stream"'
 
 export class JetStreamDriver implements StoreProtocolDriver {
-  readonly #wire: DriverConnection
+  readonly #connection: DriverConnection
   readonly #getPrefix: string
   readonly #putPrefix: string
   readonly #inbox: string
 
   /** @param inbox - a unique subject for the replies. */
-  constructor(wire: DriverConnection, options: { readonly bucket: string; readonly inbox: string }) {
-    this.#wire = wire
+  constructor(connection: DriverConnection, options: { readonly bucket: string; readonly inbox: string }) {
+    this.#connection = connection
     this.#putPrefix = `$KV.${options.bucket}.`
     this.#getPrefix = `$JS.API.DIRECT.GET.KV_${options.bucket}.${this.#putPrefix}`
     this.#inbox = `${options.inbox}.`
@@ -35,11 +35,11 @@ export class JetStreamDriver implements StoreProtocolDriver {
 
   begin(): void {
     const options = { verbose: false, headers: true, no_responders: true, lang: 'catenary', version: '1' }
-    this.#wire.out.text(`CONNECT ${JSON.stringify(options)}\r\nSUB ${this.#inbox}* 1\r\nPING\r\n`)
+    this.#connection.out.text(`CONNECT ${JSON.stringify(options)}\r\nSUB ${this.#inbox}* 1\r\nPING\r\n`)
   }
 
   request(call: number, operation: SingleRequestLoadOperation): void {
-    const { out } = this.#wire
+    const { out } = this.#connection
     const token = keyToNatsSubjectToken(operation.key)
     if (!('value' in operation))
       return out.text(`PUB ${this.#getPrefix}${token} ${this.#inbox}${call} 0\r\n\r\n`)
@@ -59,9 +59,9 @@ export class JetStreamDriver implements StoreProtocolDriver {
     const line = bytes.toString('latin1', at, lineEnd)
     if (line.startsWith('MSG ') || line.startsWith('HMSG ')) return this.#takeMessage(bytes, next, line)
     if (line === 'PING') {
-      this.#wire.out.text('PONG\r\n')
-      this.#wire.flushSoon()
-    } else if (line === 'PONG') this.#wire.ready()
+      this.#connection.out.text('PONG\r\n')
+      this.#connection.flushSoon()
+    } else if (line === 'PONG') this.#connection.ready()
     else if (line.startsWith('-ERR')) throw new StoreProtocolError(line)
     return next
   }
@@ -75,7 +75,7 @@ export class JetStreamDriver implements StoreProtocolDriver {
     if (kind === 'HMSG') this.#onHeaders(call, bytes, from)
     else {
       const isAcknowledged = bytes.toString('latin1', from, from + PUB_ACK.length) === PUB_ACK
-      this.#wire.answer(call, isAcknowledged ? null : bytes.toString('utf8', from, end))
+      this.#connection.answer(call, isAcknowledged ? null : bytes.toString('utf8', from, end))
     }
     return end + 2
   }
@@ -84,10 +84,13 @@ export class JetStreamDriver implements StoreProtocolDriver {
     const statusAt = from + HEADER_VERSION.length
     const hasStatus = bytes[statusAt] === SPACE
     const status = hasStatus ? bytes.toString('latin1', statusAt + 1, bytes.indexOf(CR, statusAt)) : ''
-    if (!hasStatus || status.startsWith('404')) this.#wire.answer(call, null)
-    else if (!status.startsWith('503')) this.#wire.answer(call, `jetstream answers ${status}`)
+    if (!hasStatus || status.startsWith('404')) this.#connection.answer(call, null)
+    else if (!status.startsWith('503')) this.#connection.answer(call, `jetstream answers ${status}`)
     else
-      setTimeout(() => this.#wire.answer(call, 'jetstream has no responders (503)'), NO_RESPONDERS_PAUSE_MS)
+      setTimeout(
+        () => this.#connection.answer(call, 'jetstream has no responders (503)'),
+        NO_RESPONDERS_PAUSE_MS,
+      )
   }
 }
 

@@ -66,7 +66,7 @@ function connectionsTo(
   spec: ThirdPartyLoadTargetSpec,
   dial: (
     endpoint: string,
-    driverOf: (wire: DriverConnection) => StoreProtocolDriver,
+    driverOf: (connection: DriverConnection) => StoreProtocolDriver,
   ) => ThirdPartyStoreConnection,
 ): Connections {
   switch (spec.kind) {
@@ -74,7 +74,7 @@ function connectionsTo(
     case 'etcd': {
       const serializable = spec.reads === 'serializable'
       const all = spec.endpoints.map((authority) =>
-        dial(authority, (wire) => new EtcdDriver(wire, { authority, serializable })),
+        dial(authority, (connection) => new EtcdDriver(connection, { authority, serializable })),
       )
       return { all, reader: roundRobin(all), writer: roundRobin(all) }
     }
@@ -82,14 +82,15 @@ function connectionsTo(
       const { bucket } = spec
       const all = spec.endpoints.map((endpoint) => {
         const inbox = `_B.${randomBytes(6).toString('hex')}`
-        return dial(endpoint, (wire) => new JetStreamDriver(wire, { bucket, inbox }))
+        return dial(endpoint, (connection) => new JetStreamDriver(connection, { bucket, inbox }))
       })
       return { all, reader: roundRobin(all), writer: roundRobin(all) }
     }
     // ZooKeeper answers the requests of a session in order, so a read would wait for the commit of earlier
     // writes in its session. Real applications have many sessions, so reads get their own sessions here.
     case 'zookeeper': {
-      const driverOf = (wire: DriverConnection) => new ZooKeeperDriver(wire, spec.reads === 'sync')
+      const driverOf = (connection: DriverConnection) =>
+        new ZooKeeperDriver(connection, spec.reads === 'sync')
       const [readers, writers] = [1, 2].map(() => spec.endpoints.map((one) => dial(one, driverOf)))
       const all = [...(readers ?? []), ...(writers ?? [])]
       return { all, reader: roundRobin(readers ?? []), writer: roundRobin(writers ?? []) }
@@ -98,11 +99,13 @@ function connectionsTo(
     // replicas have synced, so then the writes of each event-loop iteration take an idle connection.
     case 'redis': {
       const { endpoint, replicas = [], wait } = spec
-      const first = dial(endpoint, (wire) => new RedisDriver(wire, 0))
-      const others = replicas.map((one) => dial(one, (wire) => new RedisDriver(wire, 0, 'READONLY')))
+      const first = dial(endpoint, (connection) => new RedisDriver(connection, 0))
+      const others = replicas.map((one) =>
+        dial(one, (connection) => new RedisDriver(connection, 0, 'READONLY')),
+      )
       const readers = [first, ...others]
       if (wait === 0) return { all: readers, reader: roundRobin(readers), writer: roundRobin([first]) }
-      const driverOf = (wire: DriverConnection) => new RedisDriver(wire, wait)
+      const driverOf = (connection: DriverConnection) => new RedisDriver(connection, wait)
       const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, driverOf))
       const next = roundRobin(writers)
       let last: ThirdPartyStoreConnection | undefined

@@ -10,7 +10,7 @@ const LF = 10
 const WAIT_TIMEOUT_MS = 5000
 
 export class RedisDriver implements StoreProtocolDriver {
-  readonly #wire: DriverConnection
+  readonly #connection: DriverConnection
   readonly #greeting: string
   readonly #replicas: number
   /** How many writes each WAITAOF that is under way confirms, the oldest first. */
@@ -24,18 +24,18 @@ export class RedisDriver implements StoreProtocolDriver {
    * takes only writes.
    * @param greeting - the first command. A replica of a cluster answers reads only after READONLY.
    */
-  constructor(wire: DriverConnection, replicas: number, greeting: 'PING' | 'READONLY' = 'PING') {
-    this.#wire = wire
+  constructor(connection: DriverConnection, replicas: number, greeting: 'PING' | 'READONLY' = 'PING') {
+    this.#connection = connection
     this.#greeting = greeting
     this.#replicas = replicas
   }
 
   begin(): void {
-    this.#wire.out.text(command(this.#greeting))
+    this.#connection.out.text(command(this.#greeting))
   }
 
   request(_: number, operation: SingleRequestLoadOperation): void {
-    const { out } = this.#wire
+    const { out } = this.#connection
     const { key } = operation
     if (!('value' in operation)) return out.text(`*2\r\n$3\r\nGET\r\n$${key.length}\r\n${key}\r\n`)
     out.text(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${operation.value.length}\r\n`)
@@ -52,7 +52,7 @@ export class RedisDriver implements StoreProtocolDriver {
   onFlush(): void {
     if (this.#unconfirmed === 0) return
     const limits = [String(this.#replicas), String(WAIT_TIMEOUT_MS)]
-    this.#wire.out.text(command('WAIT', ...limits) + command('WAITAOF', '1', ...limits))
+    this.#connection.out.text(command('WAIT', ...limits) + command('WAITAOF', '1', ...limits))
     this.#batches.push(this.#unconfirmed)
     this.#unconfirmed = 0
   }
@@ -71,7 +71,7 @@ export class RedisDriver implements StoreProtocolDriver {
         // Reconnect if the greeting failed, or if this connection sends WAITAOF after its SETs. In that case,
         // later replies could no longer be matched to their commands.
         if (!this.#isGreeted || this.#replicas > 0) throw new StoreProtocolError(line)
-        this.#wire.answerOldest(line)
+        this.#connection.answerOldest(line)
         return next
       case ':': // the reply to WAIT decides nothing
         return next
@@ -80,7 +80,7 @@ export class RedisDriver implements StoreProtocolDriver {
       case '$': {
         const end = line === '-1' ? next : next + Number(line) + 2
         if (end > bytes.length) return -1
-        this.#wire.answerOldest(null)
+        this.#connection.answerOldest(null)
         return end
       }
       default:
@@ -103,7 +103,7 @@ export class RedisDriver implements StoreProtocolDriver {
     const error = isSynced
       ? null
       : `WAITAOF: ${master + replicas} of ${1 + this.#replicas} servers have synced`
-    for (let left = this.#batches.shift() ?? 0; left > 0; left--) this.#wire.answerOldest(error)
+    for (let left = this.#batches.shift() ?? 0; left > 0; left--) this.#connection.answerOldest(error)
     return end
   }
 
@@ -114,8 +114,8 @@ export class RedisDriver implements StoreProtocolDriver {
   #onSimple(): void {
     if (!this.#isGreeted) {
       this.#isGreeted = true
-      this.#wire.ready()
-    } else if (this.#replicas === 0) this.#wire.answerOldest(null)
+      this.#connection.ready()
+    } else if (this.#replicas === 0) this.#connection.answerOldest(null)
   }
 }
 

@@ -19,18 +19,18 @@ const SESSION_TIMEOUT_MS = 30_000
 const HEADER_BYTES = 16
 
 export class ZooKeeperDriver implements StoreProtocolDriver {
-  readonly #wire: DriverConnection
+  readonly #connection: DriverConnection
   readonly #syncs: boolean
   #state: 'connecting' | 'creating the parent znode' | 'ready' = 'connecting'
 
   /** @param syncs - if true, a read sends `sync` and then `getData`, and completes when both are answered. */
-  constructor(wire: DriverConnection, syncs: boolean) {
-    this.#wire = wire
+  constructor(connection: DriverConnection, syncs: boolean) {
+    this.#connection = connection
     this.#syncs = syncs
   }
 
   begin(): void {
-    this.#wire.out.put(encodeNewSessionRequest(SESSION_TIMEOUT_MS))
+    this.#connection.out.put(encodeNewSessionRequest(SESSION_TIMEOUT_MS))
     this.#send(XID_ASIDE, { type: 'create', path: PARENT, data: new Uint8Array(0), acl: OPEN_ACL, flags: 0 })
   }
 
@@ -72,23 +72,23 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
       throw new StoreProtocolError(`${this.#state === 'ready' ? 'sync' : `create ${PARENT}`}: error ${err}`)
     if (this.#state === 'ready') return
     this.#state = 'ready'
-    this.#wire.ready()
+    this.#connection.ready()
   }
 
   #onAnswer(call: number, err: number): void {
-    if (err === 0) return this.#wire.answer(call, null)
-    const operation = this.#wire.operationOf(call)
+    if (err === 0) return this.#connection.answer(call, null)
+    const operation = this.#connection.operationOf(call)
     if (operation === undefined || (err === ERR.noNode && operation.type === 'read'))
-      return this.#wire.answer(call, null)
+      return this.#connection.answer(call, null)
     if (err !== ERR.nodeExists || operation.type !== 'insert')
-      return this.#wire.answer(call, `${operation.type} ${keyToZnodePath(operation.key)}: error ${err}`)
+      return this.#connection.answer(call, `${operation.type} ${keyToZnodePath(operation.key)}: error ${err}`)
     // The key exists already, because the store is being filled again. Overwrite it, as the other stores do.
     this.request(call, { ...operation, type: 'update' })
-    this.#wire.flushSoon()
+    this.#connection.flushSoon()
   }
 
   #send(xid: number, request: ZkRequest): void {
-    this.#wire.out.put(encodeRequest(xid, request))
+    this.#connection.out.put(encodeRequest(xid, request))
   }
 }
 

@@ -6,7 +6,7 @@ import { bytesToDisplayText } from './value-text.ts'
 export function describeAbdMessage(
   message: AbdMessage,
 ): MessageLook & { readonly kind: string; readonly label: string; readonly routine: boolean } {
-  const common = { kind: `abd-${message.type}`, routine: message.stamp.round === 0 }
+  const common = { kind: `abd-${message.type}`, routine: message.header.round === 0 }
   switch (message.type) {
     case 'query':
       return { ...common, label: 'your tag?', tone: 'query', sign: '?' }

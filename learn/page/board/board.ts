@@ -48,14 +48,14 @@ const STEP_AT_MOST_MS = 60_000
 export class InteractiveSimulation {
   readonly options: InteractiveSimulationOptions
   #run: ForwardOnlySimulationRun
-  #looker: SimulatedClusterViewBuilder
+  #viewBuilder: SimulatedClusterViewBuilder
   #frames = new TimeSliderFrameStore()
   #actions: TimedVisitorAction[] = []
   /** The past moment that is displayed after a call of `seek`, or null if the present is displayed. */
   #shown: TimeSliderFrame | null = null
   /** Serializes calls: a second call waits until the first has finished. */
   #busy: Promise<unknown> = Promise.resolve()
-  readonly #breathe: YieldToBrowser | null
+  readonly #yieldToBrowser: YieldToBrowser | null
   /**
    * True if the time slider still needs a snapshot of the view after the visitor's last action. The snapshot
    * is taken only when time advances, because several actions may happen at the same moment.
@@ -63,19 +63,19 @@ export class InteractiveSimulation {
   #recordDue = false
   #told = false
 
-  private constructor(options: InteractiveSimulationOptions, breathe: YieldToBrowser | null) {
+  private constructor(options: InteractiveSimulationOptions, yieldToBrowser: YieldToBrowser | null) {
     this.options = options
-    this.#breathe = breathe
-    this.#run = new ForwardOnlySimulationRun(options, breathe)
-    this.#looker = new SimulatedClusterViewBuilder(this.#run)
+    this.#yieldToBrowser = yieldToBrowser
+    this.#run = new ForwardOnlySimulationRun(options, yieldToBrowser)
+    this.#viewBuilder = new SimulatedClusterViewBuilder(this.#run)
   }
 
   /**
    * Boots a cluster and runs it until every chain is formed, which takes some virtual seconds. The page
    * displays that moment as time 0. Then replays the actions up to `untilMs`, or all of them.
    *
-   * @param breathe - called regularly during long runs, so that the page can draw. It may return a promise of
-   * the next animation frame.
+   * @param yieldToBrowser - called regularly during long runs, so that the page can draw. It may return a
+   * promise of the next animation frame.
    * @param told - true for a scenario of the tutorial. The run then starts with `quiet` set, and the
    * linearizability result is stored for each recorded moment.
    * @throws {RangeError} the options or actions are invalid. `parseInteractiveSimulationOptions` and `fromLink` report this
@@ -86,15 +86,19 @@ export class InteractiveSimulation {
     actions: readonly TimedVisitorAction[] = [],
     {
       untilMs = 0,
-      breathe = null,
+      yieldToBrowser = null,
       told = false,
-    }: { readonly untilMs?: number; readonly told?: boolean; readonly breathe?: YieldToBrowser | null } = {},
+    }: {
+      readonly untilMs?: number
+      readonly told?: boolean
+      readonly yieldToBrowser?: YieldToBrowser | null
+    } = {},
   ): Promise<InteractiveSimulation> {
     const options = parseInteractiveSimulationOptions(said)
     if (isValidationFailure(options)) throw new RangeError(options.error)
     const checked = parseTimedVisitorActions(actions)
     if (isValidationFailure(checked)) throw new RangeError(checked.error)
-    const board = new InteractiveSimulation(options, breathe)
+    const board = new InteractiveSimulation(options, yieldToBrowser)
     board.#told = told
     board.quiet = told
     await board.#replay(checked, untilMs)
@@ -116,7 +120,7 @@ export class InteractiveSimulation {
    * happened.
    */
   get view(): SimulatedClusterView {
-    return this.#shown?.view ?? this.#looker.look()
+    return this.#shown?.view ?? this.#viewBuilder.look()
   }
 
   /**
@@ -267,9 +271,9 @@ export class InteractiveSimulation {
         // Do not record views for the time slider during the replay, because the original run has recorded
         // them.
         this.#frames = new TimeSliderFrameStore({ records: false })
-        this.#run = new ForwardOnlySimulationRun(this.options, this.#breathe)
+        this.#run = new ForwardOnlySimulationRun(this.options, this.#yieldToBrowser)
         this.quiet = this.#told
-        this.#looker = new SimulatedClusterViewBuilder(this.#run)
+        this.#viewBuilder = new SimulatedClusterViewBuilder(this.#run)
         this.#actions = []
         await this.#replay(actions, 0)
         await this.#reach(atMs, events)
@@ -343,7 +347,7 @@ export class InteractiveSimulation {
     this.#recordDue = false
     if (!this.#frames.records) return
     const verdict = this.#told ? this.#run.verdict : null
-    this.#frames.add({ view: this.#looker.look(), actions: this.#actions.length, verdict })
+    this.#frames.add({ view: this.#viewBuilder.look(), actions: this.#actions.length, verdict })
   }
 
   #alone(work: () => Promise<unknown>, { evenPast = false } = {}): Promise<void> {

@@ -53,11 +53,15 @@ const STOP_MS_MAX = 6000
 /** @throws {Error} the run never reaches the state that a stop describes. */
 export async function recordTutorialRun(
   { options, actions, fromMs, untilMs, stops }: TutorialRunScript,
-  breathe: YieldToBrowser | null = null,
+  yieldToBrowser: YieldToBrowser | null = null,
 ): Promise<RecordedTutorialRun> {
   const before = actions.filter(({ atMs }) => atMs <= fromMs)
   const script = actions.slice(before.length)
-  const board = await InteractiveSimulation.open(options, before, { untilMs: fromMs, told: true, breathe })
+  const board = await InteractiveSimulation.open(options, before, {
+    untilMs: fromMs,
+    told: true,
+    yieldToBrowser,
+  })
   const found: RecordedStop[] = []
   const eventsMs = new Set<number>()
   for (const stop of stops) {
@@ -65,7 +69,7 @@ export async function recordTutorialRun(
     while (board.view.atMs === found.at(-1)?.atMs || !stop.when(board.view, board.verdict)) {
       if (board.view.atMs >= untilMs) throw new Error(`The run never reaches this stop: ${stop.say}`)
       if (await board.recordNext(script, LOOK_EVERY_MS)) eventsMs.add(board.view.atMs)
-      await breathe?.()
+      await yieldToBrowser?.()
     }
     found.push({ ...stop, atMs: board.view.atMs, view: board.view, verdict: board.verdict })
     eventsMs.add(board.view.atMs)

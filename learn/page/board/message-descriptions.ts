@@ -51,10 +51,10 @@ export class MessageDescriber {
   readonly #said = new Map<string, string>()
 
   /** Must be called once for each message, in the order of sending. */
-  tell(parcel: InFlightMessageView): MessageDescription {
-    const { from, to, listener, payload } = parcel
+  tell(inFlight: InFlightMessageView): MessageDescription {
+    const { from, to, listener, payload } = inFlight
     if (listener === 'client')
-      return { plane: 'zookeeper', ...describeZooKeeperMessage(parcel), ...OF_COORDINATORS }
+      return { plane: 'zookeeper', ...describeZooKeeperMessage(inFlight), ...OF_COORDINATORS }
     if (listener === 'peer') {
       const words = (payload as CoordinatorMessageBatch).messages.map((message) =>
         this.#peerWords(`${from}>${to}`, message),
@@ -206,9 +206,9 @@ export function describeRaftCommand(command: Uint8Array | null): string {
 export function buildMessageFieldViews({
   listener,
   payload,
-  ...parcel
+  ...inFlight
 }: InFlightMessageView): readonly MessageFieldView[] {
-  if (listener === 'client') return zookeeperMessageFields({ listener, payload, ...parcel })
+  if (listener === 'client') return zookeeperMessageFields({ listener, payload, ...inFlight })
   const messages: readonly object[] =
     listener === 'peer'
       ? (payload as CoordinatorMessageBatch).messages.map((message) =>

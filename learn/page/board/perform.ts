@@ -184,4 +184,4 @@ function changeMessage(
 }
 
 const isOfStream = ({ network }: SimCluster, id: number): boolean =>
-  network.parcels().some((parcel) => parcel.id === id && parcel.listener === 'client')
+  network.parcels().some((inFlight) => inFlight.id === id && inFlight.listener === 'client')

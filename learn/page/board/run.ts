@@ -38,7 +38,7 @@ import { VisitorCoordinatorSession } from './visitor-session.ts'
 export type YieldToBrowser = () => Promise<void>
 
 interface Handled {
-  readonly parcel: InFlightMessageView
+  readonly inFlight: InFlightMessageView
   readonly words: MessageDescription
 }
 
@@ -79,7 +79,7 @@ export class ForwardOnlySimulationRun {
   caption: HandlerCaptionView | null = null
   /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
   quiet = false
-  readonly #breathe: YieldToBrowser | null
+  readonly #yieldToBrowser: YieldToBrowser | null
   readonly #teller = new MessageDescriber()
   readonly #watch: TimelineMarkDetector
   #weakReads = 0
@@ -88,15 +88,15 @@ export class ForwardOnlySimulationRun {
   #handled: Handled | null = null
   #wrong = false
 
-  constructor(options: InteractiveSimulationOptions, breathe: YieldToBrowser | null) {
+  constructor(options: InteractiveSimulationOptions, yieldToBrowser: YieldToBrowser | null) {
     this.options = options
-    this.#breathe = breathe
+    this.#yieldToBrowser = yieldToBrowser
     this.cluster = createVisitorSimCluster(options, (failure) => this.#onFailure(failure))
     this.checker = new IncrementalHistoryChecker(this.cluster.history.events)
     this.#watch = new TimelineMarkDetector(this.cluster, (kind, text) => this.mark(kind, text))
     this.cluster.network.watcher = {
-      sent: (parcel) => this.#sent(parcel),
-      handles: (parcel) => this.#handles(parcel),
+      sent: (inFlight) => this.#sent(inFlight),
+      handles: (inFlight) => this.#handles(inFlight),
       lost: (id) => {
         this.arrows.lost(id, this.atMs)
         this.words.delete(id)
@@ -182,7 +182,8 @@ export class ForwardOnlySimulationRun {
       if (scheduler.hasPromises) await scheduler.runPromises()
       this.#look()
       if (stop()) return true
-      if (this.#breathe !== null && scheduler.count % BREATHE_EVENTS === 0) await this.#breathe()
+      if (this.#yieldToBrowser !== null && scheduler.count % BREATHE_EVENTS === 0)
+        await this.#yieldToBrowser()
     }
     await scheduler.runUntil(untilUs)
     return false
@@ -257,20 +258,20 @@ export class ForwardOnlySimulationRun {
     this.#mattered = true
   }
 
-  #sent(parcel: InFlightMessageView): void {
-    const words = this.#teller.tell(parcel)
+  #sent(inFlight: InFlightMessageView): void {
+    const words = this.#teller.tell(inFlight)
     if (this.words.size >= WORDS_MAX) this.#forgetWords()
-    this.words.set(parcel.id, words)
+    this.words.set(inFlight.id, words)
     if (this.quiet && !words.routine && !isCoordinatorMessage(words)) this.#mattered = true
-    if (this.#begun) this.arrows.sent(parcel, words, this.atMs)
+    if (this.#begun) this.arrows.sent(inFlight, words, this.atMs)
   }
 
-  #handles(parcel: InFlightMessageView): unknown {
-    const words = this.words.get(parcel.id) ?? this.#teller.tell(parcel)
-    this.words.delete(parcel.id)
-    this.arrows.received(parcel.id, this.atMs)
-    this.#handled = { parcel, words }
-    return parcel.listener === RAFT_PEER_LISTENER_NAME ? this.#heardByMember(parcel) : parcel.payload
+  #handles(inFlight: InFlightMessageView): unknown {
+    const words = this.words.get(inFlight.id) ?? this.#teller.tell(inFlight)
+    this.words.delete(inFlight.id)
+    this.arrows.received(inFlight.id, this.atMs)
+    this.#handled = { inFlight, words }
+    return inFlight.listener === RAFT_PEER_LISTENER_NAME ? this.#heardByMember(inFlight) : inFlight.payload
   }
 
   /**
@@ -328,7 +329,7 @@ export class ForwardOnlySimulationRun {
   }
 }
 
-function captionOf({ parcel: { from, to }, words: { plane, kind, label } }: Handled): HandlerCaptionView {
+function captionOf({ inFlight: { from, to }, words: { plane, kind, label } }: Handled): HandlerCaptionView {
   return {
     text: `${to} handles ${label} from ${from}`,
     ...(findHandlerCaption(plane, kind) ?? TIMER_AND_DISK_HANDLER_CAPTIONS.server),

@@ -104,7 +104,7 @@ export class SimulatedClusterViewBuilder {
     const parcels = run.cluster.network.parcels()
     parcels.sort((a, b) => a.id - b.id)
     const shown = parcels.length <= MESSAGES_SHOWN_MAX ? parcels : this.#mostTelling(parcels)
-    const views = shown.map((parcel) => this.#messageView(parcel))
+    const views = shown.map((inFlight) => this.#messageView(inFlight))
     this.#messages = new Map(views.map((view) => [view.id, view]))
     return { shown: views, hidden: parcels.length - shown.length }
   }
@@ -114,25 +114,25 @@ export class SimulatedClusterViewBuilder {
     return telling.slice(0, MESSAGES_SHOWN_MAX)
   }
 
-  #messageView(parcel: InFlightMessageView): MessageView {
+  #messageView(inFlight: InFlightMessageView): MessageView {
     const { startUs, words } = this.#run
-    const held = parcel.held === 'hand' ? 'visitor' : parcel.held
-    const dueMs = parcel.dueUs === null ? null : (parcel.dueUs - startUs) / 1000
-    const known = this.#messages.get(parcel.id)
+    const held = inFlight.held === 'hand' ? 'visitor' : inFlight.held
+    const dueMs = inFlight.dueUs === null ? null : (inFlight.dueUs - startUs) / 1000
+    const known = this.#messages.get(inFlight.id)
     if (known !== undefined)
       return known.dueMs === dueMs && known.held === held ? known : { ...known, dueMs, held }
-    const told = words.get(parcel.id)
+    const told = words.get(inFlight.id)
     return {
-      id: parcel.id,
-      from: parcel.from,
-      to: parcel.to,
+      id: inFlight.id,
+      from: inFlight.from,
+      to: inFlight.to,
       plane: told?.plane ?? 'chain',
       label: told?.label ?? 'message',
       kind: told?.kind ?? 'message',
       tone: told?.tone ?? 'other',
       sign: told?.sign ?? '',
-      fields: buildMessageFieldViews(parcel),
-      sentMs: (parcel.sentUs - startUs) / 1000,
+      fields: buildMessageFieldViews(inFlight),
+      sentMs: (inFlight.sentUs - startUs) / 1000,
       dueMs,
       held,
       routine: told?.routine ?? false,

@@ -37,8 +37,8 @@ function packetsOf(payload: unknown): Uint8Array[] {
   return packets
 }
 
-export function describeZooKeeperMessage(parcel: InFlightMessageView): Words {
-  const all = packetsOf(parcel.payload).map((packet) => packetWords(parcel, packet))
+export function describeZooKeeperMessage(inFlight: InFlightMessageView): Words {
+  const all = packetsOf(inFlight.payload).map((packet) => packetWords(inFlight, packet))
   const shown = all.filter(({ routine }) => !routine)
   const first = shown[0] ?? all[0]
   if (first === undefined) return { kind: 'bytes', label: 'bytes', routine: false }
@@ -49,9 +49,9 @@ export function describeZooKeeperMessage(parcel: InFlightMessageView): Words {
   }
 }
 
-function packetWords(parcel: InFlightMessageView, packet: Uint8Array): Words {
+function packetWords(inFlight: InFlightMessageView, packet: Uint8Array): Words {
   try {
-    return parcel.byDialler ? requestWords(packet) : replyWords(packet)
+    return inFlight.byDialler ? requestWords(packet) : replyWords(packet)
   } catch {
     return { kind: 'bytes', label: 'bytes', routine: false }
   }
@@ -84,21 +84,21 @@ function replyWords(packet: Uint8Array): Words {
   }
 }
 
-export function zookeeperMessageFields(parcel: InFlightMessageView): readonly MessageFieldView[] {
-  return packetsOf(parcel.payload).flatMap((packet) => {
+export function zookeeperMessageFields(inFlight: InFlightMessageView): readonly MessageFieldView[] {
+  return packetsOf(inFlight.payload).flatMap((packet) => {
     try {
-      return packetFields(parcel, packet)
+      return packetFields(inFlight, packet)
     } catch {
       return [{ name: 'bytes', value: String(packet.length) }]
     }
   })
 }
 
-function packetFields(parcel: InFlightMessageView, packet: Uint8Array): MessageFieldView[] {
-  const said = packetWords(parcel, packet)
+function packetFields(inFlight: InFlightMessageView, packet: Uint8Array): MessageFieldView[] {
+  const said = packetWords(inFlight, packet)
   if (said.kind === 'connect' || said.kind === 'connected' || said.kind === 'bytes')
     return [{ name: said.kind, value: `${packet.length} bytes` }]
-  if (parcel.byDialler) {
+  if (inFlight.byDialler) {
     const decoded = decodeRequest(packet)
     return Object.entries(
       decoded.type === 'request' ? { xid: decoded.xid, ...decoded.request } : decoded,

@@ -178,7 +178,7 @@ export class ProtocolRunSimulator implements ProtocolPanelDataSource {
       kind === 'read' ? { type: 'get', key } : { type: 'put', key, value },
     )
     const id = history.invoke(`request ${history.operations}`, input)
-    const waiter: OperationCallbacks = {
+    const callbacks: OperationCallbacks = {
       done: (result) => {
         history.ok(id, toCheckerOutput(input, result) ?? {})
         onAnswer()
@@ -200,7 +200,7 @@ export class ProtocolRunSimulator implements ProtocolPanelDataSource {
       command.type === 'get'
         ? { ...common, type: 'read', command, consistency: { type: 'strong' } }
         : { ...common, type: 'write', command: command as WriteCommand },
-      waiter,
+      callbacks,
     )
   }
 }

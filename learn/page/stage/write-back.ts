@@ -68,7 +68,7 @@ class Quorum {
     for (let wave = 0; wave < waves; wave++)
       for (const { from, to, message } of this.#inFlight.splice(0)) {
         // Round 0 is a probe, which only measures the link.
-        if (message.stamp.round > 0)
+        if (message.header.round > 0)
           this.#arrows.push(
             createSlideshowArrow(nameOf(from), nameOf(to), describeAbdMessage(message), outcome),
           )

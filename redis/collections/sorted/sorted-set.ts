@@ -82,7 +82,7 @@ export const compareByScore = (a: ScoredMember, b: ScoredMember): number =>
 export class SortedSet {
   /** Number of members. */
   size: number
-  readonly #space: ProgramKeyspace
+  readonly #keyspace: ProgramKeyspace
   readonly #key: Key
   readonly #root: CollectionRoot
   readonly #tree: CountedBTree
@@ -93,16 +93,16 @@ export class SortedSet {
   #hasStale: boolean | undefined
   #deleted = 0
 
-  constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
+  constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
     const [size = 0, isLoose = 0, lastId = 0, wasTrimmed = 0] = root.counts
-    this.#space = space
+    this.#keyspace = keyspace
     this.#key = key
     this.#root = root
     this.#parts = new CollectionPartKeys(key, root.born)
     this.size = size
     this.#isCompact = isLoose === 0
     this.#hasStale = wasTrimmed === 0 ? false : undefined
-    const kept = space.bufferAt(key)
+    const kept = keyspace.bufferAt(key)
     this.#tree =
       kept instanceof CountedBTree
         ? kept
@@ -111,10 +111,11 @@ export class SortedSet {
 
   #nodes(): TreeNodeStore {
     return {
-      read: (id) => this.#space.item(this.#parts.of(treeNodeKeySuffix(id)))?.value ?? throwMissingTreeNode(),
+      read: (id) =>
+        this.#keyspace.item(this.#parts.of(treeNodeKeySuffix(id)))?.value ?? throwMissingTreeNode(),
       write: (id, bytes) => {
         const part = this.#parts.of(treeNodeKeySuffix(id))
-        return bytes === null ? this.#space.deleteItem(part) : this.#space.putItem(part, bytes)
+        return bytes === null ? this.#keyspace.deleteItem(part) : this.#keyspace.putItem(part, bytes)
       },
     }
   }
@@ -133,7 +134,7 @@ export class SortedSet {
   score(name: string): number | null {
     const { top } = this.#tree
     if (top.height === 0) {
-      this.#space.spend(COST_OF_DESCENT)
+      this.#keyspace.spend(COST_OF_DESCENT)
       const index = top.indexOf(name)
       return index < 0 ? null : top.score(index)
     }
@@ -149,7 +150,7 @@ export class SortedSet {
 
   /** Returns the member that has `rank` members before it. It must exist. */
   at(rank: number): ScoredMember {
-    this.#space.spend(COST_OF_DESCENT)
+    this.#keyspace.spend(COST_OF_DESCENT)
     const { leaf, index } = this.#tree.seek(rank)
     return leaf.scored(index)
   }
@@ -160,7 +161,7 @@ export class SortedSet {
     isReverse: boolean,
     visit: (leaf: TreeNode, first: number, end: number) => void,
   ): void {
-    this.#space.spend((to - from) * COST_OF_VISIT)
+    this.#keyspace.spend((to - from) * COST_OF_VISIT)
     for (let left = to - from; left > 0; ) {
       const { leaf, index } = this.#tree.seek(isReverse ? from + left - 1 : to - left)
       const count = Math.min(left, isReverse ? index + 1 : leaf.count - index)
@@ -181,7 +182,7 @@ export class SortedSet {
   *inOrder(): Generator<ScoredMember, void> {
     for (let rank = 0; rank < this.size; ) {
       const { leaf } = this.#tree.seek(rank)
-      this.#space.spend(leaf.count * COST_OF_VISIT)
+      this.#keyspace.spend(leaf.count * COST_OF_VISIT)
       yield* leaf.slice()
       rank += leaf.count
     }
@@ -207,7 +208,11 @@ export class SortedSet {
         .map(memberOf)
         .filter((each) => each.position >= position)
     const prefix = this.#parts.of(MEMBER_KEY_TYPE_TAGS.zset)
-    for (const page of scanCollectionMemberPages(this.#space, prefix, { position, wanted, most: Infinity }))
+    for (const page of scanCollectionMemberPages(this.#keyspace, prefix, {
+      position,
+      wanted,
+      most: Infinity,
+    }))
       for (const { key, value } of page) {
         const name = key.slice(prefix.length + MEMBER_NAME_HASH_BYTES)
         const isStale = this.#isStale({ name, score: parseStoredScore(value) })
@@ -245,7 +250,8 @@ export class SortedSet {
     if (old !== null) this.#tree.remove({ name, score: old })
     this.#tree.insert({ name, score: score + 0 }) // This turns -0 into 0.
     if (wasPacked && !this.#isPacked)
-      for (const each of this.inOrder()) this.#space.moveItem(this.#partOf(each.name), scoreValue(each.score))
+      for (const each of this.inOrder())
+        this.#keyspace.moveItem(this.#partOf(each.name), scoreValue(each.score))
   }
 
   /**
@@ -255,17 +261,17 @@ export class SortedSet {
    */
   fill(members: readonly ScoredMember[]): void {
     for (const { name } of members) this.checkName(name)
-    this.#space.spend(members.length * COST_OF_DESCENT)
+    this.#keyspace.spend(members.length * COST_OF_DESCENT)
     this.#tree.fill(members.map(({ name, score }) => ({ name, score: score + 0 })).sort(compareByScore))
     for (const { name, score } of members) this.#record(name, score, false)
     this.#tree.flush()
-    this.#space.putRoot(this.#key, this.#newRoot())
+    this.#keyspace.putRoot(this.#key, this.#newRoot())
   }
 
   /** Replaces the value of another key by a copy. @throws {ReplyError} a name is too long for that key. */
   copyTo(key: Key): void {
-    this.#space.delete(key)
-    const copy = newSortedSet(this.#space, key)
+    this.#keyspace.delete(key)
+    const copy = newSortedSet(this.#keyspace, key)
     copy.#isCompact = this.#isCompact
     copy.fill(this.#byPosition())
   }
@@ -284,7 +290,7 @@ export class SortedSet {
   removeRanks(ranks: RankRange, isReverse = false): void {
     const count = ranks.to - ranks.from
     if (count === 0) return
-    if (count === this.size && count > DELETED_MAX) return this.#space.delete(this.#key)
+    if (count === this.size && count > DELETED_MAX) return this.#keyspace.delete(this.#key)
     if (count > DELETED_MAX) this.#trim(ranks)
     else {
       const members = this.slice(ranks)
@@ -302,7 +308,7 @@ export class SortedSet {
     this.delete(this.at(from).name)
     const { members, subtrees } = this.#tree.removeRanks(from, to - 1)
     for (const { name } of members) this.#record(name, null, true)
-    scheduleTrimCleanup(this.#space, this.#key, this.#root.born, encodeTreeNodeIds(subtrees))
+    scheduleTrimCleanup(this.#keyspace, this.#key, this.#root.born, encodeTreeNodeIds(subtrees))
     this.size = size
     this.#hasStale = true
   }
@@ -321,7 +327,7 @@ export class SortedSet {
       for (const { name } of node.height === 0 ? node.slice() : []) {
         const [part, score] = [this.#partOf(name), this.#scoreInPart(name)]
         // The member may have been added again since the trim, even with the same score.
-        if (score !== null && !this.#tree.has({ name, score })) this.#space.deleteItem(part)
+        if (score !== null && !this.#tree.has({ name, score })) this.#keyspace.deleteItem(part)
         budget.spend(part.length)
       }
     } while (subtrees.length > 0 && !budget.isSpent)
@@ -341,9 +347,9 @@ export class SortedSet {
    * fail. The changed nodes are written at the end of the batch of commands.
    */
   close(): void {
-    if (this.size > 0) return this.#space.putRoot(this.#key, this.#newRoot(), this.#tree)
-    this.#space.delete(this.#key)
-    if (this.#deleted > DELETED_MAX) this.#space.forgetParts(this.#parts.prefix)
+    if (this.size > 0) return this.#keyspace.putRoot(this.#key, this.#newRoot(), this.#tree)
+    this.#keyspace.delete(this.#key)
+    if (this.#deleted > DELETED_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
   }
 
   #newRoot(): CollectionRoot {
@@ -361,9 +367,9 @@ export class SortedSet {
   /** Counts the change of a member, and writes its score part or a note. A score of null removes it. */
   #record(name: string, score: number | null, existed: boolean): void {
     const [part, value] = [this.#partOf(name), score === null ? null : scoreValue(score)]
-    if (this.#isPacked) this.#space.note(part, value, existed)
-    else if (value === null) this.#space.deleteItem(part)
-    else this.#space.putItem(part, value)
+    if (this.#isPacked) this.#keyspace.note(part, value, existed)
+    else if (value === null) this.#keyspace.deleteItem(part)
+    else this.#keyspace.putItem(part, value)
     if (value === null) this.#deleted++
     this.size += Number(value !== null) - Number(existed)
     if (!existed)
@@ -371,11 +377,11 @@ export class SortedSet {
   }
 
   #spendOnDescent(name: string): void {
-    this.#space.spendOnItem(name.length * this.#tree.top.height, COST_OF_DESCENT)
+    this.#keyspace.spendOnItem(name.length * this.#tree.top.height, COST_OF_DESCENT)
   }
 
   #scoreInPart(name: string): number | null {
-    const part = this.#space.item(this.#partOf(name))
+    const part = this.#keyspace.item(this.#partOf(name))
     return part === null ? null : parseStoredScore(part.value)
   }
 
@@ -385,7 +391,7 @@ export class SortedSet {
   }
 
   #mayHaveStale(): boolean {
-    this.#hasStale ??= hasPendingTrimCleanup(this.#space, this.#key, this.#root.born)
+    this.#hasStale ??= hasPendingTrimCleanup(this.#keyspace, this.#key, this.#root.born)
     return this.#hasStale
   }
 
@@ -399,14 +405,19 @@ export class SortedSet {
 }
 
 /** Opens the sorted set at a key, or returns null if the key is absent. @throws {ReplyError} another type. */
-export function openSortedSet(space: ProgramKeyspace, key: Key): SortedSet | null {
-  const root = findCollectionRoot(space, key, 'zset')
-  return root === null ? null : new SortedSet(space, key, root)
+export function openSortedSet(keyspace: ProgramKeyspace, key: Key): SortedSet | null {
+  const root = findCollectionRoot(keyspace, key, 'zset')
+  return root === null ? null : new SortedSet(keyspace, key, root)
 }
 
 /** Creates an empty sorted set for a key that is absent. */
-export const newSortedSet = (space: ProgramKeyspace, key: Key): SortedSet =>
-  new SortedSet(space, key, { type: 'zset', born: space.seq, counts: [], body: TreeNode.empty(0).toBytes() })
+export const newSortedSet = (keyspace: ProgramKeyspace, key: Key): SortedSet =>
+  new SortedSet(keyspace, key, {
+    type: 'zset',
+    born: keyspace.seq,
+    counts: [],
+    body: TreeNode.empty(0).toBytes(),
+  })
 
 /**
  * Replaces the value of a key by a sorted set of members with distinct names, or deletes it if there are
@@ -415,12 +426,12 @@ export const newSortedSet = (space: ProgramKeyspace, key: Key): SortedSet =>
  * @throws {ReplyError} a name is too long.
  */
 export function replaceKeyWithSortedSet(
-  space: ProgramKeyspace,
+  keyspace: ProgramKeyspace,
   key: Key,
   members: readonly ScoredMember[],
 ): void {
-  space.delete(key)
-  if (members.length > 0) newSortedSet(space, key).fill(members)
+  keyspace.delete(key)
+  if (members.length > 0) newSortedSet(keyspace, key).fill(members)
 }
 
 const memberOf = ({ name, score }: ScoredMember): PackedCollectionMember => ({

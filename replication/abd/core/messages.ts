@@ -8,9 +8,9 @@ export type AbdMessage = AbdRequest | AbdReply
 
 export type AbdRequest =
   /** Asks for the registers of some keys. A query without keys is a probe, which only measures the link. */
-  | { readonly type: 'query'; readonly stamp: EchoedRequestHeader; readonly items: readonly RegisterQuery[] }
+  | { readonly type: 'query'; readonly header: EchoedRequestHeader; readonly items: readonly RegisterQuery[] }
   /** Asks the receiver to keep each register, unless it has one with a higher tag. */
-  | { readonly type: 'store'; readonly stamp: EchoedRequestHeader; readonly items: readonly KeyedRegister[] }
+  | { readonly type: 'store'; readonly header: EchoedRequestHeader; readonly items: readonly KeyedRegister[] }
 
 export type AbdReply =
   /**
@@ -22,7 +22,7 @@ export type AbdReply =
   | (ReplyHead & { readonly type: 'ack' })
 
 interface ReplyHead {
-  readonly stamp: EchoedRequestHeader
+  readonly header: EchoedRequestHeader
   /**
    * Whether the sender holds back no reply to an earlier request of this asker. Links keep the order, so an
    * earlier request that still has no reply was then lost, or its reply was.

@@ -47,25 +47,25 @@ export class PeerLinkState {
     return nowMs - this.#lastQuery.sentAtMs >= PROBE_MS
   }
 
-  onSent({ type, stamp }: AbdRequest, bytes: number): void {
+  onSent({ type, header }: AbdRequest, bytes: number): void {
     if (type === 'query') {
-      this.#lastQuery = stamp
-      this.#silentSinceMs ??= stamp.sentAtMs
+      this.#lastQuery = header
+      this.#silentSinceMs ??= header.sentAtMs
     }
     if (bytes === 0) return
-    this.#inFlight.push({ serial: stamp.serial, bytes })
+    this.#inFlight.push({ serial: header.serial, bytes })
     this.#inFlightBytes += bytes
   }
 
-  onReply({ type, stamp, settles }: AbdReply, nowMs: number): void {
+  onReply({ type, header, settles }: AbdReply, nowMs: number): void {
     this.#isDown = false
     // An ack has waited for the disk, so only answers measure the round trip.
     if (type === 'answer') {
-      this.#roundTripMs += SMOOTHING * (nowMs - stamp.sentAtMs - this.#roundTripMs)
-      this.#silentSinceMs = stamp.serial < this.#lastQuery.serial ? nowMs : null
+      this.#roundTripMs += SMOOTHING * (nowMs - header.sentAtMs - this.#roundTripMs)
+      this.#silentSinceMs = header.serial < this.#lastQuery.serial ? nowMs : null
     }
-    if (!settles || this.hasSettled(stamp.serial)) return
-    this.#settledSerial = stamp.serial
+    if (!settles || this.hasSettled(header.serial)) return
+    this.#settledSerial = header.serial
     while (this.#inFlight[0] !== undefined && this.hasSettled(this.#inFlight[0].serial))
       this.#inFlightBytes -= this.#inFlight.shift()?.bytes ?? 0
   }

@@ -12,7 +12,7 @@ import type { AbdOutbox, AbdState } from './state.ts'
 export function onQuery(
   abd: AbdState,
   from: number,
-  stamp: EchoedRequestHeader,
+  header: EchoedRequestHeader,
   items: readonly RegisterQuery[],
   out: AbdOutbox,
 ): void {
@@ -28,13 +28,13 @@ export function onQuery(
     if (isNeeded) bytes += register.value?.length ?? 0
     if (bytes >= abd.limits.roundBytesMax) break
   }
-  out.send(from, { type: 'answer', stamp, settles: abd.heldAcks[from]?.length === 0, registers })
+  out.send(from, { type: 'answer', header, settles: abd.heldAcks[from]?.length === 0, registers })
 }
 
 export function onStoreRequest(
   abd: AbdState,
   from: number,
-  stamp: EchoedRequestHeader,
+  header: EchoedRequestHeader,
   items: readonly KeyedRegister[],
   out: AbdOutbox,
 ): void {
@@ -44,16 +44,16 @@ export function onStoreRequest(
   let syncPoint = 0
   for (const { key, register } of items)
     syncPoint = Math.max(syncPoint, storeIfNewer(abd.registers, key, register))
-  if (syncPoint === 0) out.send(from, { type: 'ack', stamp, settles: held.length === 0 })
-  else held.push({ stamp, syncPoint })
+  if (syncPoint === 0) out.send(from, { type: 'ack', header, settles: held.length === 0 })
+  else held.push({ header, syncPoint })
 }
 
 /** Sends the acks whose registers are synced now. */
 export function sendAcksForDurableWrites(abd: AbdState, out: AbdOutbox): void {
   for (const [asker, held] of abd.heldAcks.entries()) {
     const waiting = held.findIndex(({ syncPoint }) => syncPoint > abd.registers.durable)
-    for (const { stamp } of held.splice(0, waiting === -1 ? held.length : waiting))
-      out.send(asker, { type: 'ack', stamp, settles: true })
+    for (const { header } of held.splice(0, waiting === -1 ? held.length : waiting))
+      out.send(asker, { type: 'ack', header, settles: true })
   }
 }
 

@@ -81,7 +81,7 @@ export function sendRoundToPendingPeers(abd: AbdState, round: AbdQuorumRound, ou
 export function probeIdlePeers(abd: AbdState, out: AbdOutbox): void {
   for (const peer of abd.peers) {
     if (!peer.needsProbe(abd.nowMs)) continue
-    const request: AbdRequest = { type: 'query', stamp: nextStamp(abd, 0), items: [] }
+    const request: AbdRequest = { type: 'query', header: nextStamp(abd, 0), items: [] }
     peer.onSent(request, 0)
     out.send(peer.member, request)
   }
@@ -89,17 +89,17 @@ export function probeIdlePeers(abd: AbdState, out: AbdOutbox): void {
 
 function ask(abd: AbdState, round: AbdQuorumRound, peers: readonly PeerLinkState[], out: AbdOutbox): void {
   if (peers.length === 0) return
-  const stamp = nextStamp(abd, round.number)
+  const header = nextStamp(abd, round.number)
   // A member that has shown the register of a write-back does not get it again. All others share one request.
   const holders = round.phase === 'store' ? holdersOfAny(round) : 0
   let shared: Sized | null = null
   for (const peer of peers) {
     const isSpecial = bitmaskHasMember(holders, peer.member)
-    if (!isSpecial) shared ??= round.phase === 'query' ? queryOf(round, stamp) : storeOf(round, stamp, 0)
+    if (!isSpecial) shared ??= round.phase === 'query' ? queryOf(round, header) : storeOf(round, header, 0)
     const { request, bytes } =
-      isSpecial || shared === null ? storeOf(round, stamp, singleMemberBitmask(peer.member)) : shared
+      isSpecial || shared === null ? storeOf(round, header, singleMemberBitmask(peer.member)) : shared
     if (request.items.length === 0) continue
-    round.serials[peer.member] = stamp.serial
+    round.serials[peer.member] = header.serial
     peer.onSent(request, bytes)
     out.send(peer.member, request)
   }
@@ -110,17 +110,21 @@ interface Sized {
   readonly bytes: number
 }
 
-function queryOf({ operations }: AbdQuorumRound, stamp: EchoedRequestHeader): Sized {
+function queryOf({ operations }: AbdQuorumRound, header: EchoedRequestHeader): Sized {
   let bytes = REQUEST_BYTES
   const items = operations.map(({ key, isWrite, register }) => {
     bytes += key.length
     return { key, known: isWrite ? null : register.tag }
   })
-  return { request: { type: 'query', stamp, items }, bytes }
+  return { request: { type: 'query', header, items }, bytes }
 }
 
 /** Returns the request to store the registers of a round, without those that the receiver holds. */
-function storeOf({ operations }: AbdQuorumRound, stamp: EchoedRequestHeader, receiver: MemberBitmask): Sized {
+function storeOf(
+  { operations }: AbdQuorumRound,
+  header: EchoedRequestHeader,
+  receiver: MemberBitmask,
+): Sized {
   let bytes = REQUEST_BYTES
   const items: KeyedRegister[] = []
   for (const { key, register, holders } of operations) {
@@ -128,7 +132,7 @@ function storeOf({ operations }: AbdQuorumRound, stamp: EchoedRequestHeader, rec
     items.push({ key, register })
     bytes += key.length + (register.value?.length ?? 0)
   }
-  return { request: { type: 'store', stamp, items }, bytes }
+  return { request: { type: 'store', header, items }, bytes }
 }
 
 const holdersOfAny = ({ operations }: AbdQuorumRound): MemberBitmask =>

@@ -110,7 +110,7 @@ export interface AbdState {
 
   // As a replica.
   /** For each asker, the acks that wait for the disk, oldest first. */
-  readonly heldAcks: readonly { readonly stamp: EchoedRequestHeader; readonly syncPoint: number }[][]
+  readonly heldAcks: readonly { readonly header: EchoedRequestHeader; readonly syncPoint: number }[][]
 
   readonly counters: { writes: number; oneRoundReads: number; writeBackReads: number }
 }

@@ -52,9 +52,9 @@ export function step(abd: AbdState, event: AbdEvent, out: AbdOutbox): void {
 function onMessage(abd: AbdState, from: number, message: AbdMessage, out: AbdOutbox): void {
   switch (message.type) {
     case 'query':
-      return onQuery(abd, from, message.stamp, message.items, out)
+      return onQuery(abd, from, message.header, message.items, out)
     case 'store':
-      return onStoreRequest(abd, from, message.stamp, message.items, out)
+      return onStoreRequest(abd, from, message.header, message.items, out)
     case 'answer':
     case 'ack':
       return onReply(abd, from, message, out)
@@ -66,12 +66,12 @@ function onMessage(abd: AbdState, from: number, message: AbdMessage, out: AbdOut
 function onReply(abd: AbdState, from: number, reply: AbdReply, out: AbdOutbox): void {
   // Rounds are numbered from 1 after each restart, so an old reply could pass for one to a new round.
   // Mutant: abd-counts-old-reply
-  if (reply.stamp.incarnation !== abd.incarnation) return
+  if (reply.header.incarnation !== abd.incarnation) return
   const peer = peerLinkAt(abd, from)
   if (peer === undefined) return
   const wasFull = peer.isFull
   peer.onReply(reply, abd.nowMs)
-  const round = abd.rounds.get(reply.stamp.round)
+  const round = abd.rounds.get(reply.header.round)
   if (round?.phase === 'query' && reply.type === 'answer')
     onQueryAnswer(abd, round, from, reply.registers, out)
   if (round?.phase === 'store' && reply.type === 'ack') onStoreAck(abd, round, from, out)

@@ -113,7 +113,7 @@ function withKey(event: Event): Event {
 }
 
 function historyOf(events: readonly Event[], initial: string | null, nil: JepsenNilReadMeaning) {
-  const pairing = new CallResponseMatcher('process')
+  const matcher = new CallResponseMatcher('process')
   const calls = events.filter(({ type }) => type === 'invoke')
   const isKeyed = calls.some(({ key }) => key !== null)
   let nilReads = 0
@@ -122,19 +122,19 @@ function historyOf(events: readonly Event[], initial: string | null, nil: Jepsen
     if (type === 'invoke') {
       if (isKeyed && key === null)
         throw new HistoryError({ line }, 'has no key, but other operations have one')
-      pairing.invoke(line, process, { id: pairing.count, process, input: inputOf(event), call: line }, false)
+      matcher.invoke(line, process, { id: matcher.count, process, input: inputOf(event), call: line }, false)
       continue
     }
-    const answer = answerOf(event, pairing.invocationOf(line, process).input as KvInput | RegisterInput)
+    const answer = answerOf(event, matcher.invocationOf(line, process).input as KvInput | RegisterInput)
     const isNil = event.value === null && answer.type === 'ok' && FUNCTIONS[event.f] === 'read'
     if (isNil) nilReads++
     // A read with an unknown result constrains nothing, so drop it like a failed operation.
-    pairing.answer(line, process, line, isNil && nil === 'unknown' ? { type: 'fail' } : answer)
+    matcher.answer(line, process, line, isNil && nil === 'unknown' ? { type: 'fail' } : answer)
   }
   return {
     model: isKeyed ? ('key-value' as const) : ('register' as const),
     initial,
-    operations: pairing.operations(),
+    operations: matcher.operations(),
     about: {},
     nilReads: nilReads === 0 ? null : { count: nilReads, taken: nil },
   }

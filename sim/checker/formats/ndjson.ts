@@ -57,7 +57,7 @@ export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory
   const [first, ...rest] = lines
   if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
   const header = readLine(first, () => validateFields(headerLine, parsed(first)))
-  const pairing = new CallResponseMatcher('op')
+  const matcher = new CallResponseMatcher('op')
   let isTruncated = false
   for (const line of rest) {
     let json: unknown
@@ -68,13 +68,13 @@ export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory
       isTruncated = true
       continue
     }
-    readLine(line, () => onEvent(pairing, line, json, header.model))
+    readLine(line, () => onEvent(matcher, line, json, header.model))
   }
   return {
     format: 'catenary',
     model: header.model,
     initial: header.initial ?? null,
-    operations: pairing.operations(),
+    operations: matcher.operations(),
     about: header.about ?? {},
     isTruncated,
     nilReads: null,
@@ -101,7 +101,7 @@ function readLine<Value>(line: HistoryLine, read: () => Value): Value {
 }
 
 function onEvent(
-  pairing: CallResponseMatcher,
+  matcher: CallResponseMatcher,
   { number }: HistoryLine,
   json: unknown,
   model: CheckerModelName,
@@ -119,11 +119,11 @@ function onEvent(
         'input.f',
         `${input.f} joins several keys: the model of such a history is "transactions"`,
       )
-    pairing.invoke(number, op, { id: op, process: read.process, input, call: time }, true)
+    matcher.invoke(number, op, { id: op, process: read.process, input, call: time }, true)
     return
   }
-  const input = pairing.invocationOf(number, op).input as KvInput
-  if (read.type !== 'ok') return pairing.answer(number, op, time, { type: read.type })
+  const input = matcher.invocationOf(number, op).input as KvInput
+  if (read.type !== 'ok') return matcher.answer(number, op, time, { type: read.type })
   const output = validateFields(
     (CALLS[model].answers as typeof KV_OUTPUT_SCHEMAS)[input.f],
     read.output,
@@ -133,7 +133,7 @@ function onEvent(
   // The answer of a transaction whose conditions failed need not list the values that it read.
   const isShort = output.applied === false && output.reads?.length === 0
   checkCount('reads', output.reads, input.f === 'txn' && !isShort ? input.reads : [])
-  pairing.answer(number, op, time, { type: 'ok', output })
+  matcher.answer(number, op, time, { type: 'ok', output })
 }
 
 function checkCount(name: string, values: readonly unknown[] = [], keys: readonly string[]): void {

@@ -18,18 +18,22 @@ export const keyStateFingerprint = ({ value, version, isExact }: ModelKeyState):
  * Returns the key's state after a read has returned `shown`, or null if a read cannot return that in this
  * state.
  */
-export function stateAfterRead(cell: ModelKeyState, shown: KvVersionedValue | null): ModelKeyState | null {
-  if (shown === null || cell.value === null) return shown === null && cell.value === null ? cell : null
-  if (shown.value !== cell.value) return null
-  return shown.version === undefined ? cell : atVersion(cell, shown.version)
+export function stateAfterRead(
+  keyState: ModelKeyState,
+  shown: KvVersionedValue | null,
+): ModelKeyState | null {
+  if (shown === null || keyState.value === null)
+    return shown === null && keyState.value === null ? keyState : null
+  if (shown.value !== keyState.value) return null
+  return shown.version === undefined ? keyState : atVersion(keyState, shown.version)
 }
 
 /**
  * Returns the key's state with its version fixed to `version`, or null if the key cannot have that version.
  */
-function atVersion(cell: ModelKeyState, version: number): ModelKeyState | null {
-  if (cell.isExact) return cell.version === version ? cell : null
-  return version >= cell.version ? { ...cell, version, isExact: true } : null
+function atVersion(keyState: ModelKeyState, version: number): ModelKeyState | null {
+  if (keyState.isExact) return keyState.version === version ? keyState : null
+  return version >= keyState.version ? { ...keyState, version, isExact: true } : null
 }
 
 /**
@@ -40,12 +44,12 @@ function atVersion(cell: ModelKeyState, version: number): ModelKeyState | null {
  * @returns null if the version is impossible.
  */
 export function stateAfterWrite(
-  cell: ModelKeyState,
+  keyState: ModelKeyState,
   value: string | null,
   version: number | undefined,
 ): ModelKeyState | null {
-  if (version === undefined) return { value, version: cell.version + 1, isExact: false }
-  return version > cell.version ? { value, version, isExact: true } : null
+  if (version === undefined) return { value, version: keyState.version + 1, isExact: false }
+  return version > keyState.version ? { value, version, isExact: true } : null
 }
 
 /**
@@ -63,17 +67,18 @@ export const stateAfterUnversionedWrite = (value: string | null): ModelKeyState 
  * condition cannot hold in this state.
  */
 export function stateIfWriteConditionHeld(
-  cell: ModelKeyState,
+  keyState: ModelKeyState,
   expect: KvWriteCondition,
 ): ModelKeyState | null {
-  if ('version' in expect) return cell.value === null ? null : atVersion(cell, expect.version)
-  return cell.value === expect.value ? cell : null
+  if ('version' in expect) return keyState.value === null ? null : atVersion(keyState, expect.version)
+  return keyState.value === expect.value ? keyState : null
 }
 
 /** Whether the condition of a conditional write can fail in this state of the key. */
-export function canWriteConditionFail(cell: ModelKeyState, expect: KvWriteCondition): boolean {
-  if ('version' in expect) return cell.value === null || !cell.isExact || cell.version !== expect.version
-  return cell.value !== expect.value
+export function canWriteConditionFail(keyState: ModelKeyState, expect: KvWriteCondition): boolean {
+  if ('version' in expect)
+    return keyState.value === null || !keyState.isExact || keyState.version !== expect.version
+  return keyState.value !== expect.value
 }
 
 export function describeKeyState({ value, version, isExact }: ModelKeyState): string {

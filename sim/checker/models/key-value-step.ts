@@ -32,19 +32,19 @@ export function applyToKeyValueModel(
 ): Cells | null {
   if (input.f === 'multi-get') return seenAll(cells, input.keys, output?.values ?? [])
   if (input.f === 'txn') return stepTransaction(cells, input, output, isVersioned)
-  const cell = cells.get(input.key)
-  if (cell === undefined) return null
+  const keyState = cells.get(input.key)
+  if (keyState === undefined) return null
   const write: Write = (from, value, version) =>
     isVersioned ? stateAfterWrite(from, value, version) : stateAfterUnversionedWrite(value)
-  const next = stepCell(cell, input, output, write)
-  return next === null ? null : next === cell ? cells : new Map([[input.key, next]])
+  const next = stepCell(keyState, input, output, write)
+  return next === null ? null : next === keyState ? cells : new Map([[input.key, next]])
 }
 
 type Write = (from: ModelKeyState, value: string | null, version: number | undefined) => ModelKeyState | null
 type OneKeyInput = Exclude<KvInput, { f: 'multi-get' | 'txn' }>
 
 function stepCell(
-  cell: ModelKeyState,
+  keyState: ModelKeyState,
   input: OneKeyInput,
   output: KvOutput | null,
   write: Write,
@@ -52,25 +52,25 @@ function stepCell(
   const version = output?.version
   switch (input.f) {
     case 'get':
-      return output?.found === undefined ? cell : stateAfterRead(cell, output.found)
+      return output?.found === undefined ? keyState : stateAfterRead(keyState, output.found)
     case 'put':
-      return write(cell, input.value, version)
+      return write(keyState, input.value, version)
     case 'append':
-      return write(cell, `${cell.value ?? ''}${input.value}`, version)
+      return write(keyState, `${keyState.value ?? ''}${input.value}`, version)
     case 'delete':
-      if (cell.value === null) return version === undefined || version === 0 ? cell : null
-      return version === 0 ? null : write(cell, null, version)
+      if (keyState.value === null) return version === undefined || version === 0 ? keyState : null
+      return version === 0 ? null : write(keyState, null, version)
     case 'increment': {
-      const sum = NUMBER.test(cell.value ?? '0') ? Number(cell.value ?? '0') + input.by : null
+      const sum = NUMBER.test(keyState.value ?? '0') ? Number(keyState.value ?? '0') + input.by : null
       const told = output?.number ?? sum
-      return sum === null || told !== sum ? null : write(cell, String(sum), version)
+      return sum === null || told !== sum ? null : write(keyState, String(sum), version)
     }
     case 'cas': {
       if (output?.matched === false) {
-        const shown = output.current === undefined ? cell : stateAfterRead(cell, output.current)
+        const shown = output.current === undefined ? keyState : stateAfterRead(keyState, output.current)
         return shown !== null && canWriteConditionFail(shown, input.expect) ? shown : null
       }
-      const matching = stateIfWriteConditionHeld(cell, input.expect)
+      const matching = stateIfWriteConditionHeld(keyState, input.expect)
       return matching === null ? null : write(matching, input.value, version)
     }
   }
@@ -89,13 +89,13 @@ function stepTransaction(
   if (output?.applied === false) {
     const seenCells = after
     const canFail = input.compares.some(({ key, expect }) => {
-      const cell = seenCells.get(key)
-      return cell !== undefined && canWriteConditionFail(cell, expect)
+      const keyState = seenCells.get(key)
+      return keyState !== undefined && canWriteConditionFail(keyState, expect)
     })
     return canFail ? after : null
   }
   for (const { key, expect } of input.compares) {
-    after = changed(after, key, (cell) => stateIfWriteConditionHeld(cell, expect))
+    after = changed(after, key, (keyState) => stateIfWriteConditionHeld(keyState, expect))
     if (after === null) return null
   }
   // If a key is written several times, the last write wins. All writes get the transaction's version. Even if
@@ -104,9 +104,13 @@ function stepTransaction(
   const newest = Math.max(0, ...[...writes.keys()].map((key) => cells.get(key)?.version ?? 0))
   const version = output?.version
   for (const [key, value] of writes) {
-    after = changed(after, key, (cell) => {
+    after = changed(after, key, (keyState) => {
       if (!isVersioned) return stateAfterUnversionedWrite(value)
-      return stateAfterWrite(version === undefined ? { ...cell, version: newest } : cell, value, version)
+      return stateAfterWrite(
+        version === undefined ? { ...keyState, version: newest } : keyState,
+        value,
+        version,
+      )
     })
     if (after === null) return null
   }
@@ -122,7 +126,7 @@ function seenAll(
   for (const [i, key] of keys.entries()) {
     const value = shown[i]
     if (value === undefined) continue // a transaction that was not applied may omit its reads
-    after = changed(after, key, (cell) => stateAfterRead(cell, value))
+    after = changed(after, key, (keyState) => stateAfterRead(keyState, value))
     if (after === null) return null
   }
   return after
@@ -131,10 +135,10 @@ function seenAll(
 function changed(
   cells: Cells,
   key: string,
-  change: (cell: ModelKeyState) => ModelKeyState | null,
+  change: (keyState: ModelKeyState) => ModelKeyState | null,
 ): Cells | null {
-  const cell = cells.get(key)
-  const next = cell === undefined ? null : change(cell)
+  const keyState = cells.get(key)
+  const next = keyState === undefined ? null : change(keyState)
   if (next === null) return null
-  return next === cell ? cells : new Map(cells).set(key, next)
+  return next === keyState ? cells : new Map(cells).set(key, next)
 }

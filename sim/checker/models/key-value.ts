@@ -145,19 +145,20 @@ class KeyValueMachine implements ModelStateMachine {
     const next = now.slice()
     for (const position of positions) {
       const key = this.#keys[position] ?? ''
-      const cell = after.get(key)
-      if (cell !== undefined && cell !== before.get(key)) next[position] = this.#cellId(this.#told(key, cell))
+      const keyState = after.get(key)
+      if (keyState !== undefined && keyState !== before.get(key))
+        next[position] = this.#cellId(this.#told(key, keyState))
     }
     return this.#stateId(next)
   }
 
-  #told(key: string, cell: ModelKeyState): ModelKeyState {
-    const value = cell.value === null ? null : this.#seen.told(key, cell.value)
-    return value === cell.value ? cell : { ...cell, value }
+  #told(key: string, keyState: ModelKeyState): ModelKeyState {
+    const value = keyState.value === null ? null : this.#seen.told(key, keyState.value)
+    return value === keyState.value ? keyState : { ...keyState, value }
   }
 
-  #cellId(cell: ModelKeyState): number {
-    return this.#cells.id(keyStateFingerprint(cell), cell)
+  #cellId(keyState: ModelKeyState): number {
+    return this.#cells.id(keyStateFingerprint(keyState), keyState)
   }
 
   #stateId(cells: Int32Array): number {

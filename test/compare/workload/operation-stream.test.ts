@@ -13,10 +13,10 @@ const spec = (change: Partial<WorkloadSpec>): WorkloadSpec => ({
 })
 
 function draw(workload: WorkloadSpec, count = DRAWS, seed = 5): LoadOperation[] {
-  const stream = new WorkloadOperationGenerator(workload, new Rng(seed))
+  const generator = new WorkloadOperationGenerator(workload, new Rng(seed))
   return Array.from({ length: count }, () => {
-    const operation = stream.next()
-    if (operation.type === 'insert') stream.inserted()
+    const operation = generator.next()
+    if (operation.type === 'insert') generator.inserted()
     return operation
   })
 }
@@ -66,16 +66,16 @@ describe('the operations of a workload', () => {
   })
 
   test('a zipfian draw finds only records that are there', () => {
-    const stream = new WorkloadOperationGenerator(
+    const generator = new WorkloadOperationGenerator(
       spec({ shares: { scan: 0.5, insert: 0.5 }, scanLengthMax: 5 }),
       new Rng(1),
     )
     const there = new Set(Array.from({ length: 100 }, (_, i) => ycsbKeyName(i)))
     for (let i = 0; i < 5000; i++) {
-      const operation = stream.next()
+      const operation = generator.next()
       if (operation.type === 'insert') {
         there.add(operation.key)
-        stream.inserted()
+        generator.inserted()
       } else expect(there.has(operation.key)).toBe(true)
     }
   })
@@ -100,9 +100,9 @@ describe('the operations of a workload', () => {
 })
 
 test('every hundred operations have the shares of the workload, at other positions each time', () => {
-  const stream = new WorkloadOperationGenerator(ycsbWorkload('B', { recordCount: 10 }), new Rng(1))
+  const generator = new WorkloadOperationGenerator(ycsbWorkload('B', { recordCount: 10 }), new Rng(1))
   const blocks = Array.from({ length: 20 }, () =>
-    Array.from({ length: 100 }, (_, i) => (stream.next().type === 'update' ? [i] : [])).flat(),
+    Array.from({ length: 100 }, (_, i) => (generator.next().type === 'update' ? [i] : [])).flat(),
   )
   expect(new Set(blocks.map(({ length }) => length))).toEqual(new Set([5]))
   expect(new Set(blocks.map(String)).size).toBe(20)

@@ -23,7 +23,7 @@ test('a client whose requests take long lets others have their turn, and then go
   const connection = new ClientConnection({
     socket,
     shown: [],
-    ports: {
+    environment: {
       timers: { nowMs: () => nowMs, after: timer, every: timer },
       atIterationEnd: (run) => void later.push(run),
     },
@@ -38,7 +38,7 @@ test('a client whose requests take long lets others have their turn, and then go
       closed: () => {},
     },
     packetBytesMax: 100,
-    held: new BufferMemoryLimit(1000),
+    memoryLimit: new BufferMemoryLimit(1000),
   })
   const packets = (from: number) =>
     Buffer.concat([0, 1, 2, 3, 4].map((n) => encodeFrame(Uint8Array.of(from + n))))

@@ -44,7 +44,7 @@ test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', (
       isClosed: false,
       extendedTypesEnabled: true,
     },
-    ports: {
+    environment: {
       timers: { nowMs: () => 0, after: () => timer, every: () => timer },
       atIterationEnd: quiet,
     },

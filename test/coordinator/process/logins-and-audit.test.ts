@@ -55,7 +55,7 @@ function newListener(isClosed: boolean) {
   const warn = (...words: unknown[]) => void seen.lines.push(String(words.at(-1)))
   const listener = new ZookeeperListener({
     limits: zookeeperListenerLimits(settings as CoordinatorMemberSettings),
-    ports: { timers: { nowMs: () => nowMs, after: () => timer, every }, atIterationEnd: quiet },
+    environment: { timers: { nowMs: () => nowMs, after: () => timer, every }, atIterationEnd: quiet },
     logger: { debug: quiet, info: quiet, warn, error: quiet },
     services: services as ZookeeperListenerDependencies,
   })

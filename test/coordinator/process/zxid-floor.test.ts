@@ -16,9 +16,9 @@ const optionsWith = (protocolVersion: number) =>
   })
 
 async function start(protocolVersion: number) {
-  const world = new Ensemble(1, { settings: { snapshotEntries: 20 } })
-  const leader = await world.elected()
-  const session = world.session('client-1', { at: [leader], timeoutMs: 30_000 })
+  const ensemble = new Ensemble(1, { settings: { snapshotEntries: 20 } })
+  const leader = await ensemble.elected()
+  const session = ensemble.session('client-1', { at: [leader], timeoutMs: 30_000 })
   await session.ask(async (client) => {
     await client.create('/catenary', null)
     await client.create(CLUSTER, optionsWith(protocolVersion))
@@ -27,29 +27,29 @@ async function start(protocolVersion: number) {
   /** Writes the floor, gives the leader a second, and returns the zxid of a write after that. */
   const zxidAfter = async (floor: string | number) => {
     await session.ask((client) => client.setData(FLOOR_PATH, String(floor)))
-    await world.scheduler.runUntil(world.scheduler.nowUs + 1e6, () => false)
+    await ensemble.scheduler.runUntil(ensemble.scheduler.nowUs + 1e6, () => false)
     return (await session.ask((client) => client.setData('/catenary', null))).mzxid
   }
-  return { world, leader, session, zxidAfter }
+  return { ensemble, leader, session, zxidAfter }
 }
 
 test('ZxidMonotone: zxids go on from the floor, also after a snapshot and a restart', async () => {
-  const { world, leader, session, zxidAfter } = await start(10)
-  const absent = world.members.find((name) => name !== leader) ?? ''
-  world.processOf(absent).crash('stop')
+  const { ensemble, leader, session, zxidAfter } = await start(10)
+  const absent = ensemble.members.find((name) => name !== leader) ?? ''
+  ensemble.processOf(absent).crash('stop')
   const raised = await zxidAfter(FLOOR)
   expect(raised).toBeGreaterThan(FLOOR)
   for (let i = 0; i < 100; i++) await session.ask((client) => client.setData('/catenary', null))
   expect(await zxidAfter(FLOOR - 1000), 'a lower floor changes nothing').toBe(raised + 102)
 
-  expect(world.at(leader).member?.status().snapshotIndex).toBeGreaterThan(50)
-  world.processOf(leader).crash('stop')
-  for (const name of [absent, leader]) world.at(name).start()
-  await world.must('all agree', () => {
-    const zxids = world.trees.map(({ zxid }) => zxid)
+  expect(ensemble.at(leader).member?.status().snapshotIndex).toBeGreaterThan(50)
+  ensemble.processOf(leader).crash('stop')
+  for (const name of [absent, leader]) ensemble.at(name).start()
+  await ensemble.must('all agree', () => {
+    const zxids = ensemble.trees.map(({ zxid }) => zxid)
     return zxids.length === 3 && new Set(zxids).size === 1 && (zxids[0] ?? 0) > raised + 102
   })
-  expect(world.bugs).toEqual([])
+  expect(ensemble.bugs).toEqual([])
 })
 
 test('the zxid is raised only when the upgrade is finished, and never to a floor out of range', async () => {

@@ -10,74 +10,74 @@ test('timeouts are granted between the bounds', () => {
 })
 
 test('a session expires once it was not heard for longer than its timeout', () => {
-  const clock = new SessionActivityTracker()
-  clock.open(1n, 4_000, 100)
-  clock.open(2n, 6_000, 100)
-  expect(clock.expired(4_100)).toEqual([])
-  expect(clock.expired(4_101)).toEqual([1n])
-  clock.touch(2n, 6_000)
-  expect(clock.expired(12_000)).toContain(1n) // the expiry was not committed, so it is proposed again
-  expect(clock.expired(12_001)).toEqual([2n])
+  const activity = new SessionActivityTracker()
+  activity.open(1n, 4_000, 100)
+  activity.open(2n, 6_000, 100)
+  expect(activity.expired(4_100)).toEqual([])
+  expect(activity.expired(4_101)).toEqual([1n])
+  activity.touch(2n, 6_000)
+  expect(activity.expired(12_000)).toContain(1n) // the expiry was not committed, so it is proposed again
+  expect(activity.expired(12_001)).toEqual([2n])
 })
 
 test('a session that ended is forgotten, and a late touch does not bring it back', () => {
-  const clock = new SessionActivityTracker()
-  clock.open(1n, 4_000, 0)
-  clock.close(1n)
-  clock.touch(1n, 10)
-  expect(clock.expired(100_000)).toEqual([])
+  const activity = new SessionActivityTracker()
+  activity.open(1n, 4_000, 0)
+  activity.close(1n)
+  activity.touch(1n, 10)
+  expect(activity.expired(100_000)).toEqual([])
 })
 
 test('a touch that arrives out of order does not shorten the session', () => {
-  const clock = new SessionActivityTracker()
-  clock.open(1n, 4_000, 0)
-  clock.touch(1n, 3_000)
-  clock.touch(1n, 1_000)
-  expect(clock.expired(7_000)).toEqual([])
+  const activity = new SessionActivityTracker()
+  activity.open(1n, 4_000, 0)
+  activity.touch(1n, 3_000)
+  activity.touch(1n, 1_000)
+  expect(activity.expired(7_000)).toEqual([])
 })
 
 test('a new leader gives every session its full length', () => {
-  const clock = new SessionActivityTracker()
-  clock.open(1n, 4_000, 0)
-  clock.restartAll([{ id: 2n, timeoutMs: 4_000 }], 50_000)
-  expect(clock.expired(54_000)).toEqual([])
-  expect(clock.expired(54_001)).toEqual([2n])
+  const activity = new SessionActivityTracker()
+  activity.open(1n, 4_000, 0)
+  activity.restartAll([{ id: 2n, timeoutMs: 4_000 }], 50_000)
+  expect(activity.expired(54_000)).toEqual([])
+  expect(activity.expired(54_001)).toEqual([2n])
 })
 
 test('time that the leader stood still is not counted, and no session starts anew because of it', () => {
-  const clock = new SessionActivityTracker()
-  clock.open(1n, 40_000, 0)
-  clock.open(2n, 40_000, 29_000)
-  clock.stoodStill(2_000, 30_000)
-  expect(clock.expired(42_000)).toEqual([])
-  expect(clock.expired(42_001)).toEqual([1n])
+  const activity = new SessionActivityTracker()
+  activity.open(1n, 40_000, 0)
+  activity.open(2n, 40_000, 29_000)
+  activity.stoodStill(2_000, 30_000)
+  expect(activity.expired(42_000)).toEqual([])
+  expect(activity.expired(42_001)).toEqual([1n])
   // Session 2 opened only 1 s before the stall of 2 s ended, so its deadline is extended by 1 s only.
-  expect(clock.expired(70_000)).toEqual([])
-  expect(clock.expired(70_001)).toEqual([2n])
+  expect(activity.expired(70_000)).toEqual([])
+  expect(activity.expired(70_001)).toEqual([2n])
 })
 
 test('a resumed session has the timeout negotiated anew', () => {
-  const clock = new SessionActivityTracker()
-  clock.open(1n, 4_000, 0)
-  clock.open(1n, 10_000, 1_000)
-  expect(clock.expired(11_000)).toEqual([])
-  expect(clock.expired(11_001)).toEqual([1n])
+  const activity = new SessionActivityTracker()
+  activity.open(1n, 4_000, 0)
+  activity.open(1n, 10_000, 1_000)
+  expect(activity.expired(11_000)).toEqual([])
+  expect(activity.expired(11_001)).toEqual([1n])
 })
 
 test('never before timeout after it was last heard, whatever the times of touches and looks', () => {
   const gaps = fc.array(fc.record({ gapMs: fc.nat(3_000), heard: fc.boolean() }), { maxLength: 30 })
   fc.assert(
     fc.property(gaps, (events) => {
-      const clock = new SessionActivityTracker()
-      clock.open(1n, 2_000, 0)
+      const activity = new SessionActivityTracker()
+      activity.open(1n, 2_000, 0)
       let nowMs = 0
       let heardMs = 0
       for (const { gapMs, heard } of events) {
         nowMs += gapMs
         if (heard) {
-          clock.touch(1n, nowMs)
+          activity.touch(1n, nowMs)
           heardMs = nowMs
-        } else if (clock.expired(nowMs).length > 0) {
+        } else if (activity.expired(nowMs).length > 0) {
           expect(nowMs - heardMs).toBeGreaterThan(2_000)
         }
       }

@@ -58,6 +58,6 @@ export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
 
 /** Grades a file as the command does, with this many seeds. */
 export async function gradeFile(file: string, seeds?: number, timeoutMs = PATIENCE_MS) {
-  const student = await loadSubmission(file, timeoutMs)
-  return (await gradeSubmission(student, seeds).finally(student.close)).grade
+  const submission = await loadSubmission(file, timeoutMs)
+  return (await gradeSubmission(submission, seeds).finally(submission.close)).grade
 }

@@ -113,7 +113,7 @@ export async function startCountedServer(): Promise<CountedServer> {
   const solo = await startSoloServer({
     proxies: true,
     rng: { next: () => mixBits(++draws) / 2 ** 32 },
-    ports: {
+    environment: {
       openStore: () => store,
       clock: new SuspendDetector({ monotonicMs: () => 0, wallMs: () => NOW_MS }),
       timers,
@@ -121,7 +121,7 @@ export async function startCountedServer(): Promise<CountedServer> {
   })
   // A proxy refuses CLUSTER, so that command goes to a second listener.
   const ofCluster = await openRedisListener({
-    programs: solo.listener.host,
+    programs: solo.listener.programServices,
     store: new LocalReplicaRedisStore(solo.server),
     host: '127.0.0.1',
     port: 0,

@@ -49,7 +49,7 @@ function meterAt(msPerReport: number): WorkMeter {
   const onWork = () => {
     nowMs += msPerReport
   }
-  return new WorkMeter({ ports: { timers: { nowMs: () => nowMs } }, onWork }, ERR_TOO_MUCH_LUA)
+  return new WorkMeter({ environment: { timers: { nowMs: () => nowMs } }, onWork }, ERR_TOO_MUCH_LUA)
 }
 
 test('a slow machine stops no script, and the clock is only the last guard', () => {

@@ -18,8 +18,8 @@ describe('a quorum notices a failure when a chain does', () => {
     'a silent leader is replaced after a time of silence of %i ms',
     async (silenceMs) => {
       const { world, leader } = await groupWithKey()
-      for (const { memory } of world.servers)
-        if (memory.options !== null) memory.learnOptions({ ...memory.options, silenceMs })
+      for (const { savedState } of world.servers)
+        if (savedState.options !== null) savedState.learnOptions({ ...savedState.options, silenceMs })
       await world.pass(300)
       await get(world, leader, 'k')
       expect(leader.host.status.leaseMs).toBeLessThan(silenceMs / 2)

@@ -25,7 +25,7 @@ import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { openClientTransport } from '../../../transport/open-client.ts'
 import { startNatsServer } from '../../support/nats-server.ts'
-import { host } from '../../support/program-host.ts'
+import { programServices } from '../../support/program-host.ts'
 import { replicaIn } from '../../support/protocols.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
@@ -165,7 +165,7 @@ test('the Redis proxy: its sessions are of no use to a user of the native port',
   const store = new ProxyingRedisStore({
     local: new Spare(solo.server),
     address: solo.server.address,
-    ports: host.ports,
+    environment: programServices.environment,
     dial: (self, events) =>
       openClientTransport({
         transport: 'tcp',
@@ -177,7 +177,7 @@ test('the Redis proxy: its sessions are of no use to a user of the native port',
   })
   const [onProtocolError, onBug] = [() => {}, () => {}]
   const listener = await openRedisListener({
-    programs: host,
+    programs: programServices,
     store,
     host: '127.0.0.1',
     port: 0,

@@ -46,7 +46,7 @@ interface Running {
   readonly server: DataServer
   readonly http: HttpListener
   readonly client: Client
-  readonly tree: ClusterMetadata
+  readonly metadata: ClusterMetadata
   close(): Promise<void>
 }
 
@@ -107,7 +107,7 @@ async function start(name: string, clusterId: string, chains = 2, logger = SILEN
   server.renewLease(Number.MAX_SAFE_INTEGER)
   for (const config of configs) await server.learnConfig(config)
   const client = await connect({ servers: [`127.0.0.1:${port}`] })
-  const tree = {
+  const metadata = {
     options: { clusterId },
     chains: configs.map((config) => ({ chain: config.chain, config, dataVersion: 0 })),
     servers: new Map([['n1', registration]]),
@@ -120,7 +120,7 @@ async function start(name: string, clusterId: string, chains = 2, logger = SILEN
     await server.stop()
     data.close()
   }
-  return { server, http, client, tree, close }
+  return { server, http, client, metadata, close }
 }
 
 let from: Running
@@ -192,7 +192,7 @@ describe('a backup', () => {
     const file = join(path, 'whole.backup')
     const stops = TAGS.map((tag) => transfers(from, tag))
     await new Promise((resolve) => setTimeout(resolve, 50))
-    const taken = await takeBackup(file, async () => from.tree)
+    const taken = await takeBackup(file, async () => from.metadata)
     const commits = from.server.status().replicas.map(({ commit }) => commit)
     const counts = await Promise.all(stops.map((stop) => stop()))
 
@@ -233,11 +233,11 @@ describe('a backup', () => {
   test('replaces no file, leaves none that is not whole, and finds a name in a directory', async () => {
     const file = join(path, 'there.backup')
     writeFileSync(file, 'mine')
-    await expect(takeBackup(file, async () => from.tree)).rejects.toThrow(/exists: name another file/)
+    await expect(takeBackup(file, async () => from.metadata)).rejects.toThrow(/exists: name another file/)
     expect(readFileSync(file, 'utf8')).toBe('mine')
 
-    const [chain] = from.tree.chains
-    const lost = { ...from.tree, chains: [{ ...chain, chain: 'c7' }] } as ClusterMetadata
+    const [chain] = from.metadata.chains
+    const lost = { ...from.metadata, chains: [{ ...chain, chain: 'c7' }] } as ClusterMetadata
     const before = readdirSync(path)
     await expect(takeBackup(join(path, 'lost'), async () => lost)).rejects.toThrow(
       /no replica of the chain "c7"/,
@@ -255,10 +255,10 @@ describe('a backup', () => {
       })
     })
     await new Promise<void>((resolve) => void breaks.listen(0, '127.0.0.1', resolve))
-    const n1 = from.tree.servers.get('n1')
-    const tree = {
-      ...from.tree,
-      chains: from.tree.chains.map(({ chain, config, dataVersion }) => {
+    const n1 = from.metadata.servers.get('n1')
+    const metadata = {
+      ...from.metadata,
+      chains: from.metadata.chains.map(({ chain, config, dataVersion }) => {
         const [member] = config?.members ?? []
         return { chain, dataVersion, config: { ...config, members: [member, { ...member, server: 'n2' }] } }
       }),
@@ -269,7 +269,7 @@ describe('a backup', () => {
     } as unknown as ClusterMetadata
     const file = join(path, 'second-try.backup')
     const troubles: string[] = []
-    const { end } = await takeBackup(file, async () => tree, {
+    const { end } = await takeBackup(file, async () => metadata, {
       told: { onTrouble: (text) => troubles.push(text) },
     })
     breaks.close()
@@ -280,7 +280,7 @@ describe('a backup', () => {
 
   test('that is damaged anywhere, cut anywhere, or continued, is found out', async () => {
     const file = join(path, 'sound.backup')
-    await takeBackup(file, async () => from.tree)
+    await takeBackup(file, async () => from.metadata)
     const sound = readFileSync(file)
     const bad = join(path, 'bad.backup')
     const check = async (bytes: Buffer, what: string) => {
@@ -306,7 +306,7 @@ describe('a backup', () => {
   })
 
   test('comes from a server without a lease where the whole chain answers it, and else is refused', async () => {
-    const { server, http, tree } = from
+    const { server, http, metadata } = from
     server.renewLease(0)
     const ask = async () => {
       const response = await fetch(`http://127.0.0.1:${http.port}/backup?chain=c0&format=3`)
@@ -315,7 +315,7 @@ describe('a backup', () => {
     expect(await ask()).toEqual([200, expect.stringContaining('"chain":"c0"')])
     // Add an unreachable member. It might continue the chain without this server, so the backup must be
     // refused.
-    const config = tree.chains[0]?.config
+    const config = metadata.chains[0]?.config
     const [member] = config?.members ?? []
     if (config == null || member === undefined) throw new Error('c0 has no members')
     const members = [member, { ...member, server: asServerId('n2') }]
@@ -392,7 +392,7 @@ test('collections come back as they were, in a cluster with other data, other se
     await target.client.put('other', 'stays')
 
     const file = join(path, 'hashes.backup')
-    const taken = await takeBackup(file, async () => source.tree)
+    const taken = await takeBackup(file, async () => source.metadata)
     const expected = await contentsOf(client)
     expect(taken.chains.reduce((sum, { keys }) => sum + keys, 0)).toBe(expected.size)
     const restored = await restoreBackup(await openBackup(file), target.client, { outstandingMax: 64 })
@@ -408,12 +408,12 @@ test('collections come back as they were, in a cluster with other data, other se
 })
 
 test('a restore that overwrites keeps a live key whose copy has expired', async () => {
-  const { client, tree, close } = await start('renewed', 'cluster-6', 1)
+  const { client, metadata, close } = await start('renewed', 'cluster-6', 1)
   try {
     await client.put('lease', 'old', { expiresAt: LATER })
     await client.put('plain', 'old')
     const file = join(path, 'renewed.backup')
-    await takeBackup(file, async () => tree)
+    await takeBackup(file, async () => metadata)
     for (const key of ['lease', 'plain']) await client.put(key, 'new')
     const backup = await openBackup(file)
     const clock = vi.spyOn(Date, 'now').mockReturnValue(Number(LATER))
@@ -508,7 +508,7 @@ test('an old backup brings back no fields that a deleted hash of the same key ha
 test('the only copy names each damaged key that stops a backup, until all are replaced', async () => {
   const lines: string[] = []
   const logger = pino({ level: 'error' }, { write: (line) => lines.push(JSON.parse(line).msg) })
-  const { server, client, tree, close } = await start('damaged', 'cluster-9', 1, logger)
+  const { server, client, metadata, close } = await start('damaged', 'cluster-9', 1, logger)
   onTestFinished(close)
   const fields = Array.from({ length: 300 }, (_, i) => [`field ${i}`, `value ${i}.`])
   await client.hash('hash').set(Object.fromEntries(fields))
@@ -516,7 +516,7 @@ test('the only copy names each damaged key that stops a backup, until all are re
   await server.hosted(asChainId('c0'))?.store.flush()
   for (const text of ['value 150.', 'balance=1000'])
     expect(flipBitInStore(join(path, 'damaged', 'chains', 'c0'), text, 0)).toBe(true)
-  const backUp = () => takeBackup(join(path, 'healed.backup'), async () => tree)
+  const backUp = () => takeBackup(join(path, 'healed.backup'), async () => metadata)
 
   await expect(backUp()).rejects.toThrow(/the data of c0 on n1 is damaged: .* "Damaged data"/)
   expect(lines.at(-1)).toBe('the key "hash" cannot be read, because it is damaged')

@@ -1,7 +1,7 @@
 import { type ChainConfig, parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asIncarnation, asServerId, type Incarnation } from '../../../protocol/ids.ts'
-import type { DataServerForMembership } from '../../../server/membership/membership-ports.ts'
+import type { DataServerForMembership } from '../../../server/membership/membership-options.ts'
 import type { SimProcessAndNetwork } from '../../../sim/control/session-platform.ts'
 import { SimChainManager } from '../../../sim/control/sim-manager.ts'
 import { SimMembershipAgent } from '../../../sim/control/sim-membership.ts'
@@ -75,7 +75,7 @@ export interface ManagerProcess {
  */
 export class PretendServer implements DataServerForMembership {
   readonly process: SimProcess
-  readonly #site: SimProcessAndNetwork
+  readonly #processAndNetwork: SimProcessAndNetwork
   readonly #coordinators: readonly string[]
   readonly id
   readonly clock
@@ -105,10 +105,10 @@ export class PretendServer implements DataServerForMembership {
   onConfig: (config: ChainConfig) => void = () => {}
   onServer: () => void = () => {}
 
-  constructor(site: SimProcessAndNetwork, coordinators: readonly string[]) {
-    const { process } = site
+  constructor(processAndNetwork: SimProcessAndNetwork, coordinators: readonly string[]) {
+    const { process } = processAndNetwork
     this.process = process
-    this.#site = site
+    this.#processAndNetwork = processAndNetwork
     this.#coordinators = coordinators
     this.id = asServerId(process.name)
     this.clock = { nowMs: () => process.nowMs() }
@@ -120,12 +120,12 @@ export class PretendServer implements DataServerForMembership {
     this.isMember = false
     this.incarnation = asIncarnation(this.incarnation + 1)
     this.process.start(() => {
-      this.membership = new SimMembershipAgent(this.#site, {
+      this.membership = new SimMembershipAgent(this.#processAndNetwork, {
         server: this,
         clusterId: CLUSTER.clusterId,
         coordinators: this.#coordinators,
         sessionTimeoutMs: this.sessionTimeoutMs,
-        memory: this,
+        savedState: this,
         registration: { server: id, host: id, port: 1, httpPort: 0, zone: id, dataId: id },
         nextIncarnation: () => asIncarnation(this.incarnation + 1),
       })

@@ -205,7 +205,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     middle.boot()
     await story.mustServe(middle)
     await story.put(10) // the chain's log is now longer than the joiners'
-    const tailFiles = tail.server?.ports.damage ?? {}
+    const tailFiles = tail.server?.environment.damage ?? {}
     Object.assign(tailFiles, { setAside: () => null }) // as if its disk had no room
     for (const { process } of [head, tail]) process.resume()
     await story.mustServe(middle, head)

@@ -45,7 +45,7 @@ interface RunSetup {
   readonly script?: readonly TimedVisitorAction[]
 }
 
-const breathe = () => new Promise<void>((resolve) => setTimeout(resolve))
+const yieldToBrowser = () => new Promise<void>((resolve) => setTimeout(resolve))
 
 /**
  * True if the newest violation of a protocol rule has not been reported before. A rule that stays broken is
@@ -145,7 +145,7 @@ export class SimulationPlayer {
 
   load({ options, actions = [], untilMs = 0, script = [] }: RunSetup): Promise<void> {
     return this.#load(async () => {
-      this.board = await InteractiveSimulation.open(options, actions, { untilMs, breathe })
+      this.board = await InteractiveSimulation.open(options, actions, { untilMs, yieldToBrowser })
       this.told = null
       this.#script = [...script].sort((a, b) => a.atMs - b.atMs)
       this.nowMs = this.history.spanMs
@@ -172,14 +172,14 @@ export class SimulationPlayer {
    */
   readonly #breatheInBackground = async (): Promise<void> => {
     if (this.loading || performance.now() < this.#breathedMs + BUDGET_MS) return
-    await breathe()
+    await yieldToBrowser()
     this.#breathedMs = performance.now()
   }
 
   /** Simulates and records a scenario of the tutorial, and displays its pause point with the index `stop`. */
   loadTold(plot: TutorialRunScript, stop: number): Promise<void> {
     return this.#load(async () => {
-      if (!this.#recorded.has(plot)) await breathe()
+      if (!this.#recorded.has(plot)) await yieldToBrowser()
       this.told = await this.#record(plot)
       this.board = this.told.board
       this.#script = plot.actions.filter(({ atMs }) => atMs > this.history.spanMs)
@@ -287,7 +287,7 @@ export class SimulationPlayer {
         this.nowMs = this.history.spanMs
         this.#actScript(board)
         this.#tell(false)
-        await breathe()
+        await yieldToBrowser()
       }
     }).then(() => found)
   }

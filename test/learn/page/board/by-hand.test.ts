@@ -53,10 +53,10 @@ class OneLink {
   /** Applies a fault to the message in flight that `which` selects. */
   do(which: number, fault: InFlightMessageAction): void {
     const parcels = this.network.parcels()
-    const parcel = parcels[which % Math.max(1, parcels.length)]
-    if (parcel === undefined) return
-    if (this.network.byHand(parcel.id, fault) === null && fault.type === 'drop')
-      this.lost.add(parcel.payload as number)
+    const inFlight = parcels[which % Math.max(1, parcels.length)]
+    if (inFlight === undefined) return
+    if (this.network.byHand(inFlight.id, fault) === null && fault.type === 'drop')
+      this.lost.add(inFlight.payload as number)
   }
 
   async pass(us: number): Promise<void> {

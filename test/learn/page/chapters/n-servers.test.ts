@@ -11,24 +11,24 @@ const TEXT = join(import.meta.dirname, '../../../../docs/guide/zookeeper-in-dept
 
 /** Sends the requests one at a time, round-robin to all coordinators, and counts the work that they cause. */
 async function count(size: number, call: (client: CoordinatorClient) => Promise<unknown>) {
-  const world = new Ensemble(1, { size, verbose: true })
-  const leader = await world.elected()
-  const sessions = world.members.map((name, i) =>
-    world.session(`client-${i + 1}`, { at: [name], timeoutMs: 30_000 }),
+  const ensemble = new Ensemble(1, { size, verbose: true })
+  const leader = await ensemble.elected()
+  const sessions = ensemble.members.map((name, i) =>
+    ensemble.session(`client-${i + 1}`, { at: [name], timeoutMs: 30_000 }),
   )
   await sessions[0]?.ask((client) => client.create('/x', 'old'))
   for (const session of sessions) await session.ask((client) => client.sync())
-  const members = world.members.flatMap((name) => world.at(name).member ?? [])
+  const members = ensemble.members.flatMap((name) => ensemble.at(name).member ?? [])
   const before = members.map((member) => ({
     member,
     replies: member.listener.traffic.sent,
     index: member.applied.lastIndex,
   }))
-  world.lines.length = 0
+  ensemble.lines.length = 0
   for (let sent = 0; sent < REQUESTS; sent++) await sessions[sent % size]?.ask(call)
-  await world.seconds(0.3)
-  expect(world.bugs).toEqual([])
-  const fromLeader = world.lines.filter((line) => line.includes(` hears ${leader}: `)).join('\n')
+  await ensemble.seconds(0.3)
+  expect(ensemble.bugs).toEqual([])
+  const fromLeader = ensemble.lines.filter((line) => line.includes(` hears ${leader}: `)).join('\n')
   // A set has one element if all members have done the same amount of work.
   const ofEach = (work: (start: (typeof before)[number]) => number) =>
     [...new Set(before.map(work))].join(' or ')

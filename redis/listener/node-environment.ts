@@ -2,13 +2,13 @@ import { randomBytes } from 'node:crypto'
 import { getHeapStatistics } from 'node:v8'
 import { residentBytes } from '../../runtime/resident-bytes.ts'
 import { nodeEventLoop } from '../../transport/node-timers.ts'
-import type { ProcessInfo, RedisListenerRuntime } from './ports.ts'
+import type { ProcessInfo, RedisListenerEnvironment } from './environment.ts'
 
 /**
  * Gives the Redis listener the real timers, clocks and random numbers of Node.js. The simulator passes its
  * own instead.
  */
-export const nodeJsRedisListenerRuntime: RedisListenerRuntime = {
+export const nodeJsRedisListenerEnvironment: RedisListenerEnvironment = {
   ...nodeEventLoop,
   rng: { next: () => Math.random() },
   randomBytes: (count) => randomBytes(count),

@@ -1,4 +1,4 @@
-import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
+import type { RedisListenerEnvironment } from '../../redis/listener/environment.ts'
 import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
 
 const FACTS = {
@@ -14,12 +14,13 @@ const FACTS = {
 }
 
 /**
- * Creates the simulated interfaces to the outside ("ports") that the Redis listener uses. They work until the
- * process crashes.
+ * Creates the simulated environment of the Redis listener. It works until the process crashes.
  */
-export function createSimRedisListenerRuntime(site: SimProcessAndNetwork): RedisListenerRuntime {
-  const { process } = site
-  const incarnation = new SimIncarnationTimersAndLinks(site)
+export function createSimRedisListenerEnvironment(
+  processAndNetwork: SimProcessAndNetwork,
+): RedisListenerEnvironment {
+  const { process } = processAndNetwork
+  const incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
   const rng = process.rng.fork(`redis ${process.incarnation}`)
   return {
     timers: incarnation.timers,

@@ -9,18 +9,18 @@ import {
 } from './session-platform.ts'
 
 /**
- * Creates the simulated interfaces to the outside ("ports") that the chain manager and a server's membership
- * code use. They work until the process crashes.
+ * Creates the simulated environment of the chain manager and of a server's membership code. It works
+ * until the process crashes.
  */
 export function createSimControlPlaneEnvironment(
-  site: SimProcessAndNetwork,
-  incarnation = new SimIncarnationTimersAndLinks(site),
+  processAndNetwork: SimProcessAndNetwork,
+  incarnation = new SimIncarnationTimersAndLinks(processAndNetwork),
 ): ControlPlaneEnvironment {
-  const platform = createSimSessionEnvironment(site, incarnation)
+  const platform = createSimSessionEnvironment(processAndNetwork, incarnation)
   return {
     openSession: (options) => openCoordinatorClient(options, platform),
     timers: incarnation.timers,
-    logger: traceLogger(site.process),
+    logger: traceLogger(processAndNetwork.process),
     onBug: incarnation.onBug,
   }
 }

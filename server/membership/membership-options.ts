@@ -41,7 +41,7 @@ export interface DataServerForMembership {
    * because other members reject its messages if its epoch is outdated (docs/architecture/leases.md).
    */
   dropLease(): void
-  setStanding(standing: RegistrationState): void
+  setStanding(registrationState: RegistrationState): void
   /**
    * Tells the server which cluster the coordinators at its configured address belong to. `other` is the id of
    * a foreign cluster, or null if it is the server's own.
@@ -63,7 +63,7 @@ export interface MembershipOptions {
   /** The cluster whose data this server holds. It joins no other one. */
   readonly clusterId: string
   /** Stores the cluster's options. Default: they are not stored. */
-  readonly memory?: Pick<SavedClusterState, 'options' | 'learnOptions'>
+  readonly savedState?: Pick<SavedClusterState, 'options' | 'learnOptions'>
   readonly coordinators: readonly string[]
   /**
    * The timeout of the coordinator session. If null, each new session has the timeout in the cluster's
@@ -92,5 +92,5 @@ export interface MembershipOptions {
    * The next try to register waits for the result.
    */
   readonly onOtherCopy?: (client: CoordinatorClient) => Promise<void>
-  readonly ports: ControlPlaneEnvironment
+  readonly environment: ControlPlaneEnvironment
 }

@@ -1,11 +1,11 @@
 /**
  * The interfaces through which the Redis listener, the proxy and scripts use time, randomness and sockets.
- * node-ports.ts has the real implementation, and the simulator has its own.
+ * node-environment.ts has the real implementation, and the simulator has its own.
  */
 import type { ClientRng } from '../../client/core/events.ts'
 import type { EventLoop } from '../../protocol/timers.ts'
 
-export interface RedisListenerRuntime extends EventLoop {
+export interface RedisListenerEnvironment extends EventLoop {
   readonly rng: ClientRng
   /** Returns cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array
