@@ -23,7 +23,7 @@ test.each([
   ['another chain is not known yet', false, { ...WHOLE, slots: [[0, 99]] }],
 ])('if %s, whether n4 deletes its damaged log is %s', (_, deletes, config) => {
   const damage = { marks: () => [], deleteLogs: vi.fn() }
-  const environment = { damage, memory: { options: { replicationFactor: 3 } } }
+  const environment = { damage, savedState: { options: { replicationFactor: 3 } } }
   const server = { id: 'n4', environment, view: { chains: [config] }, replicas: { incarnation: 2 } }
   new DamageTracker(server as unknown as DataServerForDamage).onTick()
   expect(damage.deleteLogs).toHaveBeenCalledTimes(Number(deletes))
