@@ -71,9 +71,9 @@ const SECTIONS = {
   ],
   'Slow and unreachable members': [
     ['coordinator/manager', 'longerHearingMs', 'the extra wait for further reports if the evidence is weak'],
-    ['coordinator/manager', 'dragMs', 'the least delay for which a member is demoted'],
-    ['coordinator/manager', 'dragPatienceMaxMs', 'the time for which that delay is tolerated'],
-    ['coordinator/manager', 'dragPatienceMinMs', 'the time for which any delay is tolerated'],
+    ['coordinator/manager', 'slowMs', 'the least delay for which a member is demoted'],
+    ['coordinator/manager', 'slowPatienceMaxMs', 'the time for which that delay is tolerated'],
+    ['coordinator/manager', 'slowPatienceMinMs', 'the time for which any delay is tolerated'],
     ['coordinator/manager', 'probationMs', 'the first probation of a server that was unreachable or hung'],
     ['coordinator/manager', 'slowProbationMs', 'the first probation of a slow server'],
     ['coordinator/manager', 'probationMaxMs', 'the longest probation'],

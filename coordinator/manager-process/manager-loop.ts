@@ -25,9 +25,9 @@ import {
   slotMoveOrderPath,
 } from '../../runtime/cluster-znodes.ts'
 import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
-import { canManagerSleep } from '../manager/idle.ts'
 import type { PlannerLimits } from '../manager/limits.ts'
 import { planClusterChanges } from '../manager/planner.ts'
+import { canManagerSleep } from '../manager/planner-timers.ts'
 import {
   type ChainConfigProposal,
   type ClusterChangePlan,

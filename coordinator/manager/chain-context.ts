@@ -1,36 +1,50 @@
-/** The input and output types of the rules that decide a chain's next configuration (see chain-rules.ts). */
+/** What every stage of the manager knows about one chain, and what the last stage returns. */
 import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength, type ReplicaReport } from '../../protocol/cluster.ts'
 import type { LogPosition, ServerId } from '../../protocol/ids.ts'
-import { hasHungDisk } from './assess/reports.ts'
-import type { ServerRoleCounts, SpareServerCriteria } from './choose/placement.ts'
+import type { ServerDemotionRecord } from '../../protocol/probation.ts'
+import type { ServerLoads } from './server-loads.ts'
 import {
   type ChainConfigChangeKind,
   currentReplicaReport,
-  isMemberAlive,
-  isServerDraining,
   type ManagerClusterView,
   type PlannerState,
-  reportedDamage,
 } from './view.ts'
 
-/** Everything that the manager needs to know to decide the next configuration of one chain. */
-export interface ChainPlanningContext {
+/** Neither speed nor room is worth leaving a chain with fewer serving members than this. */
+export const SERVING_MEMBERS_MIN = 2
+
+export interface ChainContext {
   readonly view: ManagerClusterView
   readonly state: PlannerState
-  readonly load: ServerRoleCounts
+  readonly loads: ServerLoads
   readonly config: ChainConfig
   readonly reports: readonly ReplicaReport[]
-  readonly liveServing: readonly Member[]
-  /** Whether the manager was elected so recently that some servers may not have registered yet. */
-  readonly inGrace: boolean
-  /** Records why the chain is waiting, for operators. */
-  readonly wait: (reason: string) => void
-  /** Ends the operator's order to move this chain's head, and records why. */
-  readonly endMove: (reason: string) => void
+  /** The number of members that the chain should have. */
+  readonly wanted: number
+  /** Collects why the chain is waiting, for operators. */
+  readonly waiting: string[]
 }
 
+export const chainContext = (
+  { view, state, loads }: Pick<ChainContext, 'view' | 'state' | 'loads'>,
+  config: ChainConfig,
+): ChainContext => ({
+  view,
+  state,
+  loads,
+  config,
+  reports: view.chains.get(config.chain)?.reports ?? [],
+  wanted: desiredChainLength(view.options, config.chain),
+  waiting: [],
+})
+
+export type Demotion = Pick<ServerDemotionRecord, 'server' | 'cause' | 'why'>
+
+/** One step of a chain. The planner turns it into a configuration, and remembers what follows from it. */
 export interface ChainConfigChange {
+  readonly step: ChainConfigChangeKind
+  readonly reason: string
   /** The new members. Absent if the members do not change. */
   readonly members?: readonly Member[]
   readonly joining?: ServerIncarnation | null
@@ -39,48 +53,24 @@ export interface ChainConfigChange {
   readonly lastMembers?: readonly ServerId[]
   /** Where the log of a member ends that goes on alone although it may lack acknowledged writes. */
   readonly aloneFrom?: LogPosition
-  /**
-   * Set if an absent server may have seen epochs that the coordinators have lost. They are not used again.
-   */
+  /** Set if an absent server may have seen epochs that the coordinators have lost. They are skipped. */
   readonly skipsEpochs?: true
-  readonly step: ChainConfigChangeKind
-  readonly reason: string
+  /** The servers whose probations begin with this step. */
+  readonly demotions?: readonly Demotion[]
+  /** The member that leaves only to join again at the tail. */
+  readonly rejoins?: ServerId
+  /** Set if the step gives up a rotation. */
+  readonly abortsRotation?: true
 }
 
-export const reportedReplicaState = ({ config, reports }: ChainPlanningContext, who: ServerIncarnation) =>
+export const reportedReplicaState = ({ config, reports }: ChainContext, who: ServerIncarnation) =>
   currentReplicaReport(reports, config, who)?.state
-export const isDamaged = ({ reports }: ChainPlanningContext, who: ServerIncarnation): boolean =>
-  reportedDamage(reports, who) !== null
-const isStaying = (chain: ChainPlanningContext, member: Member) =>
-  isMemberAlive(chain.view, member) &&
-  !member.leaving &&
-  !isServerDraining(chain.view, member.server) &&
-  !awaitsReplacement(chain, member)
-/** Whether a member is slow. In a chain that is to have one member, no replacement is needed. */
-const awaitsReplacement = (chain: ChainPlanningContext, { server }: Member) =>
-  targetMemberCount(chain) > 1 && chain.state.drags.get(chain.config.chain)?.get(server)?.isProven === true
-export const membersWithout = (config: ChainConfig, gone: readonly Member[]) =>
-  config.members.filter((member) => !gone.includes(member))
-export const withMemberChanged = (config: ChainConfig, old: Member, changes: Partial<Member>) =>
-  config.members.map((member) => (member === old ? { ...member, ...changes } : member))
-/** Returns the other members that would keep serving with whole data if `member` left. */
-export const otherServingMembers = (chain: ChainPlanningContext, member: Member) =>
-  chain.liveServing.filter((other) => other !== member && !other.leaving && !isDamaged(chain, other))
 
-/** Returns the live serving members that were not asked to leave. */
-export const servingMembersNotLeaving = ({ liveServing }: ChainPlanningContext): Member[] =>
-  liveServing.filter(({ leaving }) => !leaving)
-/** Whether the disks of all members that serve on hang, so that no drop would let the chain commit again. */
-export function areAllServingDisksHung(chain: ChainPlanningContext): boolean {
-  const members = servingMembersNotLeaving(chain)
-  return members.length > 0 && members.every((member) => hasHungDisk(chain.view, member))
-}
-
-/** Whether every plan of the last `waitMs` milliseconds has found this incarnation of a server in this state. */
+/** Whether every plan of the last `waitMs` milliseconds has found this incarnation in the state `what`. */
 export function hasLasted(
-  { view, state, config }: ChainPlanningContext,
+  { view, state, config }: ChainContext,
   { server, incarnation }: ServerIncarnation,
-  what: string | null,
+  what: string,
   waitMs: number,
 ): boolean {
   const key = `${config.chain}/${server}/${incarnation}/${what}`
@@ -88,48 +78,3 @@ export function hasLasted(
   state.hearings.set(key, { sinceMs, isOpen: true })
   return view.nowMs - sinceMs >= waitMs
 }
-
-export const proposeMemberLeave = (
-  { config }: ChainPlanningContext,
-  member: Member,
-  why: string,
-): ChainConfigChange => ({
-  step: 'leave',
-  members: withMemberChanged(config, member, { leaving: true }),
-  reason: `${member.server} ${why}: asked to leave ${config.chain}`,
-})
-/** Asks a working member to leave the chain. It gets time to finish its writes. */
-export function proposeGracefulLeave(
-  chain: ChainPlanningContext,
-  member: Member,
-  why: string,
-): ChainConfigChange {
-  chain.state.releases.set(chain.config.chain, member.server)
-  return proposeMemberLeave(chain, member, why)
-}
-export const proposeServerJoin = (
-  { server, incarnation }: ServerIncarnation,
-  reason: string,
-): ChainConfigChange => ({
-  step: 'join',
-  joining: { server, incarnation },
-  reason,
-})
-export const hasLeavingMember = ({ config }: ChainPlanningContext) =>
-  config.members.some(({ leaving }) => leaving)
-
-export const toSpareServerCriteria = (chain: ChainPlanningContext): SpareServerCriteria => ({
-  ...chain,
-  staying: stayingMembers(chain),
-})
-
-/**
- * Returns the members that will remain in the chain: they are alive, are neither leaving nor slow, and no
- * operator is draining their server.
- */
-export const stayingMembers = (chain: ChainPlanningContext): Member[] =>
-  chain.config.members.filter((member) => isStaying(chain, member))
-
-/** Number of members that the chain should have. */
-export const targetMemberCount = ({ view, config }: ChainPlanningContext): number =>
-  desiredChainLength(view.options, config.chain)

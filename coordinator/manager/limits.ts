@@ -33,15 +33,15 @@ export interface PlannerLimits {
    * said so yet. Servers state their room twice a second.
    */
   readonly spaceHearingMs: number
-  /** A member drags if a write would be this much faster without it, and also `dragFactor` times as fast. */
-  readonly dragMs: number
-  readonly dragFactor: number
+  /** A server or link is slow if its delay is this much above the quickest chain's, and `slowFactor` times it. */
+  readonly slowMs: number
+  readonly slowFactor: number
   /**
-   * A member that drags by `dragMs` is demoted after this long. If it drags twice as much, it is demoted in
-   * half the time, but never before `dragPatienceMinMs`.
+   * A member that is slow by `slowMs` is demoted after this long. If it is twice as slow, it is demoted in half
+   * the time, but never before `slowPatienceMinMs`.
    */
-  readonly dragPatienceMaxMs: number
-  readonly dragPatienceMinMs: number
+  readonly slowPatienceMaxMs: number
+  readonly slowPatienceMinMs: number
   /** The first probation of a server that was unreachable, or whose disk hung. */
   readonly probationMs: number
   /** The first probation of a slow server. */
@@ -101,10 +101,10 @@ export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
   quietMs: 2_000,
   longerHearingMs: 2_500,
   spaceHearingMs: 750,
-  dragMs: 50,
-  dragFactor: 4,
-  dragPatienceMaxMs: 8_000,
-  dragPatienceMinMs: 2_000,
+  slowMs: 50,
+  slowFactor: 4,
+  slowPatienceMaxMs: 8_000,
+  slowPatienceMinMs: 2_000,
   probationMs: 1_000,
   slowProbationMs: 10_000,
   probationMaxMs: 1_800_000,

@@ -1,8 +1,14 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { hasFixedMembers } from '../../protocol/replication.ts'
-import { trackSlowMembers } from './assess/delays.ts'
 import { updateRejoinProbations } from './assess/probation.ts'
-import { type ChainView, currentReplicaReport, type ManagerClusterView, type PlannerState } from './view.ts'
+import {
+  type ChainView,
+  type ClusterChangePlan,
+  currentReplicaReport,
+  isInManagerElectionGracePeriod,
+  type ManagerClusterView,
+  mayZnodesBeStale,
+  type PlannerState,
+} from './view.ts'
 
 /**
  * Updates the planner's timers from what the znodes show. It does not use the planner's own proposals, for
@@ -16,7 +22,6 @@ export function updatePlannerTimers(view: ManagerClusterView, state: PlannerStat
     observeFailures(view, state, chainView.config, chainView)
     observeYielding(view, state, chainView.config)
     if (chainView.config.joining) state.rejoins.delete(chainView.config.chain)
-    if (!hasFixedMembers(view.options.replication)) trackSlowMembers(view, state, chainView.config)
   }
   updateRejoinProbations(view, state)
   for (const [key, hearing] of state.hearings) {
@@ -61,7 +66,23 @@ function observeFailures(
     if (currentReplicaReport(reports, config, who)?.state !== 'failed') continue
     state.backoffs.set(`${config.chain}/${who.server}`, view.nowMs + state.limits.rejoinBackoffMs)
   }
-  const released = state.releases.get(config.chain)
-  if (!config.members.some(({ server, leaving }) => leaving && server === released))
-    state.releases.delete(config.chain)
+}
+
+/**
+ * Whether the manager can sleep until a znode changes: the plan has no work, and no timer is running. Call it
+ * with the arguments and the result of `planClusterChanges`.
+ */
+export function canManagerSleep(
+  view: ManagerClusterView,
+  state: PlannerState,
+  plan: ClusterChangePlan,
+): boolean {
+  const { proposals, fences, waiting, demoted, refusedResets, doneOrders, endedMoves } = plan
+  const work = [proposals, fences, waiting, demoted, refusedResets, doneOrders, endedMoves]
+  if (work.some(({ length }) => length > 0) || plan.isBalanced || plan.move !== null) return false
+  if ([...view.fences.values()].some(({ isRaised }) => isRaised)) return false
+  if (isInManagerElectionGracePeriod(view, state) || mayZnodesBeStale(view, state)) return false
+  return [state.hearings, state.slowness, state.backoffs, state.rotationBackoffs].every(
+    ({ size }) => size === 0,
+  )
 }

@@ -1,8 +1,13 @@
 /**
- * The decisions of the chain manager: `(view) -> next configurations` (docs/architecture/failover.md). The
+ * The decisions of the chain manager: `(view) -> next configurations` (docs/architecture/manager.md). The
  * planner is pure: time arrives in the view. It decides who forms each chain, and does not know how a
  * configuration is written, watched or obeyed. Its proposals are written by compare-and-set, so a manager
  * with an old view, or two managers at once, can do no harm.
+ *
+ * Each chain passes three stages:
+ * 1. assess/ turns the reports into grades (grades.ts). Only this stage knows the sensors.
+ * 2. choose/ finds the best chain for those grades, by a list of aims (cost.ts).
+ * 3. step/ moves the chain one configuration towards that, by a table (steps.ts).
  */
 
 import { type ChainConfig, headOf, toServerIds } from '../../protocol/chain-config.ts'
@@ -10,35 +15,26 @@ import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { checkConfigProposalSafety } from './assertions.ts'
-import { describeRejoinProbations, liftedProbations } from './assess/probation.ts'
-import {
-  areAllServingDisksHung,
-  type ChainConfigChange,
-  type ChainPlanningContext,
-  proposeServerJoin,
-} from './chain-context.ts'
-import {
-  describeHeadChangeBackoff,
-  isChainSteady,
-  isLoadBalancingEnabled,
-  nextBalancingMove,
-} from './choose/balance.ts'
+import { assessChain } from './assess/assess.ts'
+import type { AssessedChain } from './assess/grades.ts'
+import { beginRejoinProbation, describeRejoinProbations, liftedProbations } from './assess/probation.ts'
+import { type ChainConfigChange, type ChainContext, chainContext } from './chain-context.ts'
+import { nextBalancingMove } from './choose/balance.ts'
 import {
   buildInitialChainConfig,
   chainIdsForCount,
-  ServerRoleCounts,
   serversEligibleForNewChain,
+  sitePlacementWarning,
   wouldMoreServersHelpPlacement,
   zoneSpreadWarning,
 } from './choose/placement.ts'
 import { underfilledSites } from './choose/sites.ts'
-import { mustYieldForClock } from './clock-rules.ts'
 import { deferDropsUntilLeasesExpire, recordLeaseFenceTimes } from './fences.ts'
 import { updatePlannerTimers } from './planner-timers.ts'
 import { isChainDown } from './restore/last-member.ts'
 import { FORCED_RECOVERY_EPOCH_JUMP } from './restore/recovery.ts'
 import { planForcedChainReset } from './restore/reset.ts'
-import { sitePlacementWarning } from './site-rules.ts'
+import { ServerLoads } from './server-loads.ts'
 import {
   currentSlotMoveStatus,
   isSlotMoveOverdue,
@@ -47,6 +43,9 @@ import {
 } from './slots/move-progress.ts'
 import { planChainRemoval } from './slots/removal.ts'
 import { planSlotMoves } from './slots/slot-moves.ts'
+import { joinOf } from './step/joining.ts'
+import { mayDropLeavers } from './step/leaving.ts'
+import { describeRotationBackoff, mustYield, whyHeadOrderEnds } from './step/reordering.ts'
 import { nextChainConfigChange } from './step/steps.ts'
 import {
   type ChainConfigProposal,
@@ -54,8 +53,9 @@ import {
   type ClusterChangePlan,
   compareTuples,
   formatServerIds,
+  isChainSteady,
   isInManagerElectionGracePeriod,
-  isMemberAlive,
+  isLoadBalancingEnabled,
   isServerOfOtherCluster,
   isStoredEpochStale,
   type ManagerClusterView,
@@ -85,6 +85,7 @@ export function planClusterChanges(
   state: PlannerState = newPlannerState(),
 ): ClusterChangePlan {
   const draft: Draft = {
+    assessed: [],
     proposals: [],
     leaving: [],
     waiting: [],
@@ -98,7 +99,7 @@ export function planClusterChanges(
   const view = withoutOtherClusters(tree, draft)
   updatePlannerTimers(view, state)
   recordLeaseFenceTimes(view, state)
-  const load = ServerRoleCounts.of(view)
+  const loads = new ServerLoads(view)
   const wanted = chainIdsForCount(view.options.chainCount)
   const others = [...view.chains.keys()].filter((chain) => !wanted.includes(chain))
   const missing = wanted.filter((chain) => (view.chains.get(chain)?.dataVersion ?? -1) === -1)
@@ -108,11 +109,10 @@ export function planClusterChanges(
     if (chainView.reset) planReset(view, chain, chainView, i, draft)
     else if (chainView.config?.removed) continue
     else if (chainView.config && hasFixedMembers(view.options.replication)) continue
-    else if (chainView.config)
-      planChange(view, state, load, { ...chainView, config: chainView.config }, draft)
+    else if (chainView.config) planChange(chainContext({ view, state, loads }, chainView.config), draft)
     else if (chainView.dataVersion !== -1) {
       draft.waiting.push({ chain, reason: `${chain}: its znode holds no readable configuration` })
-    } else planCreation(view, load, chain, i, readyToCreate, draft)
+    } else planCreation(view, loads, chain, i, readyToCreate, draft)
   }
   // Move no hash slots or members and remove no chains if the coordinators have lost changes. Their
   // configurations may then be wrong about which chain owns which slots.
@@ -122,9 +122,9 @@ export function planClusterChanges(
     planRemovals(view, state, draft)
   }
   if (isTrusted && isLoadBalancingEnabled(view) && draft.proposals.length === 0)
-    planBalance(view, state, load, draft)
+    planBalance(view, state, draft)
   const probations = [...state.probations.values()].map(({ record }) => record)
-  const { leaving, proposals, ...notes } = draft
+  const { assessed: _, leaving, proposals, ...notes } = draft
   return {
     probations,
     lifted: liftedProbations(view),
@@ -134,32 +134,21 @@ export function planClusterChanges(
   }
 }
 
-/** Moves one member to balance the servers' load, if all chains are healthy. */
-function planBalance(
-  view: ManagerClusterView,
-  state: PlannerState,
-  load: ServerRoleCounts,
-  draft: Draft,
-): void {
-  if (
-    hasFixedMembers(view.options.replication) ||
-    ![...view.chains.values()].every((chain) => chain.config?.removed || isChainSteady(view, chain))
-  )
-    return
-  const move = nextBalancingMove(view, state, load)
-  if (move === null) {
-    for (const chain of state.rotationBackoffs.keys())
-      draft.waiting.push({ chain, reason: describeHeadChangeBackoff(chain, state) })
-    draft.isBalanced = view.orders.balance && state.rotationBackoffs.size === 0
-    return
+/** Moves one member to balance the servers' load, if all chains are steady. */
+function planBalance(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
+  const isSteady = ({ config }: ChainView) =>
+    config !== null && (config.removed || isChainSteady(view, config))
+  if (hasFixedMembers(view.options.replication) || ![...view.chains.values()].every(isSteady)) return
+  if (draft.assessed.some(({ isInHearing }) => isInHearing)) return
+  const move = nextBalancingMove(draft.assessed)
+  const chain = draft.assessed.find(({ config }) => config.chain === move?.chain)
+  if (move && chain) {
+    const { reason } = move
+    return propose(chain, 'head' in move ? { step: 'yield', reason } : joinOf(move.joins, reason), draft)
   }
-  const { config, dataVersion } = view.chains.get(move.chain) ?? {}
-  if (!config || dataVersion === undefined) return
-  const { reason } = move
-  if ('head' in move) return propose(view, state, draft, { config, dataVersion }, { step: 'yield', reason })
-  const joiner = view.servers.get(move.joins)
-  if (joiner !== undefined)
-    propose(view, state, draft, { config, dataVersion }, proposeServerJoin(joiner, reason))
+  for (const chain of state.rotationBackoffs.keys())
+    draft.waiting.push({ chain, reason: describeRotationBackoff(chain, state) })
+  draft.isBalanced = view.orders.balance && state.rotationBackoffs.size === 0
 }
 
 /**
@@ -221,6 +210,7 @@ function withoutOtherClusters(view: ManagerClusterView, draft: Draft): ManagerCl
 }
 
 interface Draft {
+  readonly assessed: AssessedChain[]
   readonly proposals: ChainConfigProposal[]
   /** The servers that are marked as leaving, and so are to be fenced. */
   readonly leaving: ServerId[]
@@ -262,7 +252,7 @@ function missingServers(view: ManagerClusterView): string | null {
 
 function planCreation(
   view: ManagerClusterView,
-  load: ServerRoleCounts,
+  loads: ServerLoads,
   chain: ChainId,
   index: number,
   ready: boolean,
@@ -287,7 +277,8 @@ function planCreation(
     draft.waiting.push({ chain, reason })
     return
   }
-  const config = buildInitialChainConfig(view, load, index)
+  const config = buildInitialChainConfig(view, loads, index)
+  loads.add(config)
   const reason = `${chain} is created: ${formatServerIds(config.members, ' -> ')}, head first`
   const proposal: ChainConfigProposal = { chain, config, expectedVersion: -1, step: 'create', reason }
   checkConfigProposalSafety(view, proposal)
@@ -318,14 +309,8 @@ function planReset(
   draft.proposals.push(proposal)
 }
 
-function planChange(
-  view: ManagerClusterView,
-  state: PlannerState,
-  load: ServerRoleCounts,
-  chainView: ChainView & { readonly config: ChainConfig },
-  draft: Draft,
-): void {
-  const { config } = chainView
+function planChange(context: ChainContext, draft: Draft): void {
+  const { view, state, config } = context
   const ahead = [...view.servers.values()].filter(
     (server) => newestEpochSeen(server, config.chain) > config.epoch,
   )
@@ -337,48 +322,43 @@ function planChange(
     return
   }
   if (mayZnodesBeStale(view, state)) return
-  const chainCase: ChainPlanningContext = {
-    view,
-    state,
-    load,
-    config,
-    reports: chainView.reports,
-    liveServing: config.members.filter((member) => member.serving && isMemberAlive(view, member)),
-    inGrace: isInManagerElectionGracePeriod(view, state),
-    wait: (reason) => draft.waiting.push({ chain: config.chain, reason }),
-    endMove: (reason) => draft.endedMoves.push({ chain: config.chain, reason }),
+  const chain = assessChain(context)
+  const change = nextChainConfigChange(chain)
+  const tell = (notes: ChainStatusNote[], reason: string | null) => {
+    if (reason !== null) notes.push({ chain: config.chain, reason })
   }
-  const change = nextChainConfigChange(chainCase)
-  if (!isChainDown(chainCase) && !areAllServingDisksHung(chainCase))
+  draft.assessed.push(chain)
+  for (const reason of chain.waiting) tell(draft.waiting, reason)
+  if (!isChainDown(chain) && (change?.step === 'stay' || mayDropLeavers(chain)))
     for (const { server, leaving } of change?.members ?? config.members)
       if (leaving) draft.leaving.push(server)
-  const crowded = change ? null : (sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
-  if (crowded !== null) draft.misplaced.push({ chain: config.chain, reason: crowded })
-  if (!change) return
-  propose(view, state, draft, chainView, change)
+  if (change) return propose(chain, change, draft)
+  tell(draft.endedMoves, whyHeadOrderEnds(chain))
+  tell(draft.misplaced, sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
 }
 
-function propose(
-  view: ManagerClusterView,
-  state: PlannerState,
-  draft: Draft,
-  { config, dataVersion }: { readonly config: ChainConfig; readonly dataVersion: number },
-  change: ChainConfigChange,
-): void {
-  const { step, reason } = change
+/** Proposes the configuration that a step leads to, and remembers what follows from that step. */
+function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft): void {
+  const { view, state, config } = chain
+  const { step, reason, demotions = [], rejoins } = change
   const next = applied(config, change)
-  // A member with a wrong clock that comes first by this change takes no write, because it yields at once.
+  // A member that comes first by this change, but may not be the head, yields before it takes any write.
   // Mutant: wrong-clock-takes-over
-  const yields = headOf(next)?.server !== headOf(config)?.server && mustYieldForClock(view, state, next)
+  const yields = headOf(next)?.server !== headOf(config)?.server && mustYield(chain, next)
   const proposal: ChainConfigProposal = {
     chain: config.chain,
     config: yields ? { ...next, yielding: true } : next,
-    expectedVersion: dataVersion,
+    expectedVersion: view.chains.get(config.chain)?.dataVersion ?? -1,
     step,
     reason,
   }
   checkConfigProposalSafety(view, proposal)
   draft.proposals.push(proposal)
+  chain.loads.add(next)
+  for (const demotion of demotions) beginRejoinProbation(view, state, { chain: config.chain, ...demotion })
+  if (rejoins !== undefined) state.rejoins.set(config.chain, rejoins)
+  if (change.abortsRotation)
+    state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
 }
 
 function applied(before: ChainConfig, change: ChainConfigChange): ChainConfig {

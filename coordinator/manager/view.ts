@@ -1,5 +1,10 @@
 import type { ChainConfig, ServerIncarnation, SlotMove } from '../../protocol/chain-config.ts'
-import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
+import {
+  type ClusterOptions,
+  desiredChainLength,
+  type ReplicaReport,
+  type ServerRegistration,
+} from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Epoch, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
 import type { LeaseFence } from '../../protocol/leases.ts'
@@ -158,23 +163,21 @@ export interface ClusterChangePlan {
   readonly isBalanced: boolean
 }
 
-/** The delay of a write with and without one server, in milliseconds. */
-export interface WriteDelayWithAndWithoutServer {
-  readonly withMs: number
-  readonly withoutMs: number
-}
-
-/** How long a server has made a chain slow. */
-export interface ServerSlownessRecord {
-  /** The part of the manager's patience that the server had used up at `atMs`, from 0 to 1. */
+/** For how long a server or a link has made a chain slow. All times are in milliseconds. */
+export interface SlownessRecord {
+  /** Its delay when it was last found slow, that of the quickest chain, and the delay that counted as slow. */
+  readonly delayMs: number
+  readonly quickestMs: number
+  readonly toleratedMs: number
+  /** The number of servers in that chain. If it changes, the manager's patience begins anew. */
+  readonly size: number
+  /** The part of the manager's patience that it had used up at `atMs`, from 0 to 1. */
   readonly share: number
   readonly atMs: number
-  /** How fast `share` has changed since then. It is negative if the server does not drag now. */
+  /** How fast `share` has changed since then. It is negative if the server or link is not slow now. */
   readonly sharePerMs: number
   /** Whether `share` has reached 1. This stays true until it has fallen to 0. */
   readonly isProven: boolean
-  /** The present effect of the server, or null if it does not drag now. */
-  readonly slowdown: WriteDelayWithAndWithoutServer | null
 }
 
 /** A probation, with the times that only this manager knows. */
@@ -230,20 +233,18 @@ export interface PlannerState {
   /** Since when each chain that is to be removed has had no slots. */
   readonly emptySinceMs: Map<ChainId, number>
   /**
-   * When the manager first saw each charge against a server (see fault-evidence.ts), and each member that may
+   * When the manager first saw each condition that has a hearing, and each member that may
    * go on alone. `isOpen` says whether the last plan has seen it too.
    */
   readonly hearings: Map<string, { readonly sinceMs: number; isOpen: boolean }>
-  /** The servers that make each chain slow, or did so a moment ago. */
-  readonly drags: Map<ChainId, ReadonlyMap<ServerId, ServerSlownessRecord>>
+  /** The servers and links that make each chain slow, or did so a moment ago. */
+  readonly slowness: Map<ChainId, ReadonlyMap<string, SlownessRecord>>
   /** The last demotion of each server from each chain. The key is `chain/server`. */
   readonly probations: Map<string, RejoinProbationTimers>
   /** Whether the probations that earlier managers have stored were taken over. */
   hasReadProbations: boolean
   /** When each server that has failed to join a chain may try again. The key is `chain/server`. */
   readonly backoffs: Map<string, number>
-  /** For each chain, the member that was asked to leave although it works (see `proposeGracefulLeave`). */
-  readonly releases: Map<ChainId, ServerId>
   /** For each chain, the member that was asked to leave so that it joins again at the tail. */
   readonly rejoins: Map<ChainId, ServerId>
   /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
@@ -264,11 +265,10 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   fencesSeen: new Map(),
   emptySinceMs: new Map(),
   hearings: new Map(),
-  drags: new Map(),
+  slowness: new Map(),
   probations: new Map(),
   hasReadProbations: false,
   backoffs: new Map(),
-  releases: new Map(),
   rejoins: new Map(),
   yields: new Map(),
   rotationBackoffs: new Map(),
@@ -324,6 +324,26 @@ export const isMemberAlive = (
   view: ManagerClusterView,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },
 ) => view.servers.get(who.server)?.incarnation === who.incarnation
+
+/** Whether all members of a chain serve and stay, no server joins it, and no slots move to or from it. */
+export const isChainSettled = (
+  view: ManagerClusterView,
+  { members, joining, moving }: ChainConfig,
+): boolean =>
+  joining === null &&
+  moving === undefined &&
+  members.every((member) => member.serving && !member.leaving && isMemberAlive(view, member))
+
+/** Whether a chain is settled, and no rotation, drain or surplus member is about to change it. */
+export const isChainSteady = (view: ManagerClusterView, config: ChainConfig): boolean =>
+  isChainSettled(view, config) &&
+  !config.yielding &&
+  config.members.length <= desiredChainLength(view.options, config.chain) &&
+  !config.members.some(({ server }) => isServerDraining(view, server))
+
+/** Whether automatic balancing is on, or an operator has ordered it. */
+export const isLoadBalancingEnabled = ({ options, orders }: ManagerClusterView): boolean =>
+  options.autoBalance === true || orders.balance
 
 /** Returns the servers whose members a proposal drops, or replaces by another incarnation. */
 export const serversDroppedBy = (
@@ -390,4 +410,26 @@ export function compareTuples(a: readonly (number | string)[], b: readonly (numb
     if (x < y) return -1
   }
   return 0
+}
+
+/** Returns the item with the lowest rank. On a tie, that is the first of them. */
+export function lowestBy<Item>(
+  items: readonly Item[],
+  rankOf: (item: Item) => readonly (number | string)[],
+): Item | undefined {
+  let best: { item: Item; rank: readonly (number | string)[] } | undefined
+  for (const item of items) {
+    const rank = rankOf(item)
+    if (best === undefined || compareTuples(rank, best.rank) < 0) best = { item, rank }
+  }
+  return best?.item
+}
+
+/** Returns a function that computes its value at its first call, and keeps it. */
+export function once<Value extends object | number | boolean>(compute: () => Value): () => Value {
+  let value: Value | undefined
+  return () => {
+    value ??= compute()
+    return value
+  }
 }

@@ -3,8 +3,9 @@
 import type { ClientWrite, WaitingRead } from '../../chain/events.ts'
 import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
-import type { ChainConfigChange, ChainPlanningContext } from '../../coordinator/manager/chain-context.ts'
-import type { planRequestedHeadChange } from '../../coordinator/manager/step/reordering.ts'
+import type { AssessedChain } from '../../coordinator/manager/assess/grades.ts'
+import type { ChainConfigChange } from '../../coordinator/manager/chain-context.ts'
+import type { reorder } from '../../coordinator/manager/step/reordering.ts'
 import { type ChainConfig, findMember, type Member, rotateHeadToTail } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asEpoch, type Key, NO_SEQ } from '../../protocol/ids.ts'
@@ -224,10 +225,7 @@ function withoutTheDead(config: ChainConfig, isAlive: (server: string) => boolea
   return nextEpoch(withAllServing(config, alive))
 }
 
-function rotatingAtOnce(
-  real: typeof planRequestedHeadChange,
-  chain: ChainPlanningContext,
-): ChainConfigChange | null {
+function rotatingAtOnce(real: typeof reorder, chain: AssessedChain): ChainConfigChange | null {
   const change = real(chain)
   return change && { ...change, step: 'rotate', members: rotateHeadToTail(chain.config.members) }
 }

@@ -1,4 +1,5 @@
 /** The rules that keep a chain going (docs/architecture/health.md), and how to disable each. */
+import type { ListedServer } from '../../coordinator/manager/assess/grades.ts'
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_HEALTH_RULES = {
@@ -24,11 +25,11 @@ export const BREAKABLE_HEALTH_RULES = {
   },
   'slowness-below-two': {
     rule: 'a slow member leaves only if two others go on serving',
-    mutant: { change: () => true, noticed: { seed: 12, faults: 'slow-sync' } },
+    mutant: { change: () => [], noticed: { seed: 12, faults: 'slow-sync' } },
   },
   'slow-members-shield-each-other': {
-    rule: 'the slowest member is compared with the best chain that members and spares allow',
-    mutant: { change: () => null, noticed: { story: 'two slow members' } },
+    rule: 'a member is compared with the quickest chain that members and spares allow',
+    mutant: { change: withoutSpares, noticed: { story: 'two slow members' } },
   },
   'probation-before-redundancy': {
     rule: 'a probation does not hold while a chain has one copy',
@@ -63,3 +64,16 @@ export const BREAKABLE_HEALTH_RULES = {
     mutant: { change: () => false, noticed: { story: 'a dropped member does not return' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
+
+function withoutSpares(
+  real: (chain: unknown, servers: readonly ListedServer[], size: number) => unknown,
+  chain: unknown,
+  servers: readonly ListedServer[],
+  size: number,
+): unknown {
+  return real(
+    chain,
+    servers.filter(({ role }) => role !== 'spare'),
+    size,
+  )
+}

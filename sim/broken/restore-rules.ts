@@ -1,6 +1,6 @@
 /** The rules that restore a chain that was down (docs/architecture/failover.md), and how to disable each. */
 import type { Replica } from '../../chain/state.ts'
-import type { ChainPlanningContext } from '../../coordinator/manager/chain-context.ts'
+import type { ChainContext } from '../../coordinator/manager/chain-context.ts'
 import type { Restorer } from '../../coordinator/manager/restore/last-member.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { BreakableRule } from './rule.ts'
@@ -44,7 +44,7 @@ export const BREAKABLE_RESTORE_RULES = {
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
-function byLengthAlone(_real: unknown, { config }: ChainPlanningContext, { holds }: ServerRegistration) {
+function byLengthAlone(_real: unknown, { config }: ChainContext, { holds }: ServerRegistration) {
   return [-(holds[config.chain]?.last ?? 0)]
 }
 

@@ -12,7 +12,7 @@ export const BREAKABLE_SPACE_RULES = {
   },
   'full-member-stays': {
     rule: 'a member whose disk is nearly full leaves if two others have ample room',
-    mutant: { change: () => null, noticed: { seed: 32, faults: 'filling-disk' } },
+    mutant: { change: () => () => null, noticed: { story: 'a full member of a chain of two' } },
   },
   'full-disk-ends-process': {
     rule: 'a server that cannot store a new incarnation takes that for a failed disk, and not for a bug',

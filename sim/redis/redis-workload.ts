@@ -1,6 +1,5 @@
 /** The Redis part of a run: listeners and proxies on the data servers, their clients, and the last checks. */
 
-import { DEFAULT_PLANNER_LIMITS } from '../../coordinator/manager/limits.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
 import { HEALTH_SENSOR_PARAMETERS } from '../../server/health/limits.ts'
@@ -32,13 +31,6 @@ const DONE_WITHIN_S = 120
  * reads its clock only once for several requests.
  */
 const CLOCK_STEP_US = 2_000
-
-/**
- * Whether so many messages are so late that a link can count as slow without any fault. A late message takes
- * up to ten times the usual latency, and holds up those behind it.
- */
-const hasSlowLinks = ({ slowMessageShare, latencyUs }: FaultPlan['environment']): boolean =>
-  slowMessageShare >= 0.1 && (10 * latencyUs[1]) / 1000 >= DEFAULT_PLANNER_LIMITS.dragMs
 
 /** Whether a sync can take so long, without any fault, that its disk counts as hung. */
 const hasHangingDisks = ({ slowSyncShare, fsyncUs }: FaultPlan['environment']): boolean =>
@@ -103,7 +95,7 @@ export class RedisWorkload {
     const { cluster } = this.#context
     this.#context.phase = 'healed'
     // A chain across sites changes by itself, to put them in order.
-    const isCalm = actions.length === 0 && cluster.shape.sites === undefined && !hasSlowLinks(environment)
+    const isCalm = actions.length === 0 && cluster.shape.sites === undefined
     if (isCalm && !hasHangingDisks(environment) && this.#configs !== this.#firstConfigs)
       this.#context.fail(
         'ledger-1',

@@ -143,7 +143,7 @@ test('a member with a small disk leaves without a failed write, and returns', op
     await Promise.all(Array.from({ length: 40 }, (_, i) => client.put(`${round}${i}`, new Uint8Array(LARGE))))
   await untilDropped(cluster, 'n2')
   await until('the manager says why n2 stays out', async () =>
-    JSON.stringify((await cluster.serverStatus('n1'))?.managerNotes).includes('no room on the disk of n2'),
+    /n2 has (no|hardly any) room/.test(JSON.stringify((await cluster.serverStatus('n1'))?.managerNotes)),
   )
   expect(await membersOf(cluster)).toHaveLength(2)
   execFileSync('mount', ['-o', 'remount,size=400m', diskOf('n2')])

@@ -41,6 +41,7 @@ test('every page in docs/ can be reached from its index', () => {
 test.each([
   ['docs/LIMITS.md', 'limits'],
   ['docs/CLIENT-API.md', 'client'],
+  ['docs/architecture/manager.md', 'manager'],
 ])('%s is current; `npm run docs%s` writes it', (path, name) => {
   const script = join(ROOT, `scripts/${name}-page.mjs`)
   expect(read(path)).toBe(execFileSync(process.execPath, [script], { encoding: 'utf8' }))

@@ -1,20 +1,18 @@
 /**
- * Finds the member that makes a chain slow (docs/architecture/health.md). It uses only what the servers have
- * measured about themselves and their links. It never looks at the duration of writes, which includes load
- * and the wait for clients' caches.
+ * Finds the servers and links that make a chain slow (docs/architecture/health.md). It uses only what the
+ * servers have measured about themselves and their links. It never looks at the duration of writes, which
+ * includes load and the wait for clients' caches.
+ *
+ * A *part* of a chain is one server or one link. It is slow if it alone delays a write far more than the
+ * quickest chain that the servers could form. So no part is slow if all are equally slow, and two slow members
+ * cannot shield each other.
  */
-
-import type { ChainConfig, ServerIncarnation } from '../../../protocol/chain-config.ts'
+import { toServerIds } from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
-import type { PlannerLimits } from '../limits.ts'
-import type {
-  ManagerClusterView,
-  PlannerState,
-  ServerSlownessRecord,
-  WriteDelayWithAndWithoutServer,
-} from '../view.ts'
-import { isServerDraining } from '../view.ts'
-import { registeredMembersNotLeaving, reportedHealth, reportedLinkHealth } from './reports.ts'
+import type { ChainContext } from '../chain-context.ts'
+import { type ManagerClusterView, once, type SlownessRecord } from '../view.ts'
+import { alternativeSize, type Condition, type Delays, type ListedServer } from './grades.ts'
+import { reportedHealth, reportedLinkHealth } from './reports.ts'
 
 /** A round trip may be this many times the normal one before the rest counts as a delay. */
 const DISTANCE_TOLERANCE = 1.7
@@ -25,193 +23,159 @@ const DISTANCE_TOLERANCE = 1.7
  */
 const LOAD_TOLERANCE = 4
 
-/** The `share` of a server that no longer drags falls from 1 to 0 in this time. */
-const DRAG_FADES_MS = 2_000
+/** The `share` of a part that is no longer slow falls from 1 to 0 in this time. */
+const SLOWNESS_FADES_MS = 2_000
 
-/** Whether the manager acts on slowness. An operator can turn that off. */
-export const isSlowMemberEvictionEnabled = ({ options }: ManagerClusterView): boolean =>
-  options.demoteSlow !== false
+type Part = readonly [ListedServer] | readonly [ListedServer, ListedServer]
 
 /**
- * Updates how long each server has dragged the chain. A report stays true until the next one, so the time
- * since the last call is charged at the rate that was found then.
+ * Returns the delay of any chain of these servers, and a function that finds a slow one. A member is slow if it
+ * or a link to a neighbour is, and any other server if it or its link to the tail is.
+ *
+ * @param staying - the staying members, and then the joiner.
+ * @param rivals - returns these and the spares, as far as they have room. Only those that are well are compared.
  */
-export function trackSlowMembers(view: ManagerClusterView, state: PlannerState, config: ChainConfig): void {
-  const { nowMs } = view
-  const found = isSlowMemberEvictionEnabled(view) ? findDragging(view, state.limits, config) : null
-  const drags = new Map<ServerId, ServerSlownessRecord>()
-  for (const [server, last] of state.drags.get(config.chain) ?? []) {
-    const share = Math.min(1, last.share + (nowMs - last.atMs) * last.sharePerMs)
-    const isListed = [...registeredMembersNotLeaving(view, config), config.joining].some(
-      (one) => one?.server === server,
-    )
-    if (share <= 0 || !isListed) continue
-    const isProven = last.isProven || share === 1
-    drags.set(server, { share, atMs: nowMs, sharePerMs: -1 / DRAG_FADES_MS, isProven, slowdown: null })
+export function assessDelays(
+  chain: ChainContext,
+  staying: readonly ListedServer[],
+  rivals: () => readonly ListedServer[],
+  isWell: (who: ListedServer) => boolean,
+): Delays & { slownessOf: (who: ListedServer) => Condition | null } {
+  const { view, state } = chain
+  const isEnabled = view.options.demoteSlow !== false
+  const quickest = once(() =>
+    findQuickestChain(chain, rivals().filter(isWell), alternativeSize(chain, rivals())),
+  )
+  const records = trackSlowParts(chain, isEnabled ? partsOf(staying) : [], quickest)
+  // A spare gets no patience, because it costs nothing to pass it over for a moment.
+  const slownessIn = (part: Part): Omit<SlownessRecord, 'share' | 'atMs' | 'sharePerMs'> | undefined => {
+    if (part.every(({ role }) => role !== 'spare'))
+      return records.size === 0 ? undefined : records.get(keyOf(part))
+    const delayMs = isEnabled ? ownPartDelayOf(view, part) : 0
+    const isSlow = delayMs >= state.limits.slowMs && delayMs >= quickest().toleratedMs
+    return isSlow ? { delayMs, isProven: true, ...quickest() } : undefined
   }
-  if (found !== null) {
-    const { server, slowdown } = found
-    const { share = 0, isProven = false } = drags.get(server) ?? {}
-    const sharePerMs = 1 / patienceMs(state.limits, slowdown)
-    drags.set(server, { share, atMs: nowMs, sharePerMs, isProven, slowdown })
+  // The members sync at the same time, and their links follow each other.
+  const delayOf = (list: readonly ListedServer[], isProvenOnly: boolean): number => {
+    const msOf = (part: Part) => {
+      const found = slownessIn(part)
+      return found && (found.isProven || !isProvenOnly) ? found.delayMs : 0
+    }
+    let [ownMs, linksMs] = [0, 0]
+    for (const [i, one] of list.entries()) {
+      const next = list[i + 1]
+      ownMs = Math.max(ownMs, msOf([one]))
+      if (next) linksMs += msOf([one, next])
+    }
+    return ownMs + linksMs
   }
-  if (drags.size === 0) state.drags.delete(config.chain)
-  else state.drags.set(config.chain, drags)
-}
-
-/** Returns how long a server may drag before it is demoted. The worse it drags, the shorter that is. */
-const patienceMs = (limits: PlannerLimits, { withMs, withoutMs }: WriteDelayWithAndWithoutServer): number =>
-  Math.max(limits.dragPatienceMinMs, (limits.dragPatienceMaxMs * limits.dragMs) / (withMs - withoutMs))
-
-interface Dragging {
-  readonly server: ServerId
-  readonly slowdown: WriteDelayWithAndWithoutServer
-}
-
-/** Returns the member or joiner that drags the chain now. */
-function findDragging(view: ManagerClusterView, limits: PlannerLimits, config: ChainConfig): Dragging | null {
-  const members = registeredMembersNotLeaving(view, config)
-  const member = draggingAmong(view, limits, members)
-  if (member !== null || config.joining === null) return member
-  // The copying of the data loads a joiner's disk and links, so only the lag of its event loop counts.
-  const { server } = config.joining
-  const slowdown = { withMs: reportedHealth(view, server)?.lagMs ?? 0, withoutMs: delayOf(view, members) }
-  return isDrag(limits, slowdown) ? { server, slowdown } : null
-}
-
-/** Returns the member that drags. If a slow link makes both its ends drag, it is the successor. */
-function draggingAmong(
-  view: ManagerClusterView,
-  limits: PlannerLimits,
-  members: readonly ServerIncarnation[],
-): Dragging | null {
-  const withMs = delayOf(view, members)
-  if (members.length < 2 || withMs < limits.dragMs) return null
-  for (const member of [...members].reverse()) {
-    const others = members.filter((other) => other !== member)
-    const slowdown = slowdownOf(view, member.server, withMs, others)
-    if (isDrag(limits, slowdown)) return { server: member.server, slowdown }
+  const members = staying.filter(({ role }) => role === 'member')
+  const slownessOf = (who: ListedServer): Condition | null => {
+    const i = members.indexOf(who)
+    const neighbours = i < 0 ? members.slice(-1) : members.filter((_, j) => Math.abs(i - j) === 1)
+    const parts: Part[] = [[who], ...neighbours.map((other) => [who, other] as const)]
+    const found = parts.map(slownessIn).find((one) => one?.isProven)
+    if (found === undefined) return null
+    return { grade: 'fine', why: 'is slow', evidence: describeDelay(chain, who.server, found), cause: 'slow' }
   }
-  return slowestBesideBestPair(view, limits, members)
+  return {
+    slownessOf,
+    provenDelayOf: (list) => delayOf(list, true),
+    suspectedDelayOf: (list) => delayOf(list, false),
+  }
 }
+
+const keyOf = ([a, b]: Part): string =>
+  b === undefined ? a.server : a.server < b.server ? `${a.server},${b.server}` : `${b.server},${a.server}`
 
 /**
- * Several slow members shield each other, because the chain stays slow without any one of them. So the
- * slowest is also compared with the best chain that the members and spares allow, which has two servers. One
- * of those must be a member, because an idle spare may be quick only for lack of load.
+ * Updates for how long each part has been slow. A report stays true until the next one, so the time since the
+ * last plan is counted at the rate that was found then.
+ */
+function trackSlowParts(
+  { view, state, config }: ChainContext,
+  parts: readonly Part[],
+  quickest: () => Quickest,
+): ReadonlyMap<string, SlownessRecord> {
+  const { slowMs, slowPatienceMinMs, slowPatienceMaxMs } = state.limits
+  const records = new Map<string, SlownessRecord>()
+  for (const part of parts) {
+    const [key, delayMs] = [keyOf(part), ownPartDelayOf(view, part)]
+    const known = state.slowness.get(config.chain)?.get(key)
+    if (delayMs < slowMs && known === undefined) continue
+    const last = known?.size === quickest().size ? known : undefined
+    const share = last ? Math.min(1, last.share + (view.nowMs - last.atMs) * last.sharePerMs) : 0
+    const isProven = share === 1 || (share > 0 && last?.isProven === true)
+    const times = { share: Math.max(0, share), atMs: view.nowMs, isProven }
+    // The load of a joiner must not excuse the member that it is to replace.
+    const isKept = last && isProven && config.joining !== null && last.toleratedMs < quickest().toleratedMs
+    const compared = isKept ? last : quickest()
+    // The slower a part is, the sooner the manager loses its patience.
+    const patienceMs = Math.max(
+      slowPatienceMinMs,
+      (slowPatienceMaxMs * slowMs) / (delayMs - compared.quickestMs),
+    )
+    if (delayMs >= compared.toleratedMs)
+      records.set(key, { ...compared, ...times, delayMs, sharePerMs: 1 / patienceMs })
+    else if (last && share > 0) records.set(key, { ...last, ...times, sharePerMs: -1 / SLOWNESS_FADES_MS })
+  }
+  if (records.size === 0) state.slowness.delete(config.chain)
+  else state.slowness.set(config.chain, records)
+  return records
+}
+
+/** The copying of the data loads a joiner's disk and links, so only the lag of its event loop is its own. */
+function ownPartDelayOf(view: ManagerClusterView, part: Part): number {
+  if (part.every(({ role }) => role !== 'joiner')) return partDelayOf(view, part)
+  return part.length === 1 ? (reportedHealth(view, part[0].server)?.lagMs ?? 0) : 0
+}
+
+/** Lists each server, and each link that has a member at one end. */
+const partsOf = (servers: readonly ListedServer[]): Part[] =>
+  servers.flatMap((one, i): Part[] => [
+    [one],
+    ...(one.role === 'member' ? servers.slice(i + 1).map((other) => [one, other] as const) : []),
+  ])
+
+type Quickest = Pick<SlownessRecord, 'size' | 'quickestMs' | 'toleratedMs'>
+
+/**
+ * Finds the chain of `size` servers beside which a part seems slowest. It must have a member, because an idle
+ * spare may be quick only for lack of load. Its normal distance counts on both sides of the comparison, so a
+ * chain across sites keeps a member whose delay is small beside the distance.
  */
 // Mutant: slow-members-shield-each-other
-function slowestBesideBestPair(
-  view: ManagerClusterView,
-  limits: PlannerLimits,
-  members: readonly ServerIncarnation[],
-): Dragging | null {
-  const byDelay = (a: ServerIncarnation, b: ServerIncarnation) =>
-    ownDelayOf(view, a.server) - ownDelayOf(view, b.server)
-  const sorted = [...members].sort(byDelay)
-  const [quickest, slowest] = [sorted[0], sorted.at(-1)]
-  if (quickest === undefined || slowest === undefined) return null
-  const partners = [...view.servers.values()].filter(
-    (other) =>
-      other.server !== quickest.server &&
-      !isServerDraining(view, other.server) &&
-      reportedHealth(view, other.server)?.isDiskHung === false &&
-      measured(view, quickest.server, other.server, 'roundTripMs') !== null,
-  )
-  const { server } = slowest
-  const slowdowns = partners.map((partner) =>
-    slowdownOf(view, server, ownDelayOf(view, server), [quickest, partner]),
-  )
-  const slowdown = slowdowns.find((one) => isDrag(limits, one))
-  return slowdown === undefined ? null : { server, slowdown }
-}
-
-/** Whether one of the members would be demoted once the spare serves beside them. */
-export function wouldSpareReplaceSlowMember(
-  view: ManagerClusterView,
-  limits: PlannerLimits,
-  members: readonly ServerIncarnation[],
-  spare: ServerIncarnation,
-): boolean {
-  const dragging = draggingAmong(view, limits, [...members, spare])
-  return dragging !== null && dragging.server !== spare.server
-}
-
-/**
- * Whether a server would drag the chain if it joined. It is also compared with each single member, because
- * beside a slow member no spare would seem slow.
- */
-export function wouldJoinerSlowChain(
-  view: ManagerClusterView,
-  limits: PlannerLimits,
-  members: readonly ServerIncarnation[],
-  spare: ServerIncarnation,
-): boolean {
-  if (!isSlowMemberEvictionEnabled(view) || members.length === 0) return false
-  const inChain = slowdownOf(view, spare.server, delayOf(view, [...members, spare]), members)
-  const inBestPair = {
-    withMs: Math.min(...members.map((member) => delayOf(view, [member, spare]))),
-    withoutMs: Math.max(
-      sharedJitterBeside(view, spare.server),
-      Math.min(...members.map((member) => delayOf(view, [member]))),
-    ),
+function findQuickestChain(
+  { view, state }: ChainContext,
+  well: readonly ListedServer[],
+  size: number,
+): Quickest {
+  const { slowMs, slowFactor } = state.limits
+  const jitterMs = sharedJitterOf(view)
+  let best = { size, quickestMs: Number.POSITIVE_INFINITY, toleratedMs: Number.POSITIVE_INFINITY }
+  for (const [a, b] of partsOf(well).filter((part) => part.length === size && part[0].role === 'member')) {
+    const ownMs = Math.max(ownDelayOf(view, a.server), b ? ownDelayOf(view, b.server) : 0)
+    const quickestMs = Math.max(jitterMs, ownMs + (b ? partDelayOf(view, [a, b]) : 0))
+    const distanceMs = b ? distanceOf(view, a.server, b.server) : 0
+    const toleratedMs = Math.max(quickestMs + slowMs, slowFactor * (distanceMs + quickestMs) - distanceMs)
+    if (toleratedMs < best.toleratedMs) best = { size, quickestMs, toleratedMs }
   }
-  return isDrag(limits, inChain) || isDrag(limits, inBestPair)
+  return best
 }
 
 /**
- * Compares the delay of a chain with that of the members that would remain. Their normal distances count on
- * both sides, because a demotion does not shorten them. So a chain across sites keeps a member whose delay is
- * small beside the distance.
+ * Returns the jitter that three quarters of all links have. No chain escapes it, although some always seem
+ * quick for a moment.
  */
-function slowdownOf(
-  view: ManagerClusterView,
-  suspect: ServerId,
-  delayMs: number,
-  remaining: readonly ServerIncarnation[],
-): WriteDelayWithAndWithoutServer {
-  const distanceMs = sumOverLinks(remaining, (a, b) => distanceOf(view, a, b))
-  const remainingMs = Math.max(delayOf(view, remaining), sharedJitterBeside(view, suspect))
-  return { withMs: distanceMs + delayMs, withoutMs: distanceMs + remainingMs }
-}
-
-/**
- * Returns the jitter that three quarters of the other servers' links have. No chain escapes it, although some
- * always seem quick for a moment.
- */
-function sharedJitterBeside({ health }: ManagerClusterView, suspect: ServerId): number {
-  const jitters: number[] = []
-  for (const [from, { links }] of health ?? [])
-    for (const [to, { state, jitterMs = 0 }] of Object.entries(links))
-      if (from !== suspect && to !== suspect && state === 'answers') jitters.push(jitterMs)
+function sharedJitterOf({ health }: ManagerClusterView): number {
+  const jitters = [...(health?.values() ?? [])]
+    .flatMap(({ links }) => Object.values(links))
+    .flatMap(({ state, jitterMs = 0 }) => (state === 'answers' ? jitterMs : []))
   return jitters.sort((a, b) => a - b)[Math.floor((jitters.length - 1) / 4)] ?? 0
 }
 
-/** The factor keeps all members in a chain whose members are all slow. */
-const isDrag = (
-  { dragMs, dragFactor }: PlannerLimits,
-  { withMs, withoutMs }: WriteDelayWithAndWithoutServer,
-): boolean => withMs - withoutMs >= dragMs && withMs >= dragFactor * withoutMs
-
-/**
- * Estimates what these servers add to a write. They sync at the same time, and their links follow each other.
- */
-function delayOf(view: ManagerClusterView, servers: readonly ServerIncarnation[]): number {
-  const slowestMs = Math.max(0, ...servers.map(({ server }) => ownDelayOf(view, server)))
-  return slowestMs + sumOverLinks(servers, (a, b) => linkDelayOf(view, a, b))
-}
-
-function sumOverLinks(
-  servers: readonly ServerIncarnation[],
-  msOf: (a: ServerId, b: ServerId) => number,
-): number {
-  let sum = 0
-  for (const [i, { server }] of servers.entries()) {
-    const next = servers[i + 1]
-    if (next !== undefined) sum += msOf(server, next.server)
-  }
-  return sum
-}
+const partDelayOf = (view: ManagerClusterView, [a, b]: Part): number =>
+  b === undefined ? ownDelayOf(view, a.server) : linkDelayOf(view, a.server, b.server)
 
 /**
  * Returns the delay of a server's disk or event loop. A busy server notices the end of a sync as late as it
@@ -264,20 +228,18 @@ function measured(
   return times.length === 0 ? null : Math.min(...times)
 }
 
-/** Describes a slow server for operators, with the numbers that decided it. */
-export function describeSlowServer(
-  view: ManagerClusterView,
-  config: ChainConfig,
+/** Lists the measurements of a slow server for operators, with the numbers that decided it. */
+function describeDelay(
+  { view, config }: ChainContext,
   server: ServerId,
-  slowdown: WriteDelayWithAndWithoutServer,
+  record: Pick<SlownessRecord, 'delayMs' | 'quickestMs'>,
 ): string {
+  const ms = (time: number) => `${Math.round(time)} ms`
   const { syncMs = 0, lagMs = 0 } = reportedHealth(view, server) ?? {}
-  const trips = config.members.flatMap(({ server: other }) => {
+  const trips = toServerIds(config.members).flatMap((other) => {
     const roundTripMs = measured(view, server, other, 'roundTripMs')
     return roundTripMs === null ? [] : [`round trip to ${other} ${ms(roundTripMs)}`]
   })
   const numbers = [`sync ${ms(syncMs)}`, `event loop lag ${ms(lagMs)}`, ...trips].join(', ')
-  return `is slow (${numbers}; a write is delayed by ${ms(slowdown.withMs)} with it, and by ${ms(slowdown.withoutMs)} without it)`
+  return `${numbers}; a write is delayed by ${ms(record.delayMs)} with it, and by ${ms(record.quickestMs)} without it`
 }
-
-const ms = (time: number) => `${Math.round(time)} ms`

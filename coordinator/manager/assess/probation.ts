@@ -3,28 +3,18 @@
  * records are stored at the coordinators. The clocks are not: a new manager starts them again, so a change of
  * the manager can only make a probation longer.
  */
-import {
-  awaitsSecondMember,
-  type ChainConfig,
-  type ServerIncarnation,
-} from '../../../protocol/chain-config.ts'
+
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { desiredChainLength } from '../../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
 import type { ChainStatusNote } from '../../../protocol/orders.ts'
 import type { DemotionCause, ServerDemotionRecord } from '../../../protocol/probation.ts'
+import type { ChainContext } from '../chain-context.ts'
 import type { PlannerLimits } from '../limits.ts'
-import {
-  isServerDraining,
-  type ManagerClusterView,
-  type PlannerState,
-  type RejoinProbationTimers,
-} from '../view.ts'
-import { isSlowMemberEvictionEnabled, wouldJoinerSlowChain } from './delays.ts'
-import { hasHungDisk, isChainStalled, isLinkCut, registeredMembersNotLeaving } from './reports.ts'
-import { hasEnoughAmpleMembers } from './room.ts'
-
-/** Slowness never leaves a chain with fewer serving members than this. */
-export const SERVING_MEMBERS_MIN = 2
+import type { ManagerClusterView, PlannerState, RejoinProbationTimers } from '../view.ts'
+import type { Condition, ListedServer } from './grades.ts'
+import { hasHungDisk, registeredMembersNotLeaving } from './reports.ts'
+import { haveMembersAmpleRoom } from './room.ts'
 
 /** The evidence of a demotion is cut to this many characters, because all records must fit into one znode. */
 const WHY_LENGTH_MAX = 400
@@ -62,36 +52,18 @@ const timed = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord): Rej
   hasLeft: false,
 })
 
-/**
- * Takes over the stored probations in the first plan, ends those that are served, and forgets old ones and
- * those that an operator has lifted.
- */
+/** Takes over the stored probations in the first plan. Forgets old ones, and those that an operator has lifted. */
 export function updateRejoinProbations(view: ManagerClusterView, state: PlannerState): void {
   const { probations, limits } = state
   if (!state.hasReadProbations)
     for (const record of view.probations ?? [])
       probations.set(keyOf(record.chain, record.server), timed(view, bounded(limits, record)))
   state.hasReadProbations = true
-  for (const [key, probation] of probations) {
-    const { record, sinceMs } = probation
-    if (view.orders.lifts?.includes(record.server)) {
-      probations.delete(key)
-      continue
-    }
+  for (const [key, { record, sinceMs }] of probations) {
     const config = view.chains.get(record.chain)?.config
-    const server = view.servers.get(record.server)
-    if (record.isOver || !server || !config || config.removed) {
-      probation.well = null
-      if (view.nowMs - sinceMs >= limits.probationForgottenMs + (record.isOver ? 0 : record.lengthMs))
-        probations.delete(key)
-      continue
-    }
-    const hasRejoined = registeredMembersNotLeaving(view, config).some(
-      (member) => member.server === record.server,
-    )
-    if (isServed(view, state, config, probation, server) || (hasRejoined && probation.hasLeft))
-      probations.set(key, timed(view, { ...record, isOver: true }))
-    else if (!hasRejoined) probation.hasLeft = true
+    const isIdle = record.isOver || !view.servers.has(record.server) || !config || config.removed
+    const isOld = view.nowMs - sinceMs >= limits.probationForgottenMs + (record.isOver ? 0 : record.lengthMs)
+    if ((isIdle && isOld) || view.orders.lifts?.includes(record.server)) probations.delete(key)
   }
 }
 
@@ -102,26 +74,49 @@ export function updateRejoinProbations(view: ManagerClusterView, state: PlannerS
 export const liftedProbations = ({ orders, probations = [] }: ManagerClusterView): ServerId[] =>
   (orders.lifts ?? []).filter((server) => !probations.some((record) => record.server === server))
 
-/** Whether the time of a probation has passed, and the probes have been good for the last part of it. */
-function isServed(
-  view: ManagerClusterView,
-  state: PlannerState,
-  config: ChainConfig,
-  probation: RejoinProbationTimers,
-  server: ServerIncarnation,
-): boolean {
+/**
+ * Ends a server's probation if its time has passed and its probes have been good for the last part of it, or if
+ * the chain has taken the server back.
+ *
+ * @returns the cause of the probation, or null if none holds now.
+ */
+export function reviewProbation(
+  chain: ChainContext,
+  { server, incarnation, role, leaving }: ListedServer,
+  condition: Condition | null,
+): DemotionCause | null {
+  const { view, config } = chain
+  const { probations, limits } = chain.state
+  const probation = probations.get(keyOf(config.chain, server))
+  if (probation === undefined || probation.record.isOver) return null
   const { record, sinceMs } = probation
-  const { probationMs, goodProbesMaxMs } = state.limits
-  const { incarnation } = server
-  const flaw = flawOf(view, state, config, server)
-  const isWell = flaw === null || (flaw === 'slow' && record.cause !== 'slow')
-  if (!isWell) probation.well = null
+  const isIll =
+    condition?.cause === 'slow'
+      ? record.cause === 'slow'
+      : !['fine', 'refuses-writes', 'cannot-join'].includes(condition?.grade ?? 'fine')
+  if (isIll) probation.well = null
   else if (probation.well?.incarnation !== incarnation) probation.well = { incarnation, sinceMs: view.nowMs }
-  const lengthMs = presentLengthMs(view, state.limits, config, record)
-  const goodMs = Math.min(goodProbesMaxMs, Math.max(probationMs, lengthMs / 4))
-  const hasGoodProbes = probation.well !== null && view.nowMs - probation.well.sinceMs >= goodMs
-  return hasGoodProbes && view.nowMs - sinceMs >= lengthMs
+  const lengthMs = presentLengthMs(view, limits, config, record)
+  const goodMs = Math.min(limits.goodProbesMaxMs, Math.max(limits.probationMs, lengthMs / 4))
+  const isServed =
+    view.nowMs - sinceMs >= lengthMs && view.nowMs - (probation.well?.sinceMs ?? view.nowMs) >= goodMs
+  const isMember = role === 'member' && !leaving
+  probation.hasLeft ||= !isMember
+  if (isServed || (isMember && probation.hasLeft)) {
+    probations.set(keyOf(config.chain, server), timed(view, { ...record, isOver: true }))
+    return null
+  }
+  return role === 'spare' && isSuspended(chain, record.cause) ? null : record.cause
 }
+
+export const hasRunningProbation = ({ state, config }: ChainContext): boolean =>
+  [...state.probations.values()].some(({ record }) => record.chain === config.chain && !record.isOver)
+
+/** A probation does not hold while the chain commits nothing, or while its cause is no reason to leave. */
+const isSuspended = (chain: ChainContext, cause: DemotionCause): boolean =>
+  registeredMembersNotLeaving(chain.view, chain.config).every((member) => hasHungDisk(chain.view, member)) ||
+  (cause === 'slow' && chain.view.options.demoteSlow === false) ||
+  (cause === 'full' && !haveMembersAmpleRoom(chain))
 
 /**
  * Returns how long a probation lasts in the chain as it is now. Redundancy comes first: if no spare has taken
@@ -137,56 +132,6 @@ function presentLengthMs(
   const isShort = count < desiredChainLength(view.options, config.chain)
   const isCut = isShort && cause !== 'full'
   return isCut ? Math.min(lengthMs, limits.slowProbationMs) : lengthMs
-}
-
-/** Returns what the probes now show against a server as a member of the chain, or null if they are good. */
-function flawOf(
-  view: ManagerClusterView,
-  { limits }: PlannerState,
-  config: ChainConfig,
-  server: ServerIncarnation,
-): DemotionCause | null {
-  const members = registeredMembersNotLeaving(view, config).filter(
-    (member) => member.server !== server.server,
-  )
-  if (hasHungDisk(view, server)) return 'hung'
-  if (members.some((member) => isLinkCut(view, member, server))) return 'unreachable'
-  return wouldJoinerSlowChain(view, limits, members, server) ? 'slow' : null
-}
-
-/**
- * Returns why a server must not join a chain, or null if it may. A chain that commits nothing ignores
- * probations. A chain with one serving member ignores them and slowness if it needs a second copy, because a
- * slow or unsteady one is better than none.
- */
-export function whyUnfitToJoin(
-  view: ManagerClusterView,
-  state: PlannerState,
-  config: ChainConfig,
-  server: ServerIncarnation,
-): DemotionCause | 'on probation' | null {
-  const serving = registeredMembersNotLeaving(view, config).filter((member) => member.serving)
-  const needsCopy =
-    desiredChainLength(view.options, config.chain) > 1 ||
-    serving.some((one) => isServerDraining(view, one.server))
-  const lacksSecondCopy = serving.length < SERVING_MEMBERS_MIN && needsCopy
-  const takesSlow = lacksSecondCopy || !isSlowMemberEvictionEnabled(view)
-  const flaw = flawOf(view, state, config, server)
-  if (flaw === 'hung' || flaw === 'unreachable') return flaw
-  if (isChainStalled(view, config) || awaitsSecondMember(config)) return null
-  const probation = runningProbation(state, config.chain, server.server)
-  // Mutant: probation-before-redundancy
-  const isExcused =
-    probation?.cause === 'full'
-      ? !hasEnoughAmpleMembers(view, config)
-      : lacksSecondCopy || (probation?.cause === 'slow' && takesSlow)
-  if (probation !== null && !isExcused) return 'on probation'
-  return takesSlow ? null : flaw
-}
-
-function runningProbation({ probations }: PlannerState, chain: ChainId, server: ServerId) {
-  const record = probations.get(keyOf(chain, server))?.record
-  return record === undefined || record.isOver ? null : record
 }
 
 /** Tells operators which of the running servers are on probation, and why. */

@@ -37,7 +37,17 @@ export const isLinkCut = (
 export const hasHungDisk = (view: ManagerClusterView, { server }: ServerIncarnation): boolean =>
   reportedHealth(view, server)?.isDiskHung === true
 
-/** Whether a member cannot carry its chain: it is dead, hung or damaged, or it waits for a second member. */
+/** Returns why a server may not be the head of a chain, or null if it may. Keys expire by the head's clock. */
+export const whyUnfitAsHead = (view: ManagerClusterView, server: ServerId): string | null =>
+  reportedHealth(view, server)?.isClockWrong ? `the clock of ${server} is wrong` : null
+
+export const mayBeHead = (view: ManagerClusterView, server: ServerId): boolean =>
+  whyUnfitAsHead(view, server) === null
+
+/**
+ * Whether another server may be put in the place of a serving member without a handoff. The assertions and an
+ * operator's reset ask this, so it uses no assessment and no state of the planner.
+ */
 export const isOutOfService = (view: ManagerClusterView, config: ChainConfig, member: Member): boolean =>
   !isMemberAlive(view, member) ||
   hasHungDisk(view, member) ||
@@ -48,9 +58,3 @@ export const isOutOfService = (view: ManagerClusterView, config: ChainConfig, me
 /** Returns the members that are registered and were not asked to leave, head first. */
 export const registeredMembersNotLeaving = (view: ManagerClusterView, { members }: ChainConfig): Member[] =>
   members.filter((member) => !member.leaving && isMemberAlive(view, member))
-
-/** Whether the reports show that the chain commits nothing, because of a hung disk or a cut. */
-export function isChainStalled(view: ManagerClusterView, config: ChainConfig): boolean {
-  const members = registeredMembersNotLeaving(view, config)
-  return members.some((one) => hasHungDisk(view, one) || members.some((other) => isLinkCut(view, one, other)))
-}

@@ -13,7 +13,6 @@ import {
   findMember,
   hasNeverOwnedSlots,
   lastMembersOf,
-  type Member,
   protocolVersionOf,
   type ServerIncarnation,
   toServerIds,
@@ -21,16 +20,17 @@ import {
 import { goOnAloneAfterMs, type ServerRegistration, type StoredChainData } from '../../../protocol/cluster.ts'
 import { asSeq, type LogPosition, NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
 import { rebuildsDamagedMembers } from '../../../protocol/replication.ts'
-import { hasHungDisk } from '../assess/reports.ts'
+import { hearingsOf } from '../assess/blame.ts'
+import type { AssessedChain, AssessedServer } from '../assess/grades.ts'
+import { hasHungDisk, reportsUnreachable } from '../assess/reports.ts'
+import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
 import {
-  type ChainConfigChange,
-  type ChainPlanningContext,
-  hasLasted,
-  isDamaged,
-  reportedReplicaState,
-  targetMemberCount,
-} from '../chain-context.ts'
-import { compareTuples, isMemberAlive } from '../view.ts'
+  compareTuples,
+  formatServerIds,
+  isInManagerElectionGracePeriod,
+  isMemberAlive,
+  longestSessionTimeoutMs,
+} from '../view.ts'
 import { lastMembersBack, whyLastMembersMayBeOld } from './set-back.ts'
 
 /** The last member that is to restore a chain. */
@@ -47,29 +47,40 @@ export interface Restorer {
   readonly isInDoubt?: true
 }
 
+/** Returns the next step of a chain that is down or was down, or `wait` if it is down and must stay as it is. */
+export function restoreFromLastMembers(chain: AssessedChain): ChainConfigChange | 'wait' | null {
+  // Mutant: last-one-dropped
+  if (isChainDown(chain)) return restoreDeadChain(chain) ?? 'wait'
+  return goOnAloneIfDue(chain) ?? replaceHungMembers(chain)
+}
+
+const liveServingMembers = ({ members }: AssessedChain): AssessedServer[] =>
+  members.filter(({ serving, grade }) => serving && grade !== 'expired')
+
 /**
  * Whether the chain must be restored from its last members. A member that knows of damage cannot stand in for
  * a last member that is away, because that one has the same writes and may be whole.
  */
-export function isChainDown(chain: ChainPlanningContext): boolean {
-  const { config, liveServing } = chain
+export function isChainDown(chain: AssessedChain): boolean {
+  const { config } = chain
+  const liveServing = liveServingMembers(chain)
   // Mutant: damaged-member-restores
   const allGiveWay = liveServing.every((member) => givesWay(chain, member))
   return liveServing.length === 0 || (allGiveWay && lastMembersOf(config).length > liveServing.length)
 }
 
-const givesWay = (chain: ChainPlanningContext, member: Member): boolean =>
-  isDamaged(chain, member) ||
+const givesWay = (chain: AssessedChain, member: AssessedServer): boolean =>
+  member.grade === 'damaged' ||
   (awaitsSecondMember(chain.config) && reportedReplicaState(chain, member) === 'failed')
 
 /** Lets the best of the last members restore a chain that is down. The others join behind it. */
-export function restoreDeadChain(chain: ChainPlanningContext): ChainConfigChange | null {
+function restoreDeadChain(chain: AssessedChain): ChainConfigChange | null {
   const { config } = chain
   const back = lastMembersBack(chain.view, config)
   const restorer = newBeginning(chain, back) ?? chooseRestorer(chain, back)
   if (restorer === null) return null
-  if (chain.inGrace && lastMembersOf(config).length > 1) {
-    chain.wait(
+  if (isInManagerElectionGracePeriod(chain.view, chain.state) && lastMembersOf(config).length > 1) {
+    chain.waiting.push(
       `${config.chain} is down: ${restorer.registration.server} may return once the new manager has looked for the others`,
     )
     return null
@@ -77,17 +88,39 @@ export function restoreDeadChain(chain: ChainPlanningContext): ChainConfigChange
   return restoreChainFromMember(chain, restorer)
 }
 
-/** Returns the last member that may carry the chain in place of members whose disks hang, or null. */
-export function chooseRestorerForHungMembers(chain: ChainPlanningContext): Restorer | null {
+/**
+ * Lets a restarted member restore the chain if all live ones are hung or damaged. That is as safe as if their
+ * sessions had ended. With a weaker durability than `sync` the chain waits: a power cut may have cost the
+ * restarted member writes that the others still have.
+ */
+// Mutant: restarted-member-waits
+function replaceHungMembers(chain: AssessedChain): ChainConfigChange | null {
   const { config, view } = chain
+  const live = liveServingMembers(chain)
+  const hung = live.filter((member) => hasHungDisk(view, member))
+  const mayHaveMore = view.options.durability !== 'sync' && !awaitsSecondMember(config)
+  if (mayHaveMore || hung.length === 0 || live.some((one) => !hung.includes(one) && one.grade !== 'damaged'))
+    return null
   const back = lastMembersBack(view, config).filter((registration) => !hasHungDisk(view, registration))
-  return back.length === 0 ? null : chooseRestorer(chain, back)
+  const restorer = back.length === 0 ? null : chooseRestorer(chain, back)
+  if (restorer === null) return null
+  // If a hung member cannot reach that server, it may have died again. It is alive if its session outlasts two
+  // timeouts.
+  const isInDoubt = hung.some((member) =>
+    reportsUnreachable(view, member.server, restorer.registration.server),
+  )
+  const waitMs = hearingsOf(chain).hearingMs + (isInDoubt ? 2 * longestSessionTimeoutMs(view) : 0)
+  if (!hasLasted(chain, restorer.registration, 'replaces', waitMs)) return null
+  const change = restoreChainFromMember(chain, restorer)
+  const why = 'has a hung disk'
+  const demotions = hung.map(({ server }) => ({ server, cause: 'hung' as const, why }))
+  return { ...change, demotions, reason: `${formatServerIds(hung)} ${why}: ${change.reason}` }
 }
 
 /** Lets the member that has restored a chain go on alone, if no second one has begun to serve in time. */
-export function goOnAloneIfDue(chain: ChainPlanningContext): ChainConfigChange | null {
+function goOnAloneIfDue(chain: AssessedChain): ChainConfigChange | null {
   const { config, view } = chain
-  const [member] = chain.liveServing
+  const [member] = liveServingMembers(chain)
   if (!awaitsSecondMember(config) || member === undefined || hasHungDisk(view, member)) return null
   if (hasWaitedAlone(chain, member, 'restored'))
     return {
@@ -95,15 +128,15 @@ export function goOnAloneIfDue(chain: ChainPlanningContext): ChainConfigChange |
       lastMembers: [member.server],
       reason: `${member.server} goes on alone in ${config.chain}: no second member has begun to serve`,
     }
-  chain.wait(
+  chain.waiting.push(
     `${config.chain} is down: it waits until a second member has copied the log of ${member.server}; ${describeGoingAlone(chain, member.server)}`,
   )
   return null
 }
 
 /** Makes a last member the only one that serves. */
-export function restoreChainFromMember(
-  chain: ChainPlanningContext,
+function restoreChainFromMember(
+  chain: AssessedChain,
   { registration, basis, isInDoubt }: Restorer,
 ): ChainConfigChange {
   const { config, view } = chain
@@ -112,9 +145,9 @@ export function restoreChainFromMember(
   const last = lastMembersOf(config)
   const others = last.filter((other) => other !== server).join(', ')
   const staysBehind = (who: ServerIncarnation) => who.server !== server && isMemberAlive(view, who)
-  const isChainOfOne = last.length === 1 && targetMemberCount(chain) === 1
+  const isChainOfOne = last.length === 1 && chain.wanted === 1
   const hasList = rebuildsDamagedMembers(view.options.replication) && !isChainOfOne
-  const isShared = basis === 'compared' && targetMemberCount(chain) > 1
+  const isShared = basis === 'compared' && chain.wanted > 1
   // Mutant: one-copy-commits
   const lastMembers = isShared ? last : [server]
   const back = `${server} is back${held === undefined ? '' : ' with its data'}`
@@ -143,17 +176,14 @@ export const lastEntryOf = (held: StoredChainData | undefined): LogPosition => (
   seq: asSeq(held?.last ?? 0),
 })
 
-const lastMembersAway = ({ config, view }: ChainPlanningContext): ServerId[] =>
+const lastMembersAway = ({ config, view }: AssessedChain): ServerId[] =>
   lastMembersOf(config).filter((server) => !view.servers.has(server))
 
 /**
  * Handles a chain that was just added, and whose first members died before they had stored anything. The chain
  * was never used, so it can start again without data.
  */
-function newBeginning(
-  { config }: ChainPlanningContext,
-  back: readonly ServerRegistration[],
-): Restorer | null {
+function newBeginning({ config }: AssessedChain, back: readonly ServerRegistration[]): Restorer | null {
   const [registration] = back
   const beginsAnew =
     hasNeverOwnedSlots(config) &&
@@ -163,7 +193,7 @@ function newBeginning(
 }
 
 /** Chooses among the last members that are back. If none may restore the chain yet, it says why. */
-function chooseRestorer(chain: ChainPlanningContext, back: readonly ServerRegistration[]): Restorer | null {
+function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[]): Restorer | null {
   const { config, view } = chain
   const candidates = back
     .filter((one) => whyNotChosen(chain, one) === null)
@@ -184,13 +214,13 @@ function chooseRestorer(chain: ChainPlanningContext, back: readonly ServerRegist
       return { registration, basis: areTwoBack ? 'compared' : 'alone', ...(doubt && { isInDoubt: true }) }
     if (areTwoBack) {
       const away = lastMembersAway(chain).join(' and ')
-      chain.wait(
+      chain.waiting.push(
         `${config.chain} is down: it waits for ${away}, because ${doubt}, so the coordinators may have been set back, too; it goes on without ${away} ${describeEndOfWait(chain, registration.server)}`,
       )
       return null
     }
   }
-  chain.wait(describeWait(chain, back, registration))
+  chain.waiting.push(describeWait(chain, back, registration))
   return null
 }
 
@@ -200,7 +230,7 @@ function chooseRestorer(chain: ChainPlanningContext, back: readonly ServerRegist
  * which the server became a member count, because a log that was cut short may still have that record.
  */
 // Mutant: longest-log-restores
-function rank({ config }: ChainPlanningContext, { holds }: ServerRegistration): number[] {
+function rank({ config }: AssessedChain, { holds }: ServerRegistration): number[] {
   const { epoch, seq } = lastEntryOf(holds[config.chain])
   return [-epoch, -seq]
 }
@@ -212,7 +242,7 @@ function rank({ config }: ChainPlanningContext, { holds }: ServerRegistration): 
  * may have answered a write whose ack they never got.
  */
 function hasNeverStopped(
-  chain: ChainPlanningContext,
+  chain: AssessedChain,
   registration: ServerRegistration,
   back: readonly ServerRegistration[],
 ): boolean {
@@ -230,22 +260,21 @@ function hasNeverStopped(
 
 /** The wait begins when this incarnation is first seen in this state. A chain of one has nobody to wait for. */
 const hasWaitedAlone = (
-  chain: ChainPlanningContext,
+  chain: AssessedChain,
   who: ServerIncarnation,
   state: 'returned' | 'restored',
-): boolean =>
-  targetMemberCount(chain) === 1 || hasLasted(chain, who, state, goOnAloneAfterMs(chain.view.options))
+): boolean => chain.wanted === 1 || hasLasted(chain, who, state, goOnAloneAfterMs(chain.view.options))
 
 /** No other member could follow a server with an older protocol version than the chain's. */
-const isTooOld = ({ config }: ChainPlanningContext, registration: ServerRegistration): boolean =>
+const isTooOld = ({ config }: AssessedChain, registration: ServerRegistration): boolean =>
   protocolVersionOf(registration) < protocolVersionOf(config)
 
 /**
  * Returns why a server's data may not restore the chain, or null if it may. The epoch on its disk may be older
  * than the configuration's, because it may have died before it saw the newest ones. But it must not be newer.
  */
-function whyNotChosen(chain: ChainPlanningContext, registration: ServerRegistration): string | null {
-  const { config, liveServing, view } = chain
+function whyNotChosen(chain: AssessedChain, registration: ServerRegistration): string | null {
+  const { config, view } = chain
   if (isTooOld(chain, registration)) return 'with an older version of the protocol: upgrade it'
   const held = registration.holds[config.chain]
   if (!held || held.epoch < 1) return 'without the data'
@@ -256,11 +285,13 @@ function whyNotChosen(chain: ChainPlanningContext, registration: ServerRegistrat
   const isBestCopy = lastMembersOf(config).length === 1 && !held.mayLackWrites
   if (held.damage !== undefined && !isBestCopy && rebuildsDamagedMembers(view.options.replication))
     return `its data is damaged (${held.damage})`
-  return toServerIds(liveServing).includes(registration.server) ? 'cannot serve the chain' : null
+  return toServerIds(liveServingMembers(chain)).includes(registration.server)
+    ? 'cannot serve the chain'
+    : null
 }
 
 function describeWait(
-  chain: ChainPlanningContext,
+  chain: AssessedChain,
   back: readonly ServerRegistration[],
   best: ServerRegistration | undefined,
 ): string {
@@ -279,14 +310,14 @@ function describeWait(
   ].join('; ')
 }
 
-const describeGoingAlone = (chain: ChainPlanningContext, server: ServerId): string =>
+const describeGoingAlone = (chain: AssessedChain, server: ServerId): string =>
   `${server} goes on alone ${describeEndOfWait(chain, server)}`
 
-function describeEndOfWait(chain: ChainPlanningContext, server: ServerId): string {
+function describeEndOfWait(chain: AssessedChain, server: ServerId): string {
   const waitMs = goOnAloneAfterMs(chain.view.options)
   const byItself = Number.isFinite(waitMs) ? `after a wait of ${waitMs / 1000} s, or ` : 'only '
   return `${byItself}by ${resetCommand(chain, server)}`
 }
 
-const resetCommand = ({ config }: ChainPlanningContext, server: ServerId): string =>
+const resetCommand = ({ config }: AssessedChain, server: ServerId): string =>
   `\`catenary chain reset ${config.chain} --to ${server}\``

@@ -1,113 +1,170 @@
 /**
- * The rules that take a member out of a chain (docs/architecture/failover.md). First a configuration marks
+ * The steps that take a member out of a chain (docs/architecture/failover.md). First a configuration marks
  * the member as leaving. The mark makes the manager raise the fence of the member's server (see fences.ts),
  * and it asks the other members for a sign of life. A later configuration drops the member.
  */
-import type { Member } from '../../../protocol/chain-config.ts'
+import { toServerIds } from '../../../protocol/chain-config.ts'
 import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
-import { hasHungDisk, registeredMembersNotLeaving, reportsUnreachable } from '../assess/reports.ts'
 import {
-  areAllServingDisksHung,
-  type ChainConfigChange,
-  type ChainPlanningContext,
-  membersWithout,
-  proposeGracefulLeave,
-  reportedReplicaState,
-} from '../chain-context.ts'
+  type AssessedChain,
+  type AssessedServer,
+  canCarry,
+  describeCondition,
+  unfitness,
+} from '../assess/grades.ts'
+import { type ChainConfigChange, type Demotion, reportedReplicaState } from '../chain-context.ts'
+import { chooseAmong, chooseMembers } from '../choose/choose.ts'
+import { costOf, type Lineup, MEMBER_AIMS } from '../choose/cost.ts'
 import { hasFencedLeaseExpired } from '../fences.ts'
-import { formatServerIds, isMemberAlive, isServerDraining, longestSessionTimeoutMs } from '../view.ts'
+import { formatServerIds, longestSessionTimeoutMs, lowestBy } from '../view.ts'
+
+const isServing = ({ serving }: AssessedServer): boolean => serving
+const leastUnfitness = (servers: Lineup): number => Math.min(...servers.filter(isServing).map(unfitness))
 
 /**
- * If all live serving members have been asked to leave, withdraws the request, so that the chain keeps
- * serving. This can happen when an operator asks one member to leave and the other members then die.
+ * Lets leaving members stay if they are fitter than all others, and asks those to leave instead. Both happen in
+ * one configuration, so that the old evidence cannot mark the same member again.
  */
-export function cancelLeavesIfAllMembersLeave({
-  config,
-  liveServing,
-}: ChainPlanningContext): ChainConfigChange | null {
-  if (!liveServing.every(({ leaving }) => leaving)) return null
+// Mutant: last-carrier-leaves
+export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | null {
+  const others = chain.staying.filter(isServing)
+  const best = leastUnfitness(chain.members)
+  if (leastUnfitness(others) === best || others.some(({ isInHearing }) => isInHearing)) return null
+  const kept = chain.members.filter((one) => one.serving && unfitness(one) === best)
+  const { why, demotions } = dismissalOf(others, 'cannot serve')
   return {
     step: 'stay',
-    members: config.members.map((one) => (liveServing.includes(one) ? { ...one, leaving: false } : one)),
-    reason: `${formatServerIds(liveServing)} must stay: nobody else serves ${config.chain}`,
+    members: withLeaving(chain, others).map((one) => (isAmong(kept, one) ? { ...one, leaving: false } : one)),
+    demotions,
+    reason: `${formatServerIds(kept)} must stay in ${chain.config.chain}, because ${why || 'nobody else serves it'}`,
   }
-}
-
-/** Marks the members whose sessions have ended, or whose servers have begun a new incarnation. */
-export function markDeadMembersAsLeaving(chain: ChainPlanningContext): ChainConfigChange | null {
-  const { config, view } = chain
-  const gone = config.members.filter((member) => !member.leaving && !isMemberAlive(view, member))
-  if (gone.length === 0) return null
-  return {
-    step: 'leave',
-    members: config.members.map((member) => (gone.includes(member) ? { ...member, leaving: true } : member)),
-    reason: `${formatServerIds(gone)} ${whyGone(chain, gone)}: to be dropped from ${config.chain}`,
-  }
-}
-
-const whyGone = ({ view }: ChainPlanningContext, gone: readonly Member[]): string =>
-  gone.every(({ server }) => view.servers.has(server))
-    ? 'restarted, or lost its session'
-    : 'has lost its session'
-
-export function evictFailedNewMember(chain: ChainPlanningContext): ChainConfigChange | null {
-  const failed = chain.config.members.find(
-    (member) => !member.serving && !member.leaving && reportedReplicaState(chain, member) === 'failed',
-  )
-  return failed ? proposeGracefulLeave(chain, failed, 'cannot take part') : null
 }
 
 /**
- * Drops the leaving members whose leases are over, once the other members have given a sign of life. While
- * the disks of all others hang, a leaving member is kept, because it may yet carry the chain.
+ * Asks the members to leave that keep the chain from committing. This does not wait for another member that is
+ * leaving, because every write waits for it. Members that are all equally unfit stay, because any of them may
+ * recover. Only damage does not end by itself, so all damaged members but one leave to be rebuilt.
  */
-export function dropLeavingMembers(chain: ChainPlanningContext): ChainConfigChange | null {
-  const { config, state, view } = chain
-  const dropped = config.members.filter(
-    (member) =>
-      member.leaving && hasFencedLeaseExpired(view, state, member.server) && !endsItsWork(chain, member),
+export function evictAtOnce(chain: AssessedChain): ChainConfigChange | null {
+  const { staying, dispute } = chain
+  const last = lowestBy(staying.filter(isServing), (one) => [unfitness(one)])
+  // Mutant: last-member-blamed
+  const isReplaceable = (one: AssessedServer) =>
+    one !== last && (!one.serving || one.grade === 'damaged' || unfitness(one) > leastUnfitness(staying))
+  const unfit = staying.filter((one) => !canCarry(one) && !one.isInHearing && isReplaceable(one))
+  if (unfit.length > 0) return askToLeave(chain, unfit, 'cannot serve')
+  const carriers = staying.filter(canCarry)
+  const without = (one: AssessedServer) => carriers.filter((other) => other !== one)
+  const loser = lowestBy(dispute?.among.toReversed() ?? [], (one) => {
+    const best = chooseMembers(chain, without(one))
+    return [...costOf(MEMBER_AIMS, chain, best), chain.suspectedDelayOf(best)]
+  })
+  if (dispute && loser) {
+    const why = `is cut off from ${formatServerIds(
+      carriers.filter((one) => chain.isCut(one, loser)),
+      ' and ',
+    )}`
+    return askToLeave(chain, [{ ...loser, condition: { ...dispute.condition, why } }], why)
+  }
+  const forced = staying.find((one) => one.drain === 'at-once' && without(one).some(isServing))
+  return forced ? askToLeave(chain, [{ ...forced, condition: null }], 'is being drained') : null
+}
+
+/** Asks a working member to leave that the chain can do without, now and in the end. They leave one at a time. */
+export function releaseMember(chain: AssessedChain): ChainConfigChange | null {
+  const serving = chain.staying.filter(isServing)
+  if (chain.staying.length < chain.members.length || !serving.every(canCarry)) return null
+  // Mutant: slowness-below-two
+  const neededNow = chooseAmong(chain, serving)
+  if (neededNow.length === serving.length) return null
+  const best = chooseMembers(chain)
+  const needed = best.every(isServing) ? best : [...best, ...neededNow]
+  const unneeded = serving.filter((one) => !needed.includes(one))
+  const who = unneeded.findLast(({ condition, drain }) => condition ?? drain) ?? unneeded.at(-1)
+  if (who === undefined) return null
+  // A good member stays until the manager knows whether one of the others is slow, and must go instead.
+  const others = serving.filter((one) => one !== who)
+  if (!who.condition && chain.suspectedDelayOf(others) > chain.provenDelayOf(others)) return null
+  const why = who.drain ? 'is being drained' : `is not needed, because ${chain.wanted} members are wanted`
+  return { ...askToLeave(chain, [who], why), step: who.condition && chain.wanted > 1 ? 'demote' : 'leave' }
+}
+
+/** @param otherwise - why a server leaves with which nothing is wrong. */
+export function askToLeave(chain: AssessedChain, servers: Lineup, otherwise: string): ChainConfigChange {
+  const { why, demotions } = dismissalOf(servers, otherwise)
+  const reason = `${why}: asked to leave ${chain.config.chain}`
+  return { step: 'leave', members: withLeaving(chain, servers), demotions, reason }
+}
+
+/** Says why these servers go, and lists the probations that begin with that. */
+export function dismissalOf(servers: Lineup, otherwise: string): { why: string; demotions: Demotion[] } {
+  const whyOf = ({ condition }: AssessedServer) => (condition ? describeCondition(condition) : otherwise)
+  return {
+    why: servers.map((one) => `${one.server} ${whyOf(one)}`).join(', and '),
+    demotions: servers.flatMap((one) =>
+      one.condition?.cause ? { server: one.server, cause: one.condition.cause, why: whyOf(one) } : [],
+    ),
+  }
+}
+
+const isAmong = (servers: Lineup, { server }: Pick<AssessedServer, 'server'>) =>
+  toServerIds(servers).includes(server)
+
+const withLeaving = ({ config }: AssessedChain, servers: Lineup) =>
+  config.members.map((one) => (isAmong(servers, one) ? { ...one, leaving: true } : one))
+
+/**
+ * Whether the chain can go on without its leaving members. While the disks of all others hang, a leaving member
+ * is neither fenced nor dropped, because it may yet carry the chain.
+ */
+export const mayDropLeavers = ({ staying }: AssessedChain): boolean =>
+  staying.some(
+    ({ serving, grade, condition }) => serving && grade !== 'expired' && condition?.cause !== 'hung',
   )
-  if (dropped.length === 0 || areAllServingDisksHung(chain)) return null
+
+/** Drops the leaving members whose leases are over, once the other members have given a sign of life. */
+export function dropLeavers(chain: AssessedChain): ChainConfigChange | null {
+  const { config, state, view, newcomer } = chain
+  const dropped = chain.members.filter(
+    (one) => one.leaving && hasFencedLeaseExpired(view, state, one.server) && !endsItsWork(chain, one),
+  )
+  if (dropped.length === 0 || !mayDropLeavers(chain)) return null
   const waitedMs = Math.min(...dropped.map((member) => leavingForMs(chain, member)))
-  const silent = dropped.some(({ serving }) => serving) ? silentMembers(chain, waitedMs) : []
+  const silent = dropped.some(isServing) ? silentMembers(chain, waitedMs) : []
   if (silent.length > 0) {
     if (waitedMs >= BASE_LEASE_MS)
-      chain.wait(
+      chain.waiting.push(
         `${config.chain} goes on without ${formatServerIds(dropped)} once the manager has heard from ${formatServerIds(silent)}`,
       )
     return null
   }
-  const members = membersWithout(config, dropped)
-  const areGone = dropped.every((member) => !isMemberAlive(view, member))
-  const why = areGone ? whyGone(chain, dropped) : 'has no lease any more'
+  const members = config.members.filter((member) => !isAmong(dropped, member))
+  const areGone = dropped.every(({ grade }) => grade === 'expired')
+  const why = areGone ? dismissalOf(dropped, '').why : `${formatServerIds(dropped)} has no lease any more`
   return {
     step: areGone ? 'drop-gone' : 'drop-left',
     members,
-    joining: config.joining && isMemberAlive(view, config.joining) ? config.joining : null,
-    reason: `${formatServerIds(dropped)} ${why}: dropped from ${config.chain}; ${formatServerIds(members, ' -> ')} remain`,
+    joining: newcomer?.grade === 'expired' ? null : config.joining,
+    reason: `${why}: dropped from ${config.chain}; ${formatServerIds(members, ' -> ')} remain`,
   }
 }
 
-const leavingForMs = ({ view, state, config }: ChainPlanningContext, { server }: Member): number =>
+const leavingForMs = ({ view, state, config }: AssessedChain, { server }: AssessedServer): number =>
   view.nowMs - (state.leavingSinceMs.get(`${config.chain}/${server}`) ?? view.nowMs)
 
 /**
- * Whether a member that leaves on purpose still gets time to report `left`. A head first finishes its writes,
- * so that no client is left in doubt. One that is dead, cut off or hung cannot. Safety does not rest on this
- * wait.
+ * Whether a leaving member still gets time to report `left`. A head first finishes its writes, because a Redis
+ * client cannot repeat a write whose outcome is unknown. A member that holds the chain up gets no time, unless
+ * it is a slow head. Safety does not rest on this wait.
  */
-function endsItsWork(chain: ChainPlanningContext, member: Member): boolean {
-  const { config, state, view } = chain
-  const isOnPurpose =
-    isServerDraining(view, member.server) || state.releases.get(config.chain) === member.server
+function endsItsWork(chain: AssessedChain, member: AssessedServer): boolean {
   const said = reportedReplicaState(chain, member)
-  if (!isOnPurpose || !isMemberAlive(view, member) || said === 'left' || said === 'failed') return false
-  const isAccused = registeredMembersNotLeaving(view, config).some(({ server }) =>
-    reportsUnreachable(view, server, member.server),
-  )
-  if (isAccused || hasHungDisk(view, member)) return false
+  if (member.grade === 'expired' || said === 'left' || said === 'failed') return false
+  const cause = member.condition?.cause ?? member.probation
+  const holdsUp = cause === 'slow' ? member !== chain.members[0] : cause !== null && cause !== 'full'
+  if (holdsUp || chain.staying.some((other) => chain.isCut(other, member))) return false
   // Mutant: leaver-not-awaited
-  return leavingForMs(chain, member) < state.limits.leaveMs
+  return leavingForMs(chain, member) < chain.state.limits.leaveMs
 }
 
 /**
@@ -120,10 +177,8 @@ function endsItsWork(chain: ChainPlanningContext, member: Member): boolean {
  *
  * The manager waits for at most two session timeouts. A session that lasts longer belongs to a live server.
  */
-function silentMembers(chain: ChainPlanningContext, waitedMs: number): Member[] {
+function silentMembers(chain: AssessedChain, waitedMs: number): Lineup {
   if (waitedMs >= (chain.state.limits.signOfLifeMs ?? 2 * longestSessionTimeoutMs(chain.view))) return []
   // Mutant: no-sign-of-life
-  return chain.liveServing.filter(
-    (member) => !member.leaving && reportedReplicaState(chain, member) === undefined,
-  )
+  return chain.staying.filter((one) => one.serving && reportedReplicaState(chain, one) === undefined)
 }

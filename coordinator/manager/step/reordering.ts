@@ -1,97 +1,41 @@
-/** Rules for a healthy chain that has too many members, or the wrong head. */
-
+/** The steps that change the order of a chain's members (docs/architecture/failover.md, "Rotating a chain"). */
 import {
   type ChainConfig,
   findMember,
-  headOf,
-  type Member,
   rotateHeadToTail,
-  type ServerIncarnation,
   toServerIds,
 } from '../../../protocol/chain-config.ts'
-import type { ServerId } from '../../../protocol/ids.ts'
-import {
-  type ChainConfigChange,
-  type ChainPlanningContext,
-  hasLeavingMember,
-  proposeGracefulLeave,
-  reportedReplicaState,
-  stayingMembers,
-  targetMemberCount,
-} from '../chain-context.ts'
-import { isLoadBalancingEnabled } from '../choose/balance.ts'
-import { leastNeededMember } from '../choose/placement.ts'
+import type { ChainId, ServerId } from '../../../protocol/ids.ts'
+import type { AssessedChain } from '../assess/grades.ts'
+import { mayBeHead, whyUnfitAsHead } from '../assess/reports.ts'
+import { type ChainConfigChange, reportedReplicaState } from '../chain-context.ts'
+import { chooseOrder } from '../choose/choose.ts'
 import { countMembersOutOfSiteOrder, preferredHeadSite, siteOfServer } from '../choose/sites.ts'
-import { hasMemberWithWrongClock, hasWrongClock } from '../clock-rules.ts'
-import {
-  beginHeadToTailRotation,
-  isChainSteadyAndFull,
-  joinImprovesSitePlacement,
-  rejoinMemberOutOfSiteOrder,
-} from '../site-rules.ts'
-import type { ManagerClusterView } from '../view.ts'
+import { isChainSettled, isChainSteady, type ManagerClusterView, type PlannerState } from '../view.ts'
+import { askToLeave } from './leaving.ts'
 
-/** Whether all members are serving, and no server is joining or leaving. */
-const isCalm = (chain: ChainPlanningContext): boolean =>
-  chain.config.joining === null &&
-  !hasLeavingMember(chain) &&
-  chain.config.members.every(({ serving }) => serving)
-
-/**
- * Asks a member to leave if the chain has more members than it should. Members leave one at a time, and only
- * while all are serving, so that enough of them keep serving.
- */
-export function removeSurplusMember(chain: ChainPlanningContext): ChainConfigChange | null {
-  // If a member drags, it may be the one that has to go, and not the spare that has just come to replace it.
-  if (!isCalm(chain) || chain.state.drags.has(chain.config.chain)) return null
-  const staying = stayingMembers(chain)
-  const wanted = targetMemberCount(chain)
-  if (staying.length <= wanted) return null
-  return proposeGracefulLeave(
-    chain,
-    leastNeededMember(chain, staying),
-    `is not needed, because ${wanted} members are wanted`,
-  )
-}
-
-/** Whether a server is joining a full chain in order to replace a member, for placement or load balancing. */
-export function isReplacementJoin(chain: ChainPlanningContext, joiner: ServerIncarnation): boolean {
-  if (joinImprovesSitePlacement(chain, joiner.server)) return true
-  const newcomer: Member = { ...joiner, serving: true, leaving: false }
-  return (
-    isLoadBalancingEnabled(chain.view) &&
-    leastNeededMember(chain, [...stayingMembers(chain), newcomer]) !== newcomer
-  )
-}
-
-/**
- * Makes another member the head, by order of an operator. The chain rotates (the head becomes the tail) until
- * that member is first. No rotation starts while hash slots are moving between this chain and another,
- * because the head then appends entries for that other chain.
- *
- * Members of the new head's site that are before it must get behind it, or the site would end up in two
- * pieces. They leave and join again, one at a time.
- */
-// Mutant: rotation-without-yielding
-export function planRequestedHeadChange(chain: ChainPlanningContext): ChainConfigChange | null {
+/** Finishes a rotation, or begins one if the first member may not be the head. */
+export function replaceHead(chain: AssessedChain): ChainConfigChange | 'wait' | null {
   const { config, view } = chain
-  const next = view.orders.heads.get(config.chain)
-  if (next === undefined || !isCalm(chain) || config.yielding || config.moving) return null
-  const refusal = whyCannotBeHead(view, config, next)
-  const reason = `${next} will become the head of ${config.chain}`
-  if (refusal !== null) chain.endMove(refusal)
-  else if (countMembersOutOfSiteOrder(view, toServerIds(config.members), next) > 0) {
-    if (hasMemberWithWrongClock(view, config))
-      chain.endMove(`${reason}, but its sites cannot be put in order while the clock of a member is wrong`)
-    else if (isChainSteadyAndFull(chain))
-      return rejoinMemberOutOfSiteOrder(chain, next) ?? beginHeadToTailRotation(chain, reason)
-    else
-      chain.endMove(
-        `${reason}, but a member would have to join again for that, and the chain cannot spare one`,
-      )
-  } else if (headOf(config)?.server === next) chain.endMove(`${next} is the head of ${config.chain}`)
-  else return beginHeadToTailRotation(chain, reason)
-  return null
+  const [head] = config.members
+  if (config.yielding) return finishRotation(chain)
+  if (!head || !mustYield(chain, config)) return null
+  return { step: 'yield', reason: `${whyUnfitAsHead(view, head.server)}: ${config.chain} rotates` }
+}
+
+/** Whether the first member of a configuration may not be the head, another one may, and it can rotate now. */
+// Mutant: wrong-clock-stays-head
+export function mustYield(
+  { view, state }: Pick<AssessedChain, 'view' | 'state'>,
+  config: ChainConfig,
+): boolean {
+  const [mayFirst, ...mayOthers] = config.members.map(({ server }) => mayBeHead(view, server))
+  return (
+    !mayFirst &&
+    mayOthers.includes(true) &&
+    isChainSettled(view, config) &&
+    !state.rotationBackoffs.has(config.chain)
+  )
 }
 
 /**
@@ -99,24 +43,70 @@ export function planRequestedHeadChange(chain: ChainPlanningContext): ChainConfi
  * must first have seen the configuration that asked the head to stop. Otherwise a member could miss one
  * rotation, and then see two at once. Any other change of the configuration cancels the rotation.
  */
-export function finishHeadToTailRotation(chain: ChainPlanningContext): ChainConfigChange | null {
+function finishRotation(chain: AssessedChain): ChainConfigChange | 'wait' {
   const { config, state, view } = chain
   const [head, next] = config.members
-  if (!config.yielding || head === undefined) return null
   const haveHeard = config.members.every((member) => reportedReplicaState(chain, member) !== undefined)
-  if (haveHeard && reportedReplicaState(chain, head) === 'yielded') {
+  if (haveHeard && head && reportedReplicaState(chain, head) === 'yielded') {
     const reason = `${head.server} has ended its writes: it is the tail of ${config.chain}, and ${next?.server} the head`
     return { step: 'rotate', members: rotateHeadToTail(config.members), reason }
   }
   if (view.nowMs - (state.yields.get(config.chain)?.sinceMs ?? view.nowMs) >= state.limits.yieldMs) {
-    state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
     const why = haveHeard ? 'it did not stop in time' : 'not all members have reported in time'
-    return { step: 'stay', reason: `${head.server} stays the head of ${config.chain}: ${why}` }
+    return {
+      step: 'stay',
+      abortsRotation: true,
+      reason: `${head?.server} stays the head of ${config.chain}: ${why}`,
+    }
   }
-  chain.wait(
-    `${config.chain} rotates when ${head.server} has ended its writes, and all members have reported`,
+  chain.waiting.push(
+    `${config.chain} rotates when ${head?.server} has ended its writes, and all members have reported`,
   )
+  return 'wait'
+}
+
+/** Takes the first step towards a better order of the members. */
+// Mutant: rotation-without-yielding
+export function reorder(chain: AssessedChain): ChainConfigChange | null {
+  const { config, state, view } = chain
+  if (!isChainSettled(view, config) || whyHeadOrderEnds(chain) !== null) return null
+  const { rotations = 0, rejoins } = chooseOrder(chain, canSpareMember(chain)) ?? {}
+  if (rotations === 0) {
+    if (rejoins === undefined) return null
+    const why = `is to join again next to the others of site ${siteOfServer(view, rejoins.server)}`
+    return { ...askToLeave(chain, [{ ...rejoins, condition: null }], why), rejoins: rejoins.server }
+  }
+  const head = view.orders.heads.get(config.chain)
+  const reason = head
+    ? `${head} will become the head of ${config.chain}`
+    : `${config.chain} rotates to put its members in order`
+  if (!state.rotationBackoffs.has(config.chain)) return { step: 'yield', reason }
+  chain.waiting.push(describeRotationBackoff(config.chain, state))
   return null
+}
+
+/**
+ * Whether the chain may do without a member for a moment. If one may not be the head, the chain could rotate
+ * meanwhile, and the member would return to the wrong place.
+ */
+const canSpareMember = ({ view, config, members, wanted }: AssessedChain): boolean =>
+  isChainSteady(view, config) && members.length === wanted && members.every((one) => one.mayBeHead)
+
+export const describeRotationBackoff = (chain: ChainId, { limits }: PlannerState): string =>
+  `${chain} did not rotate in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
+
+/** Returns why an operator's order to move the head is done or impossible, or null if it is neither. */
+export function whyHeadOrderEnds(chain: AssessedChain): string | null {
+  const { config, view } = chain
+  const head = view.orders.heads.get(config.chain)
+  if (head === undefined || !isChainSettled(view, config) || config.yielding) return null
+  const refusal = whyCannotBeHead(view, config, head)
+  if (refusal !== null) return refusal
+  if (countMembersOutOfSiteOrder(view, toServerIds(config.members), head) === 0)
+    return config.members[0]?.server === head ? `${head} is the head of ${config.chain}` : null
+  return canSpareMember(chain)
+    ? null
+    : `${head} cannot become the head of ${config.chain}: a member of its site would have to join again for that, and the chain cannot spare one now`
 }
 
 /** Returns the reason why a server cannot become the head of a chain, or null if it can. */
@@ -128,8 +118,8 @@ export function whyCannotBeHead(
   const member = findMember(config, server)
   if (member === null || !member.serving || member.leaving)
     return `${server} does not serve ${config.chain}, so it cannot be its head`
-  if (hasWrongClock(view, member))
-    return `the clock of ${server} is wrong, so it cannot be the head of ${config.chain}`
+  const unfit = whyUnfitAsHead(view, server)
+  if (unfit !== null) return `${unfit}, so it cannot be the head of ${config.chain}`
   const site = preferredHeadSite(view, toServerIds(config.members))
   if (site !== undefined && site !== siteOfServer(view, server))
     return `${server} is not in site ${site}, where the head of ${config.chain} belongs: \`catenary settings --placement\` can put another site first`

@@ -1,217 +1,140 @@
-import { headOf, type Member } from '../../../protocol/chain-config.ts'
-import {
-  type ChainConfigChange,
-  type ChainPlanningContext,
-  hasLeavingMember,
-  isDamaged,
-  otherServingMembers,
-  proposeGracefulLeave,
-  proposeMemberLeave,
-  proposeServerJoin,
-  reportedReplicaState,
-  stayingMembers,
-  targetMemberCount,
-  toSpareServerCriteria,
-  withMemberChanged,
-} from '../chain-context.ts'
-import { chooseSpareServer, whyNoSpareServer } from '../choose/placement.ts'
-import { mustYieldForClock } from '../clock-rules.ts'
-import { evictDamagedMember } from '../damage-rules.ts'
-import {
-  cancelFaultyJoin,
-  cancelLeaveOfLastHealthyMember,
-  evictMemberBlockingCommits,
-  evictMemberLowOnSpace,
-  evictSlowMember,
-  replaceHungMembers,
-} from '../health-rules.ts'
-import { proposeProtocolVersionUpgrade } from '../protocol-version.ts'
-import { goOnAloneIfDue, isChainDown, restoreDeadChain } from '../restore/last-member.ts'
-import { joinFromUnderfilledSite, regroupMembersBySite } from '../site-rules.ts'
-import { isMemberAlive, isServerDraining } from '../view.ts'
-import {
-  cancelLeavesIfAllMembersLeave,
-  dropLeavingMembers,
-  evictFailedNewMember,
-  markDeadMembersAsLeaving,
-} from './leaving.ts'
-import {
-  finishHeadToTailRotation,
-  isReplacementJoin,
-  planRequestedHeadChange,
-  removeSurplusMember,
-} from './reordering.ts'
-
-type Rule = (chain: ChainPlanningContext) => ChainConfigChange | null
-
 /**
- * The rules that decide a chain's next configuration. The first rule that returns a change wins. First come
- * rules that record what has already happened, such as a member's death. Then come rules that continue a
- * change in progress, and last those that start a new change.
+ * The third stage: moves a chain one configuration towards the chain that the second stage has chosen. A step
+ * changes no state. It only returns a change, and may say why it waits.
  */
-const RULES: readonly Rule[] = [
-  markServing,
-  goOnAloneIfDue,
-  cancelLeavesIfAllMembersLeave,
-  markDeadMembersAsLeaving,
-  evictFailedNewMember,
-  evictDamagedMember,
-  cancelLeaveOfLastHealthyMember,
-  replaceHungMembers,
-  dropLeavingMembers,
-  evictMemberBlockingCommits,
-  cancelFaultyJoin,
-  tendJoiner,
-  demoteFailed,
-  evictSlowMember,
-  evictMemberLowOnSpace,
-  replaceHeadWithWrongClock,
-  addJoiner,
-  drainMember,
-  finishHeadToTailRotation,
-  removeSurplusMember,
-  planRequestedHeadChange,
-  joinFromUnderfilledSite,
-  regroupMembersBySite,
-  proposeProtocolVersionUpgrade,
+import { protocolVersionOf } from '../../../protocol/chain-config.ts'
+import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
+import { type ChainConfigChange, SERVING_MEMBERS_MIN } from '../chain-context.ts'
+import { restoreFromLastMembers } from '../restore/last-member.ts'
+import { isChainSteady } from '../view.ts'
+import { beginJoin, markServing, tendJoiner } from './joining.ts'
+import { dropLeavers, evictAtOnce, keepBetterLeavers, releaseMember } from './leaving.ts'
+import { reorder, replaceHead } from './reordering.ts'
+
+interface Step {
+  readonly when: string
+  readonly effect: string
+  /** Returns null if the row does not apply, and `wait` if no later row may apply either. */
+  readonly take: (chain: AssessedChain) => ChainConfigChange | 'wait' | null
+}
+
+/** The first row that applies decides. The rows up to the hearing let the chain commit again. */
+export const STEPS: readonly Step[] = [
+  { when: 'A new member reports its handoff.', effect: 'It serves.', take: markServing },
+  {
+    when: 'All serving members have expired, are damaged or have hung disks, or the chain was down.',
+    effect: 'A last member restores the chain, or goes on alone. Until then, a chain that is down waits.',
+    take: restoreFromLastMembers,
+  },
+  {
+    when: 'A leaving member can carry the chain better than all that stay.',
+    effect: 'It stays, and they leave instead.',
+    take: keepBetterLeavers,
+  },
+  {
+    when: 'A member cannot carry the chain as well as another, is in a dispute, or is drained by force.',
+    effect: 'It leaves at once. In a dispute, it is the one without which the best chain remains.',
+    take: evictAtOnce,
+  },
+  {
+    when: 'The lease of a leaving member is over, and the others have given a sign of life.',
+    effect: 'It is dropped.',
+    take: dropLeavers,
+  },
+  {
+    when: 'A hearing is running.',
+    effect: 'The chain waits.',
+    take: (chain) => (chain.isInHearing ? 'wait' : null),
+  },
+  {
+    when: 'A joiner would not improve the chain, or has caught up.',
+    effect: 'Its join ends, or it becomes the last member.',
+    take: tendJoiner,
+  },
+  {
+    when: 'The best chain has no place for a member, and nor has the best one of those that serve now.',
+    effect: 'It leaves. So a slow, full or drained member that is still needed is replaced first.',
+    take: releaseMember,
+  },
+  {
+    when: 'A rotation is under way, or the first member may not be the head.',
+    effect: 'The head yields, and then becomes the tail. This comes before a join, which may take long.',
+    take: replaceHead,
+  },
+  {
+    when: 'The best chain has a spare, and nobody joins or leaves.',
+    effect: 'The spare joins.',
+    take: beginJoin,
+  },
+  {
+    when: 'Another order of the members is better.',
+    effect: 'The chain rotates, or a member leaves to join again at the tail.',
+    take: reorder,
+  },
+  {
+    when: 'An operator has finished an upgrade, and all members have the new release.',
+    effect: 'The chain uses the new version of the protocol.',
+    take: raiseProtocolVersion,
+  },
 ]
 
 /** Returns the next change for one chain, or null if there is nothing to do now. */
-export function nextChainConfigChange(chain: ChainPlanningContext): ChainConfigChange | null {
-  // Mutant: last-one-dropped
-  if (isChainDown(chain)) return markServing(chain) ?? restoreDeadChain(chain)
-  for (const rule of RULES) {
-    const change = rule(chain)
-    if (change) return change
+export function nextChainConfigChange(chain: AssessedChain): ChainConfigChange | null {
+  for (const { take } of STEPS) {
+    const change = take(chain)
+    if (change !== null) return change === 'wait' ? null : change
   }
+  explainFlaws(chain)
   return null
 }
 
 /**
- * Marks a new member as serving, once it reports that its predecessor has handed off to it. The report must
- * be for the current epoch, because a handoff in an older epoch does not count (invariant
- * HandoffBeforeServing).
+ * The version is part of the configuration, because an entry must be readable by every member, also by one
+ * that joins later (PROTOCOL, "Versions"). The members are checked again, because one may have gone back while
+ * the operator's command was on its way.
  */
-function markServing(chain: ChainPlanningContext): ChainConfigChange | null {
-  const { config, view } = chain
-  const ready = config.members.find(
-    (member) =>
-      !member.serving &&
-      !member.leaving &&
-      isMemberAlive(view, member) &&
-      !isDamaged(chain, member) &&
-      reportedReplicaState(chain, member) === 'serving',
-  )
-  if (!ready) return null
-  return {
-    step: 'serve',
-    members: withMemberChanged(config, ready, { serving: true }),
-    reason: `${ready.server} got the handoff and now serves ${config.chain}`,
+function raiseProtocolVersion({ view, config }: AssessedChain): ChainConfigChange | null {
+  const protocolVersion = protocolVersionOf(view.options)
+  if (protocolVersion <= protocolVersionOf(config) || !isChainSteady(view, config)) return null
+  const versions = config.members.map(({ server }) => protocolVersionOf(view.servers.get(server) ?? {}))
+  if (Math.min(...versions) < protocolVersion) return null
+  const reason = `the upgrade is finished: ${config.chain} uses version ${protocolVersion} of the protocol from now on`
+  return { step: 'raise-version', protocolVersion, reason }
+}
+
+/** Tells operators what is wrong with a chain that no step can improve now. */
+function explainFlaws({ config, members, staying, newcomer, spares, wanted, waiting }: AssessedChain): void {
+  const { chain } = config
+  if (staying.length < members.length) return
+  const keepsItsPlace = (one: AssessedServer) =>
+    one.drain === null && (one.condition === null || !canCarry(one))
+  const missing = wanted - staying.filter(keepsItsPlace).length
+  if (missing > 0 && newcomer === undefined) {
+    const reasons = spares()
+      .map((spare) => `${spare.server} ${whyNotChosen(spare)}`)
+      .join(', ')
+    waiting.push(
+      `${chain} is ${missing} short of ${wanted} members; ${reasons || 'there is no spare server'}`,
+    )
+  }
+  for (const member of staying.filter(({ serving }) => serving)) {
+    const { server, condition, drain } = member
+    const isAlone = !staying.some((other) => other !== member && other.serving && canCarry(other))
+    if (!canCarry(member)) waiting.push(`${server} ${condition?.why}, but no other member can serve ${chain}`)
+    else if (drain && isAlone)
+      waiting.push(`${server} is to be drained, but nobody else serves ${chain}: start another server`)
+    else if (drain)
+      waiting.push(
+        `${server} is to be drained, and serves ${chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`,
+      )
+    else if (condition)
+      waiting.push(
+        `${server} ${condition.why}, but stays in ${chain} until ${SERVING_MEMBERS_MIN} other members can take over`,
+      )
   }
 }
 
-function tendJoiner(chain: ChainPlanningContext): ChainConfigChange | null {
-  const { config, view } = chain
-  const { joining } = config
-  if (!joining) return null
-  const cancel = (why: string): ChainConfigChange => ({
-    step: 'cancel-join',
-    joining: null,
-    reason: `${joining.server} ${why}: it no longer joins ${config.chain}`,
-  })
-  if (!isMemberAlive(view, joining)) return cancel('is gone')
-  const said = reportedReplicaState(chain, joining)
-  if (said === 'failed') return cancel('failed to catch up')
-  if (isServerDraining(view, joining.server)) return cancel('is being drained')
-  if (stayingMembers(chain).length >= targetMemberCount(chain) && !isReplacementJoin(chain, joining))
-    return cancel('is no longer needed')
-  if (said !== 'synced') return null
-  // Mutant: joiner-serves-at-once
-  const appended = { ...joining, serving: false, leaving: false }
-  return {
-    step: 'append',
-    members: [...config.members, appended],
-    joining: null,
-    reason: `${joining.server} has caught up: appended to ${config.chain}, to serve after the handoff`,
-  }
-}
-
-/**
- * Asks a member to leave if it reports its own failure, unless it is the last serving member. It may rejoin
- * at once, because it may be healthy. For example, a former head reports `failed` if it was moved to the tail
- * while it still had uncommitted entries.
- */
-function demoteFailed(chain: ChainPlanningContext): ChainConfigChange | null {
-  const failed = chain.liveServing.find(
-    (member) => !member.leaving && reportedReplicaState(chain, member) === 'failed',
-  )
-  if (!failed || hasLeavingMember(chain)) return null
-  if (otherServingMembers(chain, failed).length > 0)
-    return proposeGracefulLeave(chain, failed, 'reports that it cannot take part')
-  chain.wait(
-    `${failed.server} reports that it cannot take part, but nobody else serves ${chain.config.chain}`,
-  )
-  return null
-}
-
-/** Rotates the chain if the clock of its head is wrong. This comes before a join, which may take long. */
-function replaceHeadWithWrongClock(chain: ChainPlanningContext): ChainConfigChange | null {
-  const { config, state, view } = chain
-  if (!mustYieldForClock(view, state, config)) return null
-  if (config.yielding) return finishHeadToTailRotation(chain)
-  return { step: 'yield', reason: `the clock of ${headOf(config)?.server} is wrong: ${config.chain} rotates` }
-}
-
-/** Starts a join if the chain has too few members. Servers join at the tail, one at a time. */
-function addJoiner(chain: ChainPlanningContext): ChainConfigChange | null {
-  const { config, load } = chain
-  if (config.joining || config.members.some(({ serving }) => !serving)) return null
-  // Wait until a leaving member has been dropped. It may rejoin in a moment and still has its data, whereas
-  // another server would have to copy all data.
-  if (hasLeavingMember(chain)) return null
-  // A join would cancel the rotation.
-  if (config.yielding && mustYieldForClock(chain.view, chain.state, config)) return null
-  const search = toSpareServerCriteria(chain)
-  const wanted = targetMemberCount(chain)
-  const missing = wanted - search.staying.length
-  if (missing <= 0) return null
-  const spare = chooseSpareServer(search)
-  if (!spare) {
-    chain.wait(`${config.chain} is ${missing} short of ${wanted} members; ${whyNoSpareServer(search)}`)
-    return null
-  }
-  load.addJoin(spare.server)
-  return proposeServerJoin(
-    spare,
-    `${config.chain} is ${missing} short of ${wanted} members: ${spare.server} joins at its tail`,
-  )
-}
-
-/**
- * Asks a member to leave if its server is being drained (emptied of all its chains). By default this waits
- * until a replacement is serving, however long that takes, so that a drain never reduces the number of
- * serving members.
- */
-function drainMember(chain: ChainPlanningContext): ChainConfigChange | null {
-  const { config, view } = chain
-  if (hasLeavingMember(chain)) return null
-  const isForced = ({ server }: Member) => view.drains.get(server) === 'at-once'
-  const drained = config.members.filter(
-    (member) => isMemberAlive(view, member) && isServerDraining(view, member.server),
-  )
-  const draining = drained.find(isForced) ?? drained[0]
-  if (!draining) return null
-  const { server } = draining
-  if (otherServingMembers(chain, draining).length === 0) {
-    chain.wait(`${server} is to be drained, but nobody else serves ${config.chain}: start another server`)
-    return null
-  }
-  const wanted = targetMemberCount(chain)
-  const replaced = stayingMembers(chain).filter(({ serving }) => serving).length >= wanted
-  if (replaced || !draining.serving || isForced(draining))
-    return proposeMemberLeave(chain, draining, 'is being drained')
-  chain.wait(
-    `${server} is to be drained, and serves ${config.chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`,
-  )
-  return null
-}
+const whyNotChosen = (spare: AssessedServer): string | undefined =>
+  spare.grade === 'fine' && spare.probation
+    ? 'is on probation'
+    : (spare.condition?.why ?? 'would not improve the chain')

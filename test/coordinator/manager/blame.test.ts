@@ -98,9 +98,9 @@ describe('a cut between two members', () => {
 })
 
 describe('ServingNeverEmpty', () => {
-  test('two dead members leave one after the other, without a wait', () => {
+  test('two dead members leave together, without a wait', () => {
     const reports = [health('n2', { n1: 'refuses', n3: 'refuses' })]
-    expect(next({ servers: three, chain, health: reports })).toBe('leave: n1- n2 n3')
+    expect(next({ servers: three, chain, health: reports })).toBe('leave: n1- n2 n3-')
     const later = { servers: three, chain: config(6, 'n1- n2 n3'), health: reports, silent: ['n2', 'n3'] }
     expect(next(later)).toBe('leave: n1- n2 n3-')
   })
@@ -147,7 +147,7 @@ describe('joiners, newcomers and spares', () => {
   })
 
   test.each([
-    ['is unreachable', health('n3', { n1: 'silent' })],
+    ['is cut off from n1', health('n3', { n1: 'silent' })],
     ['has a hung disk', hung('n3')],
     ['is slow', health('n3', {}, { syncMs: 200 })],
   ])('a spare that %s is not chosen', (why, ill) => {

@@ -7,12 +7,16 @@ describe('a member that reports damage', () => {
   test('is asked to leave, is dropped, and joins again at once', () => {
     const reports = [damaged('n2')]
     expect(next({ servers: three, chain: config(4, 'n1 n2 n3'), reports })).toBe('leave: n1 n2- n3')
-    expect(next({ servers: three, chain: config(5, 'n1 n2- n3'), reports })).toBe('drop-left: n1 n3')
+    const left = [{ ...damaged('n2', 5), state: 'left' as const }]
+    expect(next({ servers: three, chain: config(5, 'n1 n2- n3'), reports: left })).toBe('drop-left: n1 n3')
     expect(next({ servers: three, chain: config(6, 'n1 n3'), reports })).toBe('join: n1 n3 +n2')
   })
 
   test('serves on if it is the only member, and gets a joiner', () => {
     expect(next({ servers: three, chain: config(4, 'n1'), reports: [damaged('n1')] })).toBe('join: n1 +n2')
+    expect(next({ servers: three, chain: config(4, 'n1'), reports: [damaged('n1')], factor: 1 })).toBe(
+      'join: n1 +n2',
+    )
   })
 
   test('is not left alone by a whole member that was to leave', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
-import { canManagerSleep } from '../../../coordinator/manager/idle.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { canManagerSleep } from '../../../coordinator/manager/planner-timers.ts'
 import { type ChainConfigProposal, newPlannerState } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
@@ -339,7 +339,7 @@ describe('joining', () => {
 
   test('a server without room on its disk is no spare', () => {
     const servers = [server('n1'), server('n2'), server('n4', { full: true })]
-    expect(next({ servers, chain: config(5, 'n1 n2') })).toContain('there is no room on the disk of n4')
+    expect(next({ servers, chain: config(5, 'n1 n2') })).toContain('n4 has no room on its disk')
     const roomy = [...servers, server('n5')]
     expect(next({ servers: roomy, chain: config(5, 'n1 n2') })).toBe('join: n1 n2 +n5')
   })
@@ -416,7 +416,7 @@ describe('leaving', () => {
     expect(next({ servers: [server('n1')], drains: ['n1'], chain: config(5, 'n1') })).toMatch(/^nothing/)
     const chain = config(6, 'n1 n2-')
     const gone = { servers: [server('n2')], chain, electedAtMs: 99_000, reports: [report('n2', 6, 'left')] }
-    expect(next(gone)).toBe('stay: n1 n2')
+    expect(next(gone)).toBe('stay: n1- n2')
   })
 
   test('one that serves and fails leaves in two steps, too', () => {

@@ -96,7 +96,7 @@ describe('probation', () => {
 
   test('does not hold while the chain commits nothing', () => {
     const hung = ['n1', 'n2'].map((id) => health(id, {}, { isDiskHung: true, syncMs: 2_000 }))
-    expect(next({ ...short, health: hung }, afterSlowness())).toBe('join: n1 n2 +n3')
+    expect(first({ ...short, health: hung }, afterSlowness())).toBe('500 ms, join: n1 n2 +n3')
   })
 
   test('for slowness does not hold while one member serves alone, or if demotions are turned off', () => {

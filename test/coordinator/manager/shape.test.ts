@@ -16,11 +16,12 @@ describe('more or fewer members', () => {
     )
   })
 
-  test('surplus members leave one at a time, and only while all others serve', () => {
+  test('surplus members leave one at a time, and only while enough others serve', () => {
     const chain = config(9, 'n1 n2 n3 n4 n5')
     expect(next({ servers: five, chain })).toBe('leave: n1 n2 n3 n4 n5-')
     expect(next({ servers: five, fenced: {}, chain: config(9, 'n1 n2 n3 n4 n5-') })).toBe('nothing: ')
-    expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4 n5*') })).toBe('nothing: ')
+    expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4*') })).toBe('nothing: ')
+    expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4 n5*') })).toBe('leave: n1 n2 n3 n4- n5*')
     expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4') })).toBe('leave: n1 n2 n3 n4-')
     expect(next({ servers: five, chain: config(9, 'n1 n2 n3') })).toBe('nothing: ')
     // A server that is being drained leaves first.

@@ -1,5 +1,5 @@
-import { canManagerSleep } from '../../../coordinator/manager/idle.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { canManagerSleep } from '../../../coordinator/manager/planner-timers.ts'
 import type {
   ChainView,
   LeaseFenceView,

@@ -3,6 +3,9 @@ import { expect, test } from 'vitest'
 import type { ReadPolicy } from '../../../client/core/read-policy.ts'
 import { asKey, asMillis } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
+import { SimCluster } from '../../../sim/cluster.ts'
+import { FAULT_FREE_ENVIRONMENT } from '../../../sim/cluster-shape.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
 import { Bench, FOR_EVER, POSITIONS } from './bench.ts'
 
 /** A key that the bench's own clients do not use. */
@@ -93,4 +96,22 @@ test.each(['pause', 'crash'] as const)('%s of the head: a write follows at once'
   await bench.seconds(1)
   expect(bench.dropped).toEqual([target.name])
   expect((waiting?.toMs ?? Infinity) - droppedAtMs).toBeLessThan(50)
+})
+
+test('jitter that all links share evicts nobody in 30 minutes', { timeout: 600_000 }, async () => {
+  const cluster = new SimCluster({
+    rng: new Rng(1),
+    environment: { ...FAULT_FREE_ENVIRONMENT, latencyUs: [15_000, 57_000], slowMessageShare: 0.1 },
+    shape: {
+      coordinators: 3,
+      servers: 4,
+      rests: true,
+      clients: 2,
+      thinkMs: [200, 600],
+      sessionTimeoutMs: 4000,
+    },
+  })
+  expect(await cluster.begin()).toBe(true)
+  await cluster.seconds(30 * 60)
+  expect([cluster.failure, cluster.config('c0')?.epoch]).toEqual([null, 1])
 })

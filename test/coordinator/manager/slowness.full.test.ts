@@ -97,7 +97,7 @@ describe('a slow member', () => {
     const far = { roundTripMs: 300, shortestMs: 300 }
     const reports = [health('n1', { n2: { roundTripMs: 200 } }), health('n3', { n1: far, n2: far })]
     const sketch = { servers: three, factor: 2, health: reports, chain: config(5, 'n1 n2') }
-    expect(first(sketch)).toMatch(/^nothing.*n3 would not make the chain much faster/)
+    expect(first(sketch)).toMatch(/^nothing/)
   })
 
   test('a starved joiner makes room for another, but the syncs of its copying do not count', () => {

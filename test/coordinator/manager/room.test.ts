@@ -15,7 +15,10 @@ function withSpace(id: string, level: SpaceLevel, roomBytes: number, stored = 0)
 const ample = (id: string) => withSpace(id, 'ample', 5000, 1000)
 const full = (id: string) => withSpace(id, 'full', -5, 1000)
 const joins = (...servers: ServerRegistration[]) => next({ servers, chain: config(5, 'n1 n2') })
-const [JOINS, STAYS_OUT] = ['join: n1 n2 +n3', expect.stringContaining('there is no room on the disk of n3')]
+const [JOINS, STAYS_OUT] = [
+  'join: n1 n2 +n3',
+  expect.stringMatching(/^nothing.*n3 has (no|hardly any) room on its disk/),
+]
 
 test('a member that is low on space leaves only beside two with ample room', () => {
   const chain = config(5, 'n1 n2 n3')

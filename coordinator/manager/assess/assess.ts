@@ -1,0 +1,88 @@
+/** The first stage: turns the servers' reports into grades (docs/architecture/manager.md). */
+import type { ServerIncarnation } from '../../../protocol/chain-config.ts'
+import { type ChainContext, hasLasted } from '../chain-context.ts'
+import { isServerDraining, once } from '../view.ts'
+import { blameStall, blameStayingMembers } from './blame.ts'
+import { findOwnCondition } from './conditions.ts'
+import { assessDelays } from './delays.ts'
+import type { AssessedChain, AssessedServer, Condition, ListedServer } from './grades.ts'
+import { hasRunningProbation, reviewProbation } from './probation.ts'
+import { isLinkCut, mayBeHead } from './reports.ts'
+import { assessRoom } from './room.ts'
+
+/**
+ * Assesses the servers for one chain. The first thing that is found against a server is its condition. This
+ * advances the hearings and probations in `chain.state`, so it runs once in a plan. Most chains need no spare,
+ * and a cluster may have many, so they are assessed only when they are asked for.
+ */
+export function assessChain(chain: ChainContext): AssessedChain {
+  const { view, config } = chain
+  const members = config.members.map((member): ListedServer => ({ role: 'member', ...member }))
+  const listed = config.joining ? [...members, outsider(config.joining, 'joiner')] : members
+  const faults = new Map(listed.map((who) => [who, findOwnCondition(chain, who)]))
+  const faultOf = (who: ListedServer) => {
+    if (!faults.has(who)) faults.set(who, findOwnCondition(chain, who))
+    return faults.get(who) ?? null
+  }
+  const isWell = (who: ListedServer) => !who.leaving && faultOf(who) === null
+
+  const witnesses = members.filter((who) => who.leaving && faultOf(who) === null)
+  for (const [who, fault] of blameStayingMembers(chain, witnesses, members.filter(isWell)))
+    faults.set(who, fault)
+  const stall = blameStall(chain, members.filter(isWell))
+  if (stall?.equals.length === 0) faults.set(stall.who, stall.condition)
+
+  const spares = once(() =>
+    [...view.servers.values()]
+      .filter(({ server }) => !listed.some((who) => who.server === server))
+      .map((registration) => outsider(registration, 'spare')),
+  )
+  const lowRoomOf = assessRoom(chain, () => [...listed, ...spares()].filter(isWell))
+  // A member's slowness is followed also during a hearing, which may end in its favour.
+  const staying = listed.filter(({ leaving }) => !leaving)
+  const rivals = () => [...staying, ...spares().filter(isWell)].filter((who) => lowRoomOf(who) === null)
+  const { slownessOf, ...delays } = assessDelays(chain, staying, rivals, isWell)
+
+  const isInHearing = (who: ListedServer, condition: Condition | null) =>
+    condition?.hearingMs !== undefined && !hasLasted(chain, who, `${condition.cause}`, condition.hearingMs)
+  const assess = (who: ListedServer): AssessedServer => {
+    const condition = faultOf(who) ?? (who.leaving ? null : (lowRoomOf(who) ?? slownessOf(who)))
+    return {
+      condition,
+      grade: condition?.grade ?? 'fine',
+      isInHearing: !who.leaving && who.role !== 'spare' && isInHearing(who, condition),
+      mayBeHead: mayBeHead(view, who.server),
+      probation: reviewProbation(chain, who, condition),
+      drain: view.drains.get(who.server) ?? (isServerDraining(view, who.server) ? 'once-replaced' : null),
+      ...who,
+    }
+  }
+  const servers = listed.map(assess)
+  const assessedSpares = once(() => spares().map(assess))
+  if (hasRunningProbation(chain)) assessedSpares()
+
+  const dispute = stall?.equals.length === 0 ? null : stall
+  const isDisputeInHearing = dispute !== null && isInHearing(dispute.who, dispute.condition)
+  const among = servers.filter(({ server }) =>
+    [dispute?.who, ...(dispute?.equals ?? [])].some((who) => who?.server === server),
+  )
+  return {
+    members: servers.filter(({ role }) => role === 'member'),
+    staying: servers.filter(({ role, leaving }) => role === 'member' && !leaving),
+    newcomer: servers.find(({ serving, leaving }) => !serving && !leaving),
+    spares: assessedSpares,
+    dispute: dispute && !isDisputeInHearing ? { among, condition: dispute.condition } : null,
+    isInHearing: isDisputeInHearing || servers.some((one) => one.isInHearing),
+    isCut: (a, b) => isLinkCut(view, a, b),
+    ...delays,
+    ...chain,
+  }
+}
+
+const outsider = ({ server, incarnation }: ServerIncarnation, role: 'joiner' | 'spare'): ListedServer => ({
+  server,
+  incarnation,
+  role,
+  serving: false,
+  leaving: false,
+})

@@ -1,0 +1,102 @@
+/** Everything that can be wrong with a server by itself. A new condition needs only a row in this file. */
+import { protocolVersionOf, type ServerIncarnation } from '../../../protocol/chain-config.ts'
+import { type ChainContext, reportedReplicaState } from '../chain-context.ts'
+import { isMemberAlive, isServerDraining, reportedDamage } from '../view.ts'
+import { cutOffFrom, findRefusedBy, hearingsOf, stuckNeighbourOf } from './blame.ts'
+import type { Condition, ListedServer } from './grades.ts'
+import { hasHungDisk, isLinkCut, registeredMembersNotLeaving, reportedHealth } from './reports.ts'
+import { roomOf } from './room.ts'
+
+type Row = (chain: ChainContext, who: ListedServer) => Condition | false | null
+
+/** The first row that finds something decides, so the worse conditions come first. */
+const CONDITIONS: readonly Row[] = [
+  ({ view }, who) =>
+    !isMemberAlive(view, who) && {
+      grade: 'expired',
+      why: view.servers.has(who.server) ? 'restarted, or lost its session' : 'has lost its session',
+    },
+
+  // Damage has no probation, because nothing is wrong with the server once a snapshot has rebuilt it.
+  ({ reports }, who) => {
+    const damage = who.role === 'member' ? reportedDamage(reports, who) : null
+    return damage !== null && { grade: 'damaged', why: 'is damaged', evidence: damage }
+  },
+
+  (chain, who) =>
+    !(who.leaving && hasReported(chain, who)) &&
+    findRefusedBy(chain, registeredMembersNotLeaving(chain.view, chain.config), who),
+
+  // The hearing lets the other members report, in case their disks hang too.
+  // Mutant: hung-member-stays
+  function hungDisk(chain, who) {
+    if (!hasHungDisk(chain.view, who)) return null
+    const evidence = `a sync has run for ${Math.round(reportedHealth(chain.view, who.server)?.syncMs ?? 0)} ms`
+    const { hearingMs } = hearingsOf(chain)
+    return { grade: 'blocks-commits', why: 'has a hung disk', evidence, cause: 'hung', hearingMs }
+  },
+
+  // The server may be healthy. For example, a head fails if it becomes the tail while it has dirty entries.
+  (chain, who) =>
+    reportedReplicaState(chain, who) === 'failed' && {
+      grade: 'blocks-commits',
+      why: who.role === 'member' ? 'reports that it cannot take part' : 'failed to catch up',
+    },
+
+  // A leaving member counts as working only once it has shown that, and if it can read its log.
+  (chain, who) => {
+    const held = chain.view.servers.get(who.server)?.holds[chain.config.chain]
+    const isInDoubt = who.leaving && (!hasReported(chain, who) || held?.unreadable !== undefined)
+    return isInDoubt && { grade: 'blocks-commits', why: 'has not shown that it works' }
+  },
+
+  // No write waits for a server outside the chain, so that server takes the blame for a link to a member.
+  (chain, who) => {
+    if (who.role === 'member') return null
+    const members = registeredMembersNotLeaving(chain.view, chain.config)
+    const { hearingMs, longHearingMs } = hearingsOf(chain)
+    const cut = members.filter((member) => isLinkCut(chain.view, member, who))
+    if (cut.length > 0) return cutOffFrom(cut, hearingMs)
+    const isStuck = (member: ServerIncarnation) =>
+      stuckNeighbourOf(chain, member) === who.server || stuckNeighbourOf(chain, who) === member.server
+    const stuck = who.role === 'joiner' ? members.filter(isStuck) : []
+    return stuck.length > 0 && cutOffFrom(stuck, longHearingMs)
+  },
+
+  ({ view }, { server, serving }) =>
+    !serving && isServerDraining(view, server) && cannotJoin('is being drained'),
+
+  // An older server might be unable to read the entries of the chain's log.
+  ({ view, config }, { server, role }) =>
+    role === 'spare' &&
+    protocolVersionOf(view.servers.get(server) ?? {}) < protocolVersionOf(config) &&
+    cannotJoin(`has an older version of the protocol than the chain: upgrade ${server}`),
+
+  (chain, who) => roomOf(chain, who) === 'none' && cannotJoin('has no room on its disk'),
+
+  ({ state, config, reports }, { server, role }) =>
+    role === 'spare' &&
+    state.backoffs.has(`${config.chain}/${server}`) &&
+    cannotJoin(
+      `${reports.find((one) => one.server === server)?.refusal ?? 'could not join'}, and will be tried again`,
+    ),
+
+  ({ state, loads }, { server, role }) =>
+    role === 'spare' &&
+    loads.of(server).joins >= state.limits.joinsPerServerMax &&
+    cannotJoin('is busy with other joins'),
+]
+
+export function findOwnCondition(chain: ChainContext, who: ListedServer): Condition | null {
+  for (const row of CONDITIONS) {
+    const condition = row(chain, who)
+    if (condition) return condition
+  }
+  return null
+}
+
+/** A report in the present epoch shows that the server's process and disk have worked since that began. */
+const hasReported = (chain: ChainContext, who: ListedServer): boolean =>
+  reportedReplicaState(chain, who) !== undefined
+
+const cannotJoin = (why: string): Condition => ({ grade: 'cannot-join', why })

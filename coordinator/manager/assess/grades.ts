@@ -1,0 +1,89 @@
+/** The result of the first stage. The other two stages know nothing else about the health of a server. */
+import type { Member } from '../../../protocol/chain-config.ts'
+import type { ServerDrainMode } from '../../../protocol/orders.ts'
+import type { DemotionCause } from '../../../protocol/probation.ts'
+import { type ChainContext, SERVING_MEMBERS_MIN } from '../chain-context.ts'
+
+/** How well a server can work for one chain, from best to worst. */
+export const GRADES = {
+  fine: 'It works, although it may be slow, or unable to be the head.',
+  'refuses-writes': 'Its disk is nearly full, while two other servers have ample room.',
+  'cannot-join': 'It does not serve yet, and is drained, too old, too busy or too small, or has just failed.',
+  'blocks-commits': 'It runs, but its disk hangs, it is cut off, or it reports that it cannot take part.',
+  gone: 'Its process refuses connections. It may come back with a whole copy.',
+  damaged: 'Its copy is not whole. It can serve only its other keys.',
+  expired: 'Its session has ended, or it has restarted. This incarnation never comes back.',
+} as const
+export type Grade = keyof typeof GRADES
+
+const GRADE_ORDER = Object.keys(GRADES)
+
+/** Returns 0 if a server can carry its chain, so that it commits. Otherwise a higher number is worse. */
+export const unfitness = ({ grade }: AssessedServer): number =>
+  Math.max(0, GRADE_ORDER.indexOf(grade) - GRADE_ORDER.indexOf('refuses-writes'))
+
+export const canCarry = (server: AssessedServer): boolean => unfitness(server) === 0
+
+/** Something that is wrong with a server. */
+export interface Condition {
+  readonly grade: Grade
+  /** Continues a sentence that begins with the server's id. */
+  readonly why: string
+  /** The measurements. A note for operators leaves them out, because each new note is a write. */
+  readonly evidence?: string
+  /** Set if a server that leaves because of this condition gets a probation. */
+  readonly cause?: DemotionCause
+  /** How long the manager waits for further reports before it acts. Absent: it acts at once. */
+  readonly hearingMs?: number
+}
+
+/** A member, or a server that could become one. A new member is listed in the chain, but does not serve yet. */
+export interface ListedServer extends Member {
+  readonly role: 'member' | 'joiner' | 'spare'
+}
+
+export interface AssessedServer extends ListedServer {
+  /** The worst thing that is wrong with the server, or null. */
+  readonly condition: Condition | null
+  readonly grade: Grade
+  /** Whether the hearing of its condition is still running. The manager does not act on it yet. */
+  readonly isInHearing: boolean
+  readonly mayBeHead: boolean
+  /** The cause of the probation that keeps it out of the chain, or null if there is none. */
+  readonly probation: DemotionCause | null
+  readonly drain: ServerDrainMode | null
+}
+
+/** Each of these returns what the slow servers and links of a chain add to a write, in milliseconds. */
+export interface Delays {
+  readonly provenDelayOf: (members: readonly ListedServer[]) => number
+  /** This also counts the delays for which the manager still has patience. */
+  readonly suspectedDelayOf: (members: readonly ListedServer[]) => number
+}
+
+export interface AssessedChain extends ChainContext, Delays {
+  /** The members, head first. */
+  readonly members: readonly AssessedServer[]
+  /** The members that were not asked to leave. */
+  readonly staying: readonly AssessedServer[]
+  /** The joiner or the new member. A chain has at most one of them. */
+  readonly newcomer: AssessedServer | undefined
+  /** Returns all other registered servers. Those that can carry the chain may join it. */
+  readonly spares: () => readonly AssessedServer[]
+  /** Members that accuse each other with equal evidence. Any one of them may leave to end the stall. */
+  readonly dispute: { readonly among: readonly AssessedServer[]; readonly condition: Condition } | null
+  /** Whether a hearing is running for the dispute, a staying member or the joiner. */
+  readonly isInHearing: boolean
+  readonly isCut: (a: Member, b: Member) => boolean
+}
+
+/** Says what is wrong with a server, for the log and for its probation. */
+export const describeCondition = ({ why, evidence }: Condition): string =>
+  evidence === undefined ? why : `${why} (${evidence})`
+
+/**
+ * Speed and room are judged against the best chain of this many of these servers. Two servers are compared with
+ * each other. Neither can leave for that, but operators hear of it, and it decides a dispute.
+ */
+export const alternativeSize = ({ wanted }: ChainContext, servers: readonly ListedServer[]): number =>
+  servers.length > SERVING_MEMBERS_MIN ? Math.min(wanted, SERVING_MEMBERS_MIN) : 1

@@ -1,0 +1,152 @@
+/** The second stage: finds the chain with the lowest cost that safe steps can reach (cost.ts). */
+import { toServerIds } from '../../../protocol/chain-config.ts'
+import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
+import { compareTuples, isLoadBalancingEnabled, lowestBy } from '../view.ts'
+import { costOf, type Lineup, MEMBER_AIMS, ORDER_AIMS, reachesAll } from './cost.ts'
+import { countInZoneOf, placementCost } from './placement.ts'
+import { countMembersOutOfSiteOrder, countServersInSite, rankSiteForTail, siteOfServer } from './sites.ts'
+
+/** Returns the best members for the chain, if any spare may join. The newcomers come last, the next one first. */
+export function chooseMembers(chain: AssessedChain, staying: Lineup = chain.staying): Lineup {
+  const joiner = chain.newcomer?.role === 'joiner' ? [chain.newcomer] : []
+  const spares = reachesAll(MEMBER_AIMS, chain, staying) ? [] : bestSpares(chain)
+  return chooseAmong(chain, [...staying, ...joiner, ...spares])
+}
+
+/**
+ * Returns the best members among these servers, in the same order. It begins with each server in turn, and
+ * always adds the best next one. All subsets would be too many, and single changes would miss a gain that
+ * needs two, as with two full members.
+ */
+export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
+  if (reachesAll(MEMBER_AIMS, chain, servers)) return servers
+  const known = new Map<string, Candidate>()
+  const candidateOf = (isIn: (one: AssessedServer) => boolean): Candidate => {
+    const members = servers.filter(isIn)
+    const key = toServerIds(members).join()
+    const candidate = known.get(key) ?? { members, cost: costOf(MEMBER_AIMS, chain, members) }
+    known.set(key, candidate)
+    return candidate
+  }
+  const bestOf = (candidates: readonly Candidate[]): Lineup | undefined => {
+    const lowest = lowestBy(candidates, ({ cost }) => cost)?.cost ?? []
+    const equals = candidates.filter(({ cost }) => compareTuples(cost, lowest) === 0)
+    if (equals.length > 1)
+      for (const one of equals) one.tieBreakers ??= tieBreakers(chain, servers, one.members)
+    return lowestBy(equals, (one) => one.tieBreakers ?? [])?.members
+  }
+  const present = candidateOf(({ serving }) => serving).members
+  for (const first of servers) {
+    let { members } = candidateOf((one) => one === first)
+    while (members.length < Math.min(chain.wanted, servers.length)) {
+      const others = servers.filter((one) => !members.includes(one))
+      members =
+        bestOf(others.map((next) => candidateOf((one) => one === next || members.includes(one)))) ?? servers
+    }
+  }
+  // A newcomer begins to serve only if the chain commits. Otherwise it cannot replace the last member.
+  const commits = present.some((one) => canCarry(one) || one.grade === 'damaged')
+  const isReachable = ({ members }: Candidate) =>
+    members.length <= chain.wanted && (commits || members.some(({ serving }) => serving))
+  return bestOf([...known.values()].filter(isReachable)) ?? present
+}
+
+interface Candidate {
+  readonly members: Lineup
+  readonly cost: readonly number[]
+  tieBreakers?: readonly number[]
+}
+
+/**
+ * Decides between chains that reach the aims equally well. First comes the price of the change: each newcomer
+ * copies the data. So nothing after that is worth a copy, unless balancing has begun that join (balance.ts).
+ */
+function tieBreakers(chain: AssessedChain, servers: Lineup, members: Lineup): number[] {
+  const { view, config } = chain
+  const spares = members.filter(({ role }) => role === 'spare')
+  const positions = (some: Lineup) => some.reduce((sum, one) => sum + servers.indexOf(one), 0)
+  return [
+    spares.length,
+    Number(!isLoadBalancingEnabled(view) && members.some(({ role }) => role === 'joiner')),
+    chain.suspectedDelayOf(members),
+    Number(!members.some(({ server }) => server === view.orders.heads.get(config.chain))),
+    positions(spares),
+    ...placementCost(chain, toServerIds(members)),
+    positions(members), // the later member leaves, so that the head stays
+  ]
+}
+
+/** Returns as many of the best spares of each site as the chain could need, the best one first. */
+function bestSpares(chain: AssessedChain): Lineup {
+  const { view, state, loads, config, wanted } = chain
+  const kept = chain.staying.filter(({ condition, drain }) => condition === null && drain === null)
+  const members = toServerIds(kept)
+  const rank = (spare: AssessedServer) => {
+    const { server } = spare
+    const { replicas, stored, tails } = loads.of(server)
+    return [
+      ...costOf(MEMBER_AIMS, chain, [...kept, spare]),
+      Number(server !== state.rejoins.get(config.chain)),
+      rankSiteForTail(view, members, siteOfServer(view, server)),
+      countInZoneOf(view, server, members),
+      Number(!view.servers.get(server)?.holds[config.chain]), // it would copy only the missing entries
+      replicas,
+      stored,
+      tails,
+      server,
+    ]
+  }
+  const ranked = chain
+    .spares()
+    .filter(canCarry)
+    .map((spare) => ({ spare, rank: rank(spare) }))
+  const best: AssessedServer[] = []
+  for (const { spare } of ranked.sort((a, b) => compareTuples(a.rank, b.rank)))
+    if (countServersInSite(view, toServerIds(best), siteOfServer(view, spare.server)) < wanted)
+      best.push(spare)
+  return best
+}
+
+/** A way to reorder a chain: some rotations, after which one member may leave and join again at the tail. */
+export interface Reordering {
+  readonly rotations: number
+  readonly rejoins?: AssessedServer
+  readonly members: Lineup
+}
+
+export const rotationsOf = (members: Lineup): Reordering[] =>
+  members.map((_, rotations) => ({
+    rotations,
+    members: [...members.slice(rotations), ...members.slice(0, rotations)],
+  }))
+
+/**
+ * Returns the best order that one reordering can reach, or nothing if the present one is perfect. Repeating
+ * that puts the sites in order (sites.ts):
+ * 1. Each rejoin lowers the number of strays. While there are strays, some rotation of the chain allows such
+ *    a rejoin: the one whose tail ends the longest piece of a stray's site.
+ * 2. Without strays, some rotation of the chain is in order.
+ *
+ * The site of a member that joins again keeps another one, so two members in two sites serve meanwhile.
+ */
+export function chooseOrder(chain: AssessedChain, mayRejoin: boolean): Reordering | undefined {
+  const { view, config } = chain
+  if (reachesAll(ORDER_AIMS, chain, chain.members)) return undefined
+  const strays = (members: Lineup) =>
+    countMembersOutOfSiteOrder(view, toServerIds(members), view.orders.heads.get(config.chain))
+  const rotated = rotationsOf(chain.members)
+  const rejoined = (mayRejoin && strays(chain.members) > 0 ? rotated : []).flatMap(({ rotations, members }) =>
+    members.toReversed().flatMap((rejoins) => {
+      const others = members.filter((one) => one !== rejoins)
+      const isReplaceable =
+        rejoins.server !== view.orders.heads.get(config.chain) &&
+        countServersInSite(view, toServerIds(others), siteOfServer(view, rejoins.server)) > 0
+      const after = [...others, rejoins]
+      return isReplaceable && strays(after) < strays(members) ? { rotations, rejoins, members: after } : []
+    }),
+  )
+  return lowestBy([...rotated, ...rejoined], (one) => [
+    ...costOf(ORDER_AIMS, chain, one.members),
+    one.rotations,
+  ])
+}

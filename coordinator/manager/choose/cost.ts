@@ -1,0 +1,102 @@
+/**
+ * The cost of a chain: one number for each aim, the most important aim first. Two costs are compared number by
+ * number, and lower is better. The manager changes a chain only if that lowers its cost, so it comes to rest.
+ */
+import { awaitsSecondMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
+import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
+import { SERVING_MEMBERS_MIN } from '../chain-context.ts'
+import { countMembersMissingInSites, countMembersOutOfSiteOrder, isInSiteOrder } from './sites.ts'
+
+/** The members of a possible chain, head first. */
+export type Lineup = readonly AssessedServer[]
+
+interface Aim {
+  readonly aim: string
+  /** Returns 0 or false if these members reach the aim. Otherwise a higher number is worse. */
+  readonly missed: (members: Lineup, chain: AssessedChain) => number | boolean
+}
+
+const SPEED: Aim = {
+  aim: 'No member is slow, and no link between two neighbours. Otherwise the delay is as short as possible.',
+  missed: (members, { provenDelayOf }) => provenDelayOf(members),
+}
+
+/** The aims that decide who the members are. */
+export const MEMBER_AIMS: readonly Aim[] = [
+  {
+    aim: 'The chain commits: all members can carry it, and they reach each other.',
+    missed: (members, { isCut }) =>
+      Number(!members.every(canCarry)) + members.filter((a) => members.some((b) => isCut(a, b))).length,
+  },
+  {
+    aim: 'Two members serve, unless only one is wanted.',
+    // Mutant: probation-before-redundancy
+    missed(members, { wanted }) {
+      return members.length < Math.min(wanted, SERVING_MEMBERS_MIN)
+    },
+  },
+  {
+    aim: 'A chain that was down takes a second one of its last members, because that copies the least.',
+    missed: (members, chain) =>
+      awaitsSecondMember(chain.config) && !members.some((one) => isReturningLastMember(chain, one)),
+  },
+  {
+    aim: 'Not all members are drained, because the last one could not even be forced to leave.',
+    missed: (members) => members.every(({ drain }) => drain !== null),
+  },
+  {
+    aim: 'The chain takes writes.',
+    missed: (members) => members.some(({ grade }) => grade === 'refuses-writes'),
+  },
+  {
+    aim: 'No server joins during its probation.',
+    missed: (members) => members.filter(({ role, probation }) => role === 'spare' && probation).length,
+  },
+  SPEED,
+  {
+    aim: 'The chain has all the members that it wants.',
+    missed: (members, { wanted }) => Math.abs(wanted - members.length),
+  },
+  { aim: 'No member is drained.', missed: (members) => members.filter(({ drain }) => drain !== null).length },
+  { aim: 'Some member may be the head.', missed: (members) => !members.some(({ mayBeHead }) => mayBeHead) },
+  {
+    aim: 'Each site has the members that the placement asks for.',
+    missed: (members, { view }) => countMembersMissingInSites(view, toServerIds(members)),
+  },
+]
+
+/** The aims that decide the order of the members. They count once the members are settled. */
+export const ORDER_AIMS: readonly Aim[] = [
+  { aim: 'The first member may be the head.', missed: ([head]) => !head?.mayBeHead },
+  {
+    aim: 'The head is the one that an operator has ordered, and its site stays in one piece.',
+    missed(members, { view, config }) {
+      const head = view.orders.heads.get(config.chain)
+      if (!members.some(({ server }) => server === head)) return 0
+      return (
+        2 * countMembersOutOfSiteOrder(view, toServerIds(members), head) + Number(members[0]?.server !== head)
+      )
+    },
+  },
+  SPEED,
+  {
+    aim: 'Each site is in one piece, and the head is in the first site of the placement.',
+    missed(members, { view }) {
+      const servers = toServerIds(members)
+      return 2 * countMembersOutOfSiteOrder(view, servers) + Number(!isInSiteOrder(view, servers))
+    },
+  },
+]
+
+export const costOf = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): number[] =>
+  aims.map(({ missed }) => Number(missed(members, chain)))
+
+/** Whether no other chain could be better than this one. */
+export const reachesAll = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): boolean =>
+  aims.every(({ missed }) => !missed(members, chain))
+
+/** Whether a server that does not serve yet is a last member of the chain, and has a whole copy. */
+function isReturningLastMember({ view, config }: AssessedChain, one: AssessedServer): boolean {
+  const held = view.servers.get(one.server)?.holds[config.chain]
+  return !one.serving && lastMembersOf(config).includes(one.server) && held !== undefined && !held.damage
+}

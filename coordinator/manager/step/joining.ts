@@ -1,0 +1,73 @@
+/** The steps by which a server joins a chain. Servers join at the tail, one at a time. */
+import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
+import { type ChainConfigChange, reportedReplicaState } from '../chain-context.ts'
+import { chooseAmong, chooseMembers } from '../choose/choose.ts'
+import { dismissalOf } from './leaving.ts'
+
+export function beginJoin(chain: AssessedChain): ChainConfigChange | null {
+  const { config, staying } = chain
+  // A leaving member may rejoin in a moment and still has its data, whereas another server would copy all.
+  if (chain.newcomer || staying.length < chain.members.length) return null
+  const best = chooseMembers(chain)
+  const spare = best.find(({ role }) => role === 'spare')
+  if (spare === undefined) return null
+  const replaced = staying.find((member) => !best.includes(member))
+  const why =
+    replaced === undefined
+      ? `${config.chain} is ${chain.wanted - staying.length} short of ${chain.wanted} members`
+      : `${replaced.server} ${replaced.condition?.why ?? (replaced.drain ? 'is being drained' : replaced.mayBeHead ? 'is in a site that has members to spare' : 'may not be the head')}`
+  return joinOf(spare, `${why}: ${spare.server} joins ${config.chain} at its tail`)
+}
+
+export const joinOf = ({ server, incarnation }: AssessedServer, reason: string): ChainConfigChange => ({
+  step: 'join',
+  joining: { server, incarnation },
+  reason,
+})
+
+/**
+ * Ends a join that is no longer needed, or appends a joiner that has caught up. A join that helps goes on even
+ * if a better spare has turned up, because that one may fail to join again and again.
+ */
+export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
+  const { config, newcomer: joiner } = chain
+  if (joiner?.role !== 'joiner') return null
+  const { server, incarnation } = joiner
+  const helps =
+    canCarry(joiner) &&
+    (chooseAmong(chain, [...chain.staying, joiner]).includes(joiner) || chooseMembers(chain).includes(joiner))
+  if (!helps) {
+    const { why, demotions } = dismissalOf([joiner], 'is no longer needed')
+    return {
+      step: 'cancel-join',
+      joining: null,
+      demotions,
+      reason: `${why}: it no longer joins ${config.chain}`,
+    }
+  }
+  if (reportedReplicaState(chain, joiner) !== 'synced') return null
+  // Mutant: joiner-serves-at-once
+  const appended = { server, incarnation, serving: false, leaving: false }
+  return {
+    step: 'append',
+    members: [...config.members, appended],
+    joining: null,
+    reason: `${server} has caught up: appended to ${config.chain}, to serve after the handoff`,
+  }
+}
+
+/**
+ * Marks a new member as serving, once it reports that its predecessor has handed off to it. The report must
+ * be for the current epoch, because a handoff in an older epoch does not count (invariant
+ * HandoffBeforeServing).
+ */
+export function markServing(chain: AssessedChain): ChainConfigChange | null {
+  const { config, newcomer } = chain
+  if (newcomer?.role !== 'member' || newcomer.grade === 'damaged' || newcomer.grade === 'expired') return null
+  if (reportedReplicaState(chain, newcomer) !== 'serving') return null
+  return {
+    step: 'serve',
+    members: config.members.map((one) => (one.server === newcomer.server ? { ...one, serving: true } : one)),
+    reason: `${newcomer.server} got the handoff and now serves ${config.chain}`,
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Says whether safe steps could lead to a better chain, given the true faults of the servers. It tries every
+ * sequence of steps, and shares no code with the manager, whose choice it checks.
+ */
+
+/** What is true of one server. A server that is left out neither works nor joins. */
+export interface WorkingServer {
+  readonly name: string
+  readonly isFull?: boolean
+  readonly isSlow?: boolean
+  readonly isDrained?: boolean
+  readonly hasWrongClock?: boolean
+  /** Set if it reaches no other server, so that clients may not reach it either. */
+  readonly isIsolated?: boolean
+  readonly site?: string | undefined
+  /** Set if the server cannot become a member, for example because the data would not fit. */
+  readonly cannotJoin?: boolean
+}
+
+export interface TrueCluster {
+  readonly working: readonly WorkingServer[]
+  readonly isCut: (a: string, b: string) => boolean
+  readonly wanted: number
+  readonly placement: readonly { readonly site: string; readonly members: number }[]
+}
+
+/** Lists what a user would miss in a chain of these members, the most important first. */
+export function flawsOf(cluster: TrueCluster, names: readonly string[]): Record<string, number | boolean> {
+  const { working, wanted, placement } = cluster
+  const members = working.filter(({ name }) => names.includes(name))
+  const inSite = (site: string) => members.filter((one) => one.site === site).length
+  return {
+    'commits nothing': names.some((name) => stalls(cluster, names, name)),
+    'has one copy': names.length < Math.min(2, wanted),
+    'is isolated': members.some(({ isIsolated }) => isIsolated),
+    'has only drained members': members.every(({ isDrained }) => isDrained),
+    'refuses writes': members.some(({ isFull }) => isFull),
+    'is slow': members.some(({ isSlow }) => isSlow),
+    'has the wrong number of members': Math.abs(wanted - names.length),
+    'has drained members': members.filter(({ isDrained }) => isDrained).length,
+    'has no right clock': members.every(({ hasWrongClock }) => hasWrongClock),
+    'lacks members in its sites': placement.reduce(
+      (sum, one) => sum + Math.max(0, one.members - inSite(one.site)),
+      0,
+    ),
+  }
+}
+
+const stalls = ({ working, isCut }: TrueCluster, names: readonly string[], name: string): boolean =>
+  !working.some((one) => one.name === name) || names.some((other) => isCut(name, other))
+
+/**
+ * Searches all chains that safe steps can reach from `start`. A step is safe in these cases:
+ * - A member leaves that does not work, or that is cut off from the most members, and another one works.
+ * - A member leaves a chain that has too many, or a slow or full one leaves while two without that flaw stay.
+ * - A server joins a chain that commits, and reaches all its members.
+ *
+ * @returns why the best of them is better than the chain `end`, or null if none is.
+ */
+export function findBetterChain(
+  cluster: TrueCluster,
+  start: readonly string[],
+  end: readonly string[],
+): string | null {
+  const { working, wanted, isCut } = cluster
+  const present = Object.entries(flawsOf(cluster, end))
+  const reached = new Map([[start.toSorted().join(), start]])
+  for (const names of reached.values()) {
+    const flaws = flawsOf(cluster, names)
+    const [flaw, count = 0] = present.find(([what, count]) => Number(count) !== Number(flaws[what])) ?? []
+    if (
+      flaw !== undefined &&
+      Number(count) > Number(flaws[flaw]) &&
+      names.length <= wanted &&
+      !flaws['commits nothing']
+    )
+      return `${end.join(' ')} ${flaw}, although ${names.join(' ')} could be the chain`
+    const mayLeave = (name: string) => {
+      const members = working.filter((one) => names.includes(one.name))
+      const canDoWithout = (flaw: 'isSlow' | 'isFull') =>
+        members.some((one) => one.name === name && one[flaw]) &&
+        members.filter((one) => !one[flaw] && !one.isFull).length >= 2
+      if (!flaws['commits nothing'])
+        return names.length > wanted || canDoWithout('isSlow') || canDoWithout('isFull')
+      const cuts = (one: string) => members.filter((other) => isCut(one, other.name)).length
+      if (!members.some((one) => one.name === name)) return members.length > 0
+      return cuts(name) > 0 && members.every((one) => cuts(one.name) <= cuts(name))
+    }
+    const mayJoin = ({ name, isDrained, cannotJoin }: WorkingServer) =>
+      !flaws['commits nothing'] &&
+      !isDrained &&
+      !cannotJoin &&
+      names.every((one) => one !== name && !isCut(one, name))
+    for (const next of [
+      ...names.filter(mayLeave).map((name) => names.filter((other) => other !== name)),
+      ...working.filter(mayJoin).map(({ name }) => [...names, name]),
+    ])
+      reached.set(next.toSorted().join(), next)
+  }
+  return null
+}
