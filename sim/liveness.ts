@@ -1,11 +1,15 @@
 /**
  * The liveness check for faults that last. When the time of the faults is over, those that are active stay
- * so. Each chain that *can* go on must then acknowledge a write (docs/SIMULATOR.md, Progress).
+ * so. Each chain that *can* go on must then acknowledge a write, and become as good as it can be
+ * (docs/SIMULATOR.md, Progress).
  */
+
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
 import { SLOT_MOVE_BACKOFF_DOUBLINGS_MAX } from '../coordinator/manager/slots/move-progress.ts'
-import type { ChainConfig, Member } from '../protocol/chain-config.ts'
-import { asKey, asMillis, type ChainId, type Key } from '../protocol/ids.ts'
+import { isServerDraining } from '../coordinator/manager/view.ts'
+import { type ChainConfig, type Member, servingMembers, toServerIds } from '../protocol/chain-config.ts'
+import { desiredChainLength } from '../protocol/cluster.ts'
+import { asKey, asMillis, asServerId, type ChainId, type Key } from '../protocol/ids.ts'
 import {
   intersectRanges,
   mergeRanges,
@@ -17,6 +21,7 @@ import {
 import { SimClient } from './client/sim-client.ts'
 import { type SimCluster, slotMoveTimeouts } from './cluster.ts'
 import { advanceTimeUntilOrFail } from './finish.ts'
+import { findBetterChain, type WorkingServer } from './rules/best-chain.ts'
 
 /** The bound of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed. */
 const PROGRESS_WITHIN_S = 30
@@ -31,6 +36,11 @@ const KEYS_TRIED = 200
 
 /** A server that is cut off must say so in this time, also if it has only just started. */
 const CUT_OFF_WITHIN_S = 30
+
+/** A chain must become as good as it can be, unless a probation lasts longer than this. */
+const PROBATION_AWAITED_S = 60
+/** A disk counts as plainly slow if each sync takes this much longer. */
+const SLOW_SYNC_US_MIN = 150_000
 
 /** One part of the check. */
 interface Demand {
@@ -63,6 +73,77 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
     slotsOf: ({ slots }) => intersectRanges(slots, moving),
   })
   await checkCutOffServers(cluster)
+  const whyNotBest = () => cluster.chains.flatMap((chain) => whyChainCouldBeBetter(cluster, chain) ?? [])
+  const what = () => `while the faults last, ${whyNotBest().join('; ')}`
+  await advanceTimeUntilOrFail(
+    cluster,
+    what,
+    2 * withinS + PROBATION_AWAITED_S,
+    () => whyNotBest().length === 0,
+  )
+}
+
+/** Returns why safe steps could improve a chain, or null if they cannot, or if the faults leave that in doubt. */
+function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | null {
+  const { network, coordinators, managers } = cluster
+  const config = cluster.config(chain)
+  if (config === null || config.lastMembers !== undefined || carrierOf(cluster, config) === null) return null
+  const [host, manager] = [...managers].find(([, one]) => one.status().leads) ?? []
+  const view = manager?.lastView
+  if (!view?.chains.get(chain)?.config) return null
+  const isHostWell = coordinators.some((one) => one.name === host && isHealthy(one))
+  const waitsLong = view.probations?.some((one) => !one.isOver && one.lengthMs > 1000 * PROBATION_AWAITED_S)
+  if (!isHostWell || waitsLong) return null
+  const isCut = (a: string, b: string) => network.isCut(a, b) || network.isCut(b, a)
+  const members: string[] = toServerIds(config.members)
+  const working: WorkingServer[] = []
+  for (const server of cluster.servers) {
+    const { name } = server
+    const fault = plainFaultOf(cluster, server)
+    const hasPlainLinks = members.every((other) => network.isHealthy(name, other) || isCut(name, other))
+    const isInDoubt = fault === 'unclear' || !hasPlainLinks || cluster.atlas.isDamaged(server, chain)
+    if (isInDoubt && fault !== 'down' && members.includes(name)) return null
+    if (isInDoubt || fault === 'down') continue
+    const [isSlow, isFull] = [fault === 'slow', fault === 'full']
+    const [isDrained, site] = [
+      isServerDraining(view, asServerId(name)),
+      view.servers.get(asServerId(name))?.site,
+    ]
+    const cannotJoin =
+      isFull ||
+      isSlow ||
+      members.some(
+        (other) =>
+          other !== name && isCut(name, other) && plainFaultOf(cluster, cluster.server(other)) !== 'down',
+      )
+    working.push({ name, isSlow, isFull, isDrained, site, cannotJoin })
+  }
+  // An idle spare may be quick only for lack of load, so only a quick member shows that another is slow.
+  if (working.every(({ name, isSlow }) => isSlow || !members.includes(name))) return null
+  const { placement = [] } = view.options
+  const truth = { working, isCut, placement, wanted: desiredChainLength(view.options, chain) }
+  const why = findBetterChain(truth, toServerIds(servingMembers(config)), members)
+  return why && `${chain} with ${why}`
+}
+
+/** Names the fault of a server, if it has at most one, and that is far beyond the thresholds of the sensors. */
+function plainFaultOf(
+  cluster: SimCluster,
+  { name, disk, server }: SimCluster['servers'][number],
+): 'none' | 'down' | 'slow' | 'full' | 'unclear' {
+  const { process, space, extraUs, model } = disk
+  const { latencyUs } = cluster.network.model
+  const isSync = cluster.shape.durability === 'sync'
+  if (!process.alive || process.paused || (disk.isHung && isSync)) return 'down'
+  if (!process.isHealthy || server?.storageError !== null || !reachesCoordinators(cluster, name))
+    return 'unclear'
+  if (disk.isHealthy) return 'none'
+  const isLow = space !== null && space.freeBytes < 3 * space.reserveBytes
+  if (disk.isHung || disk.full || disk.slowness !== 1 || isLow === extraUs > 0) return 'unclear'
+  if (isLow) return space.freeBytes < space.reserveBytes ? 'full' : 'unclear'
+  // A late message takes up to ten times the usual latency.
+  const isFar = extraUs >= Math.max(SLOW_SYNC_US_MIN, 8 * (model.fsyncUs[1] + 20 * latencyUs[1]))
+  return isFar && isSync && cluster.shape.sites === undefined ? 'slow' : 'unclear'
 }
 
 /** Fails the run with `stuck` if a server that needs others, and reaches nobody, lets its clients wait. */
@@ -109,10 +190,23 @@ async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
  * healthy links to each other. All other processes and links may have any fault.
  */
 function carrierOf(cluster: SimCluster, { chain, members }: ChainConfig): string | null {
+  const carrier = members.find(
+    (member) =>
+      member.serving &&
+      !cluster.atlas.isDamaged(cluster.server(member.server), chain) &&
+      isHealthy(cluster.server(member.server)) &&
+      (!member.leaving || hasItsData(cluster, chain, member)) &&
+      reachesCoordinators(cluster, member.server),
+  )
+  return carrier?.server ?? null
+}
+
+const isHealthy = ({ disk }: SimCluster['coordinators' | 'servers'][number]): boolean =>
+  disk.isHealthy && disk.process.isHealthy
+
+function reachesCoordinators(cluster: SimCluster, server: string): boolean {
   const { network, coordinators, harsh } = cluster
-  if (harsh.lose + harsh.late > 0) return null
-  const isHealthy = ({ disk }: (typeof coordinators | SimCluster['servers'])[number]) =>
-    disk.isHealthy && disk.process.isHealthy
+  if (harsh.lose + harsh.late > 0) return false
   const hasClique = (names: readonly string[], size: number): boolean =>
     size === 0 || names.some((name, i) => hasClique(reachedBy(name, names.slice(i + 1)), size - 1))
   const reachedBy = (name: string, names: readonly string[]) =>
@@ -123,15 +217,7 @@ function carrierOf(cluster: SimCluster, { chain, members }: ChainConfig): string
     voters.length === 0 || voters.some(({ id, directory }) => id === name && directory === dataId)
   const healthy = coordinators.filter((one) => isHealthy(one) && votes(one)).map(({ name }) => name)
   const majority = Math.floor((voters.length || coordinators.length) / 2) + 1
-  const carrier = members.find(
-    (member) =>
-      member.serving &&
-      !cluster.atlas.isDamaged(cluster.server(member.server), chain) &&
-      isHealthy(cluster.server(member.server)) &&
-      (!member.leaving || hasItsData(cluster, chain, member)) &&
-      hasClique(reachedBy(member.server, healthy), majority),
-  )
-  return carrier?.server ?? null
+  return hasClique(reachedBy(server, healthy), majority)
 }
 
 /** Whether a member certainly has every acknowledged write. After a restart, that needs durability `sync`. */

@@ -1,3 +1,4 @@
+import type { ManagerClusterView } from '../../coordinator/manager/view.ts'
 import {
   type Manager,
   ManagerLoop,
@@ -21,6 +22,8 @@ type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
  * coordinator, as in production, or a separate one.
  */
 export class SimChainManager {
+  /** The cluster as this manager saw it in its last plan, or null if it has made none. */
+  lastView: ManagerClusterView | null = null
   readonly #incarnation: SimIncarnationTimersAndLinks
   readonly #manager: Manager
 
@@ -35,7 +38,10 @@ export class SimChainManager {
         ...createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),
         newClusterId: () => clusterId,
         treeAcl: null,
-        onPlan: checkRedundancyFirst,
+        onPlan: (view, state, plan) => {
+          this.lastView = view
+          checkRedundancyFirst(view, state, plan)
+        },
       },
     )
   }

@@ -2,6 +2,7 @@
  * Short, deterministic runs with servers that stall, slow members and wrong clocks. health-stories.full.test.ts
  * runs them, and some mutants of sim/broken/health-rules.ts must fail them.
  */
+
 import assert from 'node:assert/strict'
 import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
@@ -15,6 +16,7 @@ import { NemesisFaultInjector } from '../../../sim/faults/nemesis.ts'
 import type { Fault } from '../../../sim/faults/plan.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../sim/finish.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
+import { checkLiveness } from '../../../sim/liveness.ts'
 
 const DAY_MS = 86_400_000
 const YEAR_MS = 365 * DAY_MS
@@ -120,6 +122,24 @@ export const HEALTH_STORIES = {
     ]
     inject({ type: 'slow-pair', slow, forMs: 3_600_000 })
     await mustBecome(/^n1 n4$/, 30)
+    await end(cluster)
+  },
+
+  async 'a member gets slow, and then a disk fills: the slow one returns, so that the chain takes writes'() {
+    const { cluster, inject, mustBecome } = await begin({ segmentBytes: 4096 })
+    inject({ type: 'slow-sync', target: named('n2'), extraMs: 300, forMs: 3_600_000 })
+    await mustBecome(/^n1 n3$/, 10)
+    cluster.server('n3').disk.fill(0.9)
+    await mustBecome(/^n1 n2$/, 20)
+    await end(cluster)
+  },
+
+  async 'a full member of a chain of two is replaced, as the check of lasting faults demands'() {
+    const { cluster, mustBecome } = await begin({ replicationFactor: 2, segmentBytes: 4096 })
+    cluster.server('n2').disk.fill(0.9)
+    await checkLiveness(cluster)
+    assert.equal(cluster.failure?.what, undefined)
+    await mustBecome(/^n1 n3$/, 1)
     await end(cluster)
   },
 
