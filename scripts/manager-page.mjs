@@ -20,8 +20,8 @@ passes three stages. [Health](health.md) has the measurements and their times, a
 
 ## 1. Assess
 
-The reports give each server a grade (${link('assess/grades.ts')}), and say whether it may be the head. They also say which servers and links
-are slow, and which links are cut. A new kind of fault needs one row in ${link('assess/conditions.ts')}.
+The reports give each server a grade (${link('assess/grades.ts')}), and say whether it is retiring, and whether it may be the head. They also say
+which servers and links are slow, and which links are cut. A new kind of fault needs only ${link('assess/conditions.ts')}.
 
 ${table(
   ['Grade, from best to worst', 'The server'],
@@ -37,7 +37,8 @@ The best chain is the one that misses the least of these aims (${link('choose/co
 
 ${numbered(MEMBER_AIMS)}
 
-A spare is considered only if it reaches all members. On a tie, the chain that needs fewer copies wins, so nothing changes without a gain.
+So a drain waits, and says why, rather than make the chain slow or short. A spare is considered only if
+it reaches all members. On a tie, the chain that needs fewer copies wins, so nothing changes without a gain.
 Zones and the load of the servers decide further ties. They move a member only while [balancing](shards.md) is enabled.
 
 The order of the members has these aims:

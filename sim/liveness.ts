@@ -83,7 +83,9 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
   )
 }
 
-/** Returns why safe steps could improve a chain, or null if they cannot, or if the faults leave that in doubt. */
+/**
+ * Returns why safe steps could improve a chain, or null if they cannot, or if the faults leave that in doubt.
+ */
 function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | null {
   const { network, coordinators, managers } = cluster
   const config = cluster.config(chain)
@@ -126,7 +128,9 @@ function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | nu
   return why && `${chain} with ${why}`
 }
 
-/** Names the fault of a server, if it has at most one, and that is far beyond the thresholds of the sensors. */
+/**
+ * Names the fault of a server, if it has at most one, and that is far beyond the thresholds of the sensors.
+ */
 function plainFaultOf(
   cluster: SimCluster,
   { name, disk, server }: SimCluster['servers'][number],

@@ -33,12 +33,14 @@ export interface PlannerLimits {
    * said so yet. Servers state their room twice a second.
    */
   readonly spaceHearingMs: number
-  /** A server or link is slow if its delay is this much above the quickest chain's, and `slowFactor` times it. */
+  /**
+   * A server or link is slow if its delay is this much above the quickest chain's, and `slowFactor` times it.
+   */
   readonly slowMs: number
   readonly slowFactor: number
   /**
-   * A member that is slow by `slowMs` is demoted after this long. If it is twice as slow, it is demoted in half
-   * the time, but never before `slowPatienceMinMs`.
+   * A member that is slow by `slowMs` is demoted after this long. If it is twice as slow, it is demoted in
+   * half the time, but never before `slowPatienceMinMs`.
    */
   readonly slowPatienceMaxMs: number
   readonly slowPatienceMinMs: number
@@ -52,6 +54,8 @@ export interface PlannerLimits {
   readonly goodProbesMaxMs: number
   /** A probation is forgotten this long after its end. The server's next one is then a first one again. */
   readonly probationForgottenMs: number
+  /** A join is cancelled once the chain has not needed it for this long. */
+  readonly needlessJoinMs: number
   /** After a server has failed to join a chain, it must wait this long before it may try that chain again. */
   readonly rejoinBackoffMs: number
   /**
@@ -110,6 +114,7 @@ export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
   probationMaxMs: 1_800_000,
   goodProbesMaxMs: 30_000,
   probationForgottenMs: 1_800_000,
+  needlessJoinMs: 10_000,
   rejoinBackoffMs: 5_000,
   yieldMs: 5_000,
   rotationBackoffMs: 30_000,

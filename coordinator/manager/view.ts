@@ -165,7 +165,9 @@ export interface ClusterChangePlan {
 
 /** For how long a server or a link has made a chain slow. All times are in milliseconds. */
 export interface SlownessRecord {
-  /** Its delay when it was last found slow, that of the quickest chain, and the delay that counted as slow. */
+  /**
+   * Its delay when it was last found slow, that of the quickest chain, and the delay that counted as slow.
+   */
   readonly delayMs: number
   readonly quickestMs: number
   readonly toleratedMs: number

@@ -245,7 +245,7 @@ test('node remove says that it is half done if it fails after the drain, and so 
     await client.create(serverRegistrationPath('s4'), JSON.stringify(spare))
   })
   const removal = command('node remove n2', ['a'])
-  await expect.poll(async () => (await command('status', ['a'])).output).toContain('n2 is to be drained')
+  await expect.poll(async () => (await command('status', ['a'])).output).toContain('n2 is being drained')
   await c.end('SIGKILL')
   await command('chain drain n2 --force', ['a'])
   const output = expect.stringMatching(/not a majority.*\nn2 is drained, but not removed yet/)

@@ -1,4 +1,6 @@
-/** Damages the bytes of rows in real files. LMDB writes each damaged row, so its own structure stays whole. */
+/**
+ * Damages the bytes of rows in real files. LMDB writes each damaged row, so its own structure stays whole.
+ */
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'

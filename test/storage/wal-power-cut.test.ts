@@ -49,7 +49,9 @@ function directoryWith(image: DirectoryImage): string {
   return directory
 }
 
-/** Starts a log from what a cut has left, checks it, and uses it. Returns a cut at a random moment of that. */
+/**
+ * Starts a log from what a cut has left, checks it, and uses it. Returns a cut at a random moment of that.
+ */
 async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boolean }> {
   const directory = directoryWith(cut.image)
   const state = { appended: [...cut.appended], promised: cut.promised, drops: [...cut.drops] }
@@ -80,7 +82,8 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
     expect(records.map(({ payload }) => Buffer.from(payload))).toEqual(
       cut.appended.slice(first - 1, wal.lastPosition),
     )
-    // Records are gone only where a `dropBefore` allowed it, and then all that came before that call is there.
+    // Records are gone only where a `dropBefore` allowed it, and then all that came before that call is
+    // there.
     if (first > 1)
       expect(cut.drops.some(({ before, last }) => first <= before && last <= wal.lastPosition)).toBe(true)
     state.appended.length = wal.lastPosition

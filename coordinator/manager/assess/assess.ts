@@ -1,27 +1,27 @@
 /** The first stage: turns the servers' reports into grades (docs/architecture/manager.md). */
 import type { ServerIncarnation } from '../../../protocol/chain-config.ts'
 import { type ChainContext, hasLasted } from '../chain-context.ts'
-import { isServerDraining, once } from '../view.ts'
+import { once } from '../view.ts'
 import { blameStall, blameStayingMembers } from './blame.ts'
-import { findOwnCondition } from './conditions.ts'
+import { findOwnFault, mayBeHead, whyRetiring } from './conditions.ts'
 import { assessDelays } from './delays.ts'
 import type { AssessedChain, AssessedServer, Condition, ListedServer } from './grades.ts'
 import { hasRunningProbation, reviewProbation } from './probation.ts'
-import { isLinkCut, mayBeHead } from './reports.ts'
+import { isLinkCut } from './reports.ts'
 import { assessRoom } from './room.ts'
 
 /**
  * Assesses the servers for one chain. The first thing that is found against a server is its condition. This
- * advances the hearings and probations in `chain.state`, so it runs once in a plan. Most chains need no spare,
- * and a cluster may have many, so they are assessed only when they are asked for.
+ * advances the hearings and probations in `chain.state`, so it runs once in a plan. Most chains need no
+ * spare, and a cluster may have many, so they are assessed only when they are asked for.
  */
 export function assessChain(chain: ChainContext): AssessedChain {
   const { view, config } = chain
   const members = config.members.map((member): ListedServer => ({ role: 'member', ...member }))
   const listed = config.joining ? [...members, outsider(config.joining, 'joiner')] : members
-  const faults = new Map(listed.map((who) => [who, findOwnCondition(chain, who)]))
+  const faults = new Map(listed.map((who) => [who, findOwnFault(chain, who)]))
   const faultOf = (who: ListedServer) => {
-    if (!faults.has(who)) faults.set(who, findOwnCondition(chain, who))
+    if (!faults.has(who)) faults.set(who, findOwnFault(chain, who))
     return faults.get(who) ?? null
   }
   const isWell = (who: ListedServer) => !who.leaving && faultOf(who) === null
@@ -53,7 +53,8 @@ export function assessChain(chain: ChainContext): AssessedChain {
       isInHearing: !who.leaving && who.role !== 'spare' && isInHearing(who, condition),
       mayBeHead: mayBeHead(view, who.server),
       probation: reviewProbation(chain, who, condition),
-      drain: view.drains.get(who.server) ?? (isServerDraining(view, who.server) ? 'once-replaced' : null),
+      whyRetiring: whyRetiring(view, who.server),
+      isForcedOut: view.drains.get(who.server) === 'at-once',
       ...who,
     }
   }

@@ -1,7 +1,13 @@
-/** Everything that can be wrong with a server by itself. A new condition needs only a row in this file. */
+/**
+ * Everything that can be wrong with a server by itself. A new condition needs only this file:
+ * - If the server cannot work for a chain, add a row to `FAULTS`.
+ * - If it works, but is to be replaced, extend `whyRetiring`.
+ * - If it works, but must not be the head, extend `whyUnfitAsHead`.
+ */
 import { protocolVersionOf, type ServerIncarnation } from '../../../protocol/chain-config.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
 import { type ChainContext, reportedReplicaState } from '../chain-context.ts'
-import { isMemberAlive, isServerDraining, reportedDamage } from '../view.ts'
+import { isMemberAlive, isServerDraining, type ManagerClusterView, reportedDamage } from '../view.ts'
 import { cutOffFrom, findRefusedBy, hearingsOf, stuckNeighbourOf } from './blame.ts'
 import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, isLinkCut, registeredMembersNotLeaving, reportedHealth } from './reports.ts'
@@ -10,7 +16,7 @@ import { roomOf } from './room.ts'
 type Row = (chain: ChainContext, who: ListedServer) => Condition | false | null
 
 /** The first row that finds something decides, so the worse conditions come first. */
-const CONDITIONS: readonly Row[] = [
+const FAULTS: readonly Row[] = [
   ({ view }, who) =>
     !isMemberAlive(view, who) && {
       grade: 'expired',
@@ -87,13 +93,28 @@ const CONDITIONS: readonly Row[] = [
     cannotJoin('is busy with other joins'),
 ]
 
-export function findOwnCondition(chain: ChainContext, who: ListedServer): Condition | null {
-  for (const row of CONDITIONS) {
+export function findOwnFault(chain: ChainContext, who: ListedServer): Condition | null {
+  for (const row of FAULTS) {
     const condition = row(chain, who)
     if (condition) return condition
   }
   return null
 }
+
+/**
+ * Returns why a working server is to leave once its replacement serves, or null. It follows the server's id.
+ */
+export const whyRetiring = (view: ManagerClusterView, server: ServerId): string | null =>
+  isServerDraining(view, server) ? 'is being drained' : null
+
+/**
+ * Returns why a server may not be the head of a chain, or null if it may. Keys expire by the head's clock.
+ */
+export const whyUnfitAsHead = (view: ManagerClusterView, server: ServerId): string | null =>
+  reportedHealth(view, server)?.isClockWrong ? `the clock of ${server} is wrong` : null
+
+export const mayBeHead = (view: ManagerClusterView, server: ServerId): boolean =>
+  whyUnfitAsHead(view, server) === null
 
 /** A report in the present epoch shows that the server's process and disk have worked since that began. */
 const hasReported = (chain: ChainContext, who: ListedServer): boolean =>

@@ -4,8 +4,8 @@
  * includes load and the wait for clients' caches.
  *
  * A *part* of a chain is one server or one link. It is slow if it alone delays a write far more than the
- * quickest chain that the servers could form. So no part is slow if all are equally slow, and two slow members
- * cannot shield each other.
+ * quickest chain that the servers could form. So no part is slow if all are equally slow, and two slow
+ * members cannot shield each other.
  */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
@@ -29,11 +29,12 @@ const SLOWNESS_FADES_MS = 2_000
 type Part = readonly [ListedServer] | readonly [ListedServer, ListedServer]
 
 /**
- * Returns the delay of any chain of these servers, and a function that finds a slow one. A member is slow if it
- * or a link to a neighbour is, and any other server if it or its link to the tail is.
+ * Returns the delay of any chain of these servers, and a function that finds a slow one. A member is slow if
+ * it or a link to a neighbour is, and any other server if it or its link to the tail is.
  *
  * @param staying - the staying members, and then the joiner.
- * @param rivals - returns these and the spares, as far as they have room. Only those that are well are compared.
+ * @param rivals - returns these and the spares, as far as they have room. Only those that are well are
+ * compared.
  */
 export function assessDelays(
   chain: ChainContext,

@@ -1,10 +1,9 @@
 /** The result of the first stage. The other two stages know nothing else about the health of a server. */
 import type { Member } from '../../../protocol/chain-config.ts'
-import type { ServerDrainMode } from '../../../protocol/orders.ts'
 import type { DemotionCause } from '../../../protocol/probation.ts'
 import { type ChainContext, SERVING_MEMBERS_MIN } from '../chain-context.ts'
 
-/** How well a server can work for one chain, from best to worst. */
+/** How well a server can work for one chain, from best to worst. The docs print this table. */
 export const GRADES = {
   fine: 'It works, although it may be slow, or unable to be the head.',
   'refuses-writes': 'Its disk is nearly full, while two other servers have ample room.',
@@ -37,7 +36,9 @@ export interface Condition {
   readonly hearingMs?: number
 }
 
-/** A member, or a server that could become one. A new member is listed in the chain, but does not serve yet. */
+/**
+ * A member, or a server that could become one. A new member is listed in the chain, but does not serve yet.
+ */
 export interface ListedServer extends Member {
   readonly role: 'member' | 'joiner' | 'spare'
 }
@@ -51,7 +52,10 @@ export interface AssessedServer extends ListedServer {
   readonly mayBeHead: boolean
   /** The cause of the probation that keeps it out of the chain, or null if there is none. */
   readonly probation: DemotionCause | null
-  readonly drain: ServerDrainMode | null
+  /** Why it is to leave once its replacement serves, such as a drain, or null. */
+  readonly whyRetiring: string | null
+  /** Whether an operator has ordered it to leave without a replacement. */
+  readonly isForcedOut: boolean
 }
 
 /** Each of these returns what the slow servers and links of a chain add to a write, in milliseconds. */
@@ -77,13 +81,17 @@ export interface AssessedChain extends ChainContext, Delays {
   readonly isCut: (a: Member, b: Member) => boolean
 }
 
+/** Whether a chain of these members seems slower than is proven yet. */
+export const isDelayInDoubt = (delays: Delays, members: readonly ListedServer[]): boolean =>
+  delays.suspectedDelayOf(members) > delays.provenDelayOf(members)
+
 /** Says what is wrong with a server, for the log and for its probation. */
 export const describeCondition = ({ why, evidence }: Condition): string =>
   evidence === undefined ? why : `${why} (${evidence})`
 
 /**
- * Speed and room are judged against the best chain of this many of these servers. Two servers are compared with
- * each other. Neither can leave for that, but operators hear of it, and it decides a dispute.
+ * Speed and room are judged against the best chain of this many of these servers. Two servers are compared
+ * with each other. Neither can leave for that, but operators hear of it, and it decides a dispute.
  */
 export const alternativeSize = ({ wanted }: ChainContext, servers: readonly ListedServer[]): number =>
   servers.length > SERVING_MEMBERS_MIN ? Math.min(wanted, SERVING_MEMBERS_MIN) : 1

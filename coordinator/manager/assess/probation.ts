@@ -52,7 +52,10 @@ const timed = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord): Rej
   hasLeft: false,
 })
 
-/** Takes over the stored probations in the first plan. Forgets old ones, and those that an operator has lifted. */
+/**
+ * Takes over the stored probations in the first plan. Forgets old ones, and those that an operator has
+ * lifted.
+ */
 export function updateRejoinProbations(view: ManagerClusterView, state: PlannerState): void {
   const { probations, limits } = state
   if (!state.hasReadProbations)
@@ -75,8 +78,8 @@ export const liftedProbations = ({ orders, probations = [] }: ManagerClusterView
   (orders.lifts ?? []).filter((server) => !probations.some((record) => record.server === server))
 
 /**
- * Ends a server's probation if its time has passed and its probes have been good for the last part of it, or if
- * the chain has taken the server back.
+ * Ends a server's probation if its time has passed and its probes have been good for the last part of it, or
+ * if the chain has taken the server back.
  *
  * @returns the cause of the probation, or null if none holds now.
  */

@@ -37,13 +37,6 @@ export const isLinkCut = (
 export const hasHungDisk = (view: ManagerClusterView, { server }: ServerIncarnation): boolean =>
   reportedHealth(view, server)?.isDiskHung === true
 
-/** Returns why a server may not be the head of a chain, or null if it may. Keys expire by the head's clock. */
-export const whyUnfitAsHead = (view: ManagerClusterView, server: ServerId): string | null =>
-  reportedHealth(view, server)?.isClockWrong ? `the clock of ${server} is wrong` : null
-
-export const mayBeHead = (view: ManagerClusterView, server: ServerId): boolean =>
-  whyUnfitAsHead(view, server) === null
-
 /**
  * Whether another server may be put in the place of a serving member without a handoff. The assertions and an
  * operator's reset ask this, so it uses no assessment and no state of the planner.

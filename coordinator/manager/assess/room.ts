@@ -1,6 +1,6 @@
 /**
- * Decides which servers have room for a chain (docs/architecture/space.md). A server that states nothing about
- * its disk counts as having ample room.
+ * Decides which servers have room for a chain (docs/architecture/space.md). A server that states nothing
+ * about its disk counts as having ample room.
  */
 
 import { awaitsSecondMember } from '../../../protocol/chain-config.ts'

@@ -2,11 +2,12 @@
  * Balances the load of the servers, by choosing which member to move next. This only begins a move. The usual
  * steps finish it, because the same `placementCost` decides who is surplus.
  *
- * A move is made only if it lowers the chain's `placementCost`, and harms none of its aims (cost.ts). That also
- * lowers the cost of the whole cluster: the sums, over all servers, of the squares of their members, bytes,
- * heads and tails, compared in this order. These sums cannot fall for ever, so balancing ends, and no move is
- * undone while the chains keep their sizes. Moving a head may take several rotations of its chain. After each
- * rotation the manager chooses the best move again, which gains at least as much as the remaining ones would.
+ * A move is made only if it lowers the chain's `placementCost`, and harms none of its aims (cost.ts). That
+ * also lowers the cost of the whole cluster: the sums, over all servers, of the squares of their members,
+ * bytes, heads and tails, compared in this order. These sums cannot fall for ever, so balancing ends, and no
+ * move is undone while the chains keep their sizes. Moving a head may take several rotations of its chain.
+ * After each rotation the manager chooses the best move again, which gains at least as much as the remaining
+ * ones would.
  */
 
 import { toServerIds } from '../../../protocol/chain-config.ts'

@@ -6,7 +6,9 @@ import { costOf, type Lineup, MEMBER_AIMS, ORDER_AIMS, reachesAll } from './cost
 import { countInZoneOf, placementCost } from './placement.ts'
 import { countMembersOutOfSiteOrder, countServersInSite, rankSiteForTail, siteOfServer } from './sites.ts'
 
-/** Returns the best members for the chain, if any spare may join. The newcomers come last, the next one first. */
+/**
+ * Returns the best members for the chain, if any spare may join. The newcomers come last, the next one first.
+ */
 export function chooseMembers(chain: AssessedChain, staying: Lineup = chain.staying): Lineup {
   const joiner = chain.newcomer?.role === 'joiner' ? [chain.newcomer] : []
   const spares = reachesAll(MEMBER_AIMS, chain, staying) ? [] : bestSpares(chain)
@@ -67,8 +69,8 @@ function tieBreakers(chain: AssessedChain, servers: Lineup, members: Lineup): nu
   const positions = (some: Lineup) => some.reduce((sum, one) => sum + servers.indexOf(one), 0)
   return [
     spares.length,
-    Number(!isLoadBalancingEnabled(view) && members.some(({ role }) => role === 'joiner')),
-    chain.suspectedDelayOf(members),
+    isLoadBalancingEnabled(view) ? 0 : members.filter(({ role }) => role === 'joiner').length,
+    chain.suspectedDelayOf(members), // if one link of a member is proven slow, its other links show who is to blame
     Number(!members.some(({ server }) => server === view.orders.heads.get(config.chain))),
     positions(spares),
     ...placementCost(chain, toServerIds(members)),
@@ -79,7 +81,7 @@ function tieBreakers(chain: AssessedChain, servers: Lineup, members: Lineup): nu
 /** Returns as many of the best spares of each site as the chain could need, the best one first. */
 function bestSpares(chain: AssessedChain): Lineup {
   const { view, state, loads, config, wanted } = chain
-  const kept = chain.staying.filter(({ condition, drain }) => condition === null && drain === null)
+  const kept = chain.staying.filter(({ condition, whyRetiring }) => !condition && !whyRetiring)
   const members = toServerIds(kept)
   const rank = (spare: AssessedServer) => {
     const { server } = spare

@@ -1,6 +1,7 @@
 /**
- * The cost of a chain: one number for each aim, the most important aim first. Two costs are compared number by
- * number, and lower is better. The manager changes a chain only if that lowers its cost, so it comes to rest.
+ * The cost of a chain: one number for each aim, the most important aim first. Two costs are compared number
+ * by number, and lower is better. A change must lower the cost, or keep it and improve the balance
+ * (balance.ts). So the manager comes to rest. The docs print these aims.
  */
 import { awaitsSecondMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
@@ -41,8 +42,8 @@ export const MEMBER_AIMS: readonly Aim[] = [
       awaitsSecondMember(chain.config) && !members.some((one) => isReturningLastMember(chain, one)),
   },
   {
-    aim: 'Not all members are drained, because the last one could not even be forced to leave.',
-    missed: (members) => members.every(({ drain }) => drain !== null),
+    aim: 'Not all members are retiring, because the last one could not even be forced to leave.',
+    missed: (members) => members.every(({ whyRetiring }) => whyRetiring),
   },
   {
     aim: 'The chain takes writes.',
@@ -57,7 +58,10 @@ export const MEMBER_AIMS: readonly Aim[] = [
     aim: 'The chain has all the members that it wants.',
     missed: (members, { wanted }) => Math.abs(wanted - members.length),
   },
-  { aim: 'No member is drained.', missed: (members) => members.filter(({ drain }) => drain !== null).length },
+  {
+    aim: 'No member is retiring, as a drained one is.',
+    missed: (members) => members.filter(({ whyRetiring }) => whyRetiring).length,
+  },
   { aim: 'Some member may be the head.', missed: (members) => !members.some(({ mayBeHead }) => mayBeHead) },
   {
     aim: 'Each site has the members that the placement asks for.',

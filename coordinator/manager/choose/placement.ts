@@ -8,7 +8,7 @@ import {
 import { desiredChainLength, type ServerRegistration } from '../../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import { type SlotRange, splitSlotsEvenly, subtractRanges } from '../../../protocol/slots.ts'
-import { mayBeHead } from '../assess/reports.ts'
+import { mayBeHead } from '../assess/conditions.ts'
 import type { ChainContext } from '../chain-context.ts'
 import type { ServerLoads } from '../server-loads.ts'
 import { compareTuples, isMemberAlive, isServerDraining, lowestBy, type ManagerClusterView } from '../view.ts'

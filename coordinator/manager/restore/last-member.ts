@@ -2,11 +2,11 @@
  * Restores a chain that has lost all its serving members, for example in a power cut
  * (docs/architecture/failover.md). No member is removed while the chain is down.
  *
- * Each of the *last members* had every acknowledged write on its disk when it stopped. But the files of one of
- * them may have been cut short, deleted or set back since, and it need not know that. So the manager waits for
- * two of them, and chooses the one with the newer log. The chain serves again when a second member has that
- * log. Only a member that *goes on alone* is trusted by itself. If the list of last members may itself be old
- * (set-back.ts), the manager waits for all of them.
+ * Each of the *last members* had every acknowledged write on its disk when it stopped. But the files of one
+ * of them may have been cut short, deleted or set back since, and it need not know that. So the manager waits
+ * for two of them, and chooses the one with the newer log. The chain serves again when a second member has
+ * that log. Only a member that *goes on alone* is trusted by itself. If the list of last members may itself
+ * be old (set-back.ts), the manager waits for all of them.
  */
 import {
   awaitsSecondMember,
@@ -47,7 +47,9 @@ export interface Restorer {
   readonly isInDoubt?: true
 }
 
-/** Returns the next step of a chain that is down or was down, or `wait` if it is down and must stay as it is. */
+/**
+ * Returns the next step of a chain that is down or was down, or `wait` if it is down and must stay as it is.
+ */
 export function restoreFromLastMembers(chain: AssessedChain): ChainConfigChange | 'wait' | null {
   // Mutant: last-one-dropped
   if (isChainDown(chain)) return restoreDeadChain(chain) ?? 'wait'
@@ -104,8 +106,8 @@ function replaceHungMembers(chain: AssessedChain): ChainConfigChange | null {
   const back = lastMembersBack(view, config).filter((registration) => !hasHungDisk(view, registration))
   const restorer = back.length === 0 ? null : chooseRestorer(chain, back)
   if (restorer === null) return null
-  // If a hung member cannot reach that server, it may have died again. It is alive if its session outlasts two
-  // timeouts.
+  // If a hung member cannot reach that server, it may have died again. It is alive if its session outlasts
+  // two timeouts.
   const isInDoubt = hung.some((member) =>
     reportsUnreachable(view, member.server, restorer.registration.server),
   )
@@ -180,8 +182,8 @@ const lastMembersAway = ({ config, view }: AssessedChain): ServerId[] =>
   lastMembersOf(config).filter((server) => !view.servers.has(server))
 
 /**
- * Handles a chain that was just added, and whose first members died before they had stored anything. The chain
- * was never used, so it can start again without data.
+ * Handles a chain that was just added, and whose first members died before they had stored anything. The
+ * chain was never used, so it can start again without data.
  */
 function newBeginning({ config }: AssessedChain, back: readonly ServerRegistration[]): Restorer | null {
   const [registration] = back
@@ -205,8 +207,8 @@ function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[
   if (registration !== undefined) {
     if (lastMembersOf(config).length === 1 || !rebuildsDamagedMembers(view.options.replication))
       return { registration, basis: 'trusted' }
-    // An empty or damaged member counts: if only one disk is bad, it is that one, and the chosen one is whole.
-    // A server that is too old does not, because its log may be the only whole one.
+    // An empty or damaged member counts: if only one disk is bad, it is that one, and the chosen one is
+    // whole. A server that is too old does not, because its log may be the only whole one.
     // Mutant: first-back-restores
     const areTwoBack = back.filter((one) => !isTooOld(chain, one)).length >= 2
     if (areTwoBack && doubt === null) return { registration, basis: 'compared' }
@@ -225,9 +227,10 @@ function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[
 }
 
 /**
- * Returns the sort key that puts the newest log first. The last entry decides, as in Raft (§5.4.1). The length
- * alone would not do, because an old copy may have many entries that never committed. Nor does the epoch in
- * which the server became a member count, because a log that was cut short may still have that record.
+ * Returns the sort key that puts the newest log first. The last entry decides, as in Raft (§5.4.1). The
+ * length alone would not do, because an old copy may have many entries that never committed. Nor does the
+ * epoch in which the server became a member count, because a log that was cut short may still have that
+ * record.
  */
 // Mutant: longest-log-restores
 function rank({ config }: AssessedChain, { holds }: ServerRegistration): number[] {
@@ -236,10 +239,10 @@ function rank({ config }: AssessedChain, { holds }: ServerRegistration): number[
 }
 
 /**
- * Whether a server has served until its coordinator session expired, and has run ever since. It then has every
- * acknowledged write, whatever its disk holds. A machine that was set back together with its memory believes
- * that too, so no other member may have a newer log. The commit points of the others would not do: the tail
- * may have answered a write whose ack they never got.
+ * Whether a server has served until its coordinator session expired, and has run ever since. It then has
+ * every acknowledged write, whatever its disk holds. A machine that was set back together with its memory
+ * believes that too, so no other member may have a newer log. The commit points of the others would not do:
+ * the tail may have answered a write whose ack they never got.
  */
 function hasNeverStopped(
   chain: AssessedChain,
@@ -258,7 +261,9 @@ function hasNeverStopped(
   return held.servedAs === findMember(config, server)?.incarnation && !isBehind
 }
 
-/** The wait begins when this incarnation is first seen in this state. A chain of one has nobody to wait for. */
+/**
+ * The wait begins when this incarnation is first seen in this state. A chain of one has nobody to wait for.
+ */
 const hasWaitedAlone = (
   chain: AssessedChain,
   who: ServerIncarnation,
@@ -270,8 +275,9 @@ const isTooOld = ({ config }: AssessedChain, registration: ServerRegistration): 
   protocolVersionOf(registration) < protocolVersionOf(config)
 
 /**
- * Returns why a server's data may not restore the chain, or null if it may. The epoch on its disk may be older
- * than the configuration's, because it may have died before it saw the newest ones. But it must not be newer.
+ * Returns why a server's data may not restore the chain, or null if it may. The epoch on its disk may be
+ * older than the configuration's, because it may have died before it saw the newest ones. But it must not be
+ * newer.
  */
 function whyNotChosen(chain: AssessedChain, registration: ServerRegistration): string | null {
   const { config, view } = chain

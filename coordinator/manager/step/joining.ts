@@ -1,6 +1,6 @@
 /** The steps by which a server joins a chain. Servers join at the tail, one at a time. */
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
-import { type ChainConfigChange, reportedReplicaState } from '../chain-context.ts'
+import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
 import { chooseAmong, chooseMembers } from '../choose/choose.ts'
 import { dismissalOf } from './leaving.ts'
 
@@ -15,7 +15,7 @@ export function beginJoin(chain: AssessedChain): ChainConfigChange | null {
   const why =
     replaced === undefined
       ? `${config.chain} is ${chain.wanted - staying.length} short of ${chain.wanted} members`
-      : `${replaced.server} ${replaced.condition?.why ?? (replaced.drain ? 'is being drained' : replaced.mayBeHead ? 'is in a site that has members to spare' : 'may not be the head')}`
+      : `${replaced.server} ${replaced.condition?.why ?? replaced.whyRetiring ?? (replaced.mayBeHead ? 'is in a site that has members to spare' : 'may not be the head')}`
   return joinOf(spare, `${why}: ${spare.server} joins ${config.chain} at its tail`)
 }
 
@@ -26,8 +26,8 @@ export const joinOf = ({ server, incarnation }: AssessedServer, reason: string):
 })
 
 /**
- * Ends a join that is no longer needed, or appends a joiner that has caught up. A join that helps goes on even
- * if a better spare has turned up, because that one may fail to join again and again.
+ * Ends a join that is no longer needed, or appends a joiner that has caught up. A join that helps goes on
+ * even if a better spare has turned up, because that one may fail to join again and again.
  */
 export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
   const { config, newcomer: joiner } = chain
@@ -37,6 +37,9 @@ export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
     canCarry(joiner) &&
     (chooseAmong(chain, [...chain.staying, joiner]).includes(joiner) || chooseMembers(chain).includes(joiner))
   if (!helps) {
+    // The reason for the join may come and go, and a cancelled copy begins anew.
+    if (!joiner.condition && !hasLasted(chain, joiner, 'needless', chain.state.limits.needlessJoinMs))
+      return null
     const { why, demotions } = dismissalOf([joiner], 'is no longer needed')
     return {
       step: 'cancel-join',

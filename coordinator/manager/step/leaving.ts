@@ -10,6 +10,7 @@ import {
   type AssessedServer,
   canCarry,
   describeCondition,
+  isDelayInDoubt,
   unfitness,
 } from '../assess/grades.ts'
 import { type ChainConfigChange, type Demotion, reportedReplicaState } from '../chain-context.ts'
@@ -22,8 +23,8 @@ const isServing = ({ serving }: AssessedServer): boolean => serving
 const leastUnfitness = (servers: Lineup): number => Math.min(...servers.filter(isServing).map(unfitness))
 
 /**
- * Lets leaving members stay if they are fitter than all others, and asks those to leave instead. Both happen in
- * one configuration, so that the old evidence cannot mark the same member again.
+ * Lets leaving members stay if they are fitter than all others, and asks those to leave instead. Both happen
+ * in one configuration, so that the old evidence cannot mark the same member again.
  */
 // Mutant: last-carrier-leaves
 export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | null {
@@ -41,9 +42,9 @@ export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | nul
 }
 
 /**
- * Asks the members to leave that keep the chain from committing. This does not wait for another member that is
- * leaving, because every write waits for it. Members that are all equally unfit stay, because any of them may
- * recover. Only damage does not end by itself, so all damaged members but one leave to be rebuilt.
+ * Asks the members to leave that keep the chain from committing. This does not wait for another member that
+ * is leaving, because every write waits for it. Members that are all equally unfit stay, because any of them
+ * may recover. Only damage does not end by itself, so all damaged members but one leave to be rebuilt.
  */
 export function evictAtOnce(chain: AssessedChain): ChainConfigChange | null {
   const { staying, dispute } = chain
@@ -66,26 +67,28 @@ export function evictAtOnce(chain: AssessedChain): ChainConfigChange | null {
     )}`
     return askToLeave(chain, [{ ...loser, condition: { ...dispute.condition, why } }], why)
   }
-  const forced = staying.find((one) => one.drain === 'at-once' && without(one).some(isServing))
+  const forced = staying.find((one) => one.isForcedOut && without(one).some(isServing))
   return forced ? askToLeave(chain, [{ ...forced, condition: null }], 'is being drained') : null
 }
 
-/** Asks a working member to leave that the chain can do without, now and in the end. They leave one at a time. */
+/**
+ * Asks a working member to leave, one at a time. The best chain must have no place for it. If that chain has
+ * a newcomer, the member must also be unneeded until the newcomer serves: the best chain of the members that
+ * serve now has no place for it either. Otherwise it stays, and is replaced first.
+ */
 export function releaseMember(chain: AssessedChain): ChainConfigChange | null {
   const serving = chain.staying.filter(isServing)
   if (chain.staying.length < chain.members.length || !serving.every(canCarry)) return null
   // Mutant: slowness-below-two
-  const neededNow = chooseAmong(chain, serving)
-  if (neededNow.length === serving.length) return null
+  const bestForNow = chooseAmong(chain, serving)
+  if (bestForNow.length === serving.length) return null
   const best = chooseMembers(chain)
-  const needed = best.every(isServing) ? best : [...best, ...neededNow]
+  const needed = best.every(isServing) ? best : [...best, ...bestForNow]
   const unneeded = serving.filter((one) => !needed.includes(one))
-  const who = unneeded.findLast(({ condition, drain }) => condition ?? drain) ?? unneeded.at(-1)
-  if (who === undefined) return null
-  // A good member stays until the manager knows whether one of the others is slow, and must go instead.
-  const others = serving.filter((one) => one !== who)
-  if (!who.condition && chain.suspectedDelayOf(others) > chain.provenDelayOf(others)) return null
-  const why = who.drain ? 'is being drained' : `is not needed, because ${chain.wanted} members are wanted`
+  const who = unneeded.findLast(({ condition, whyRetiring }) => condition ?? whyRetiring) ?? unneeded.at(-1)
+  // A good member stays until the manager knows whether one is slow, and must go instead.
+  if (who === undefined || (!who.condition && isDelayInDoubt(chain, serving))) return null
+  const why = who.whyRetiring ?? `is not needed, because ${chain.wanted} members are wanted`
   return { ...askToLeave(chain, [who], why), step: who.condition && chain.wanted > 1 ? 'demote' : 'leave' }
 }
 
@@ -114,8 +117,8 @@ const withLeaving = ({ config }: AssessedChain, servers: Lineup) =>
   config.members.map((one) => (isAmong(servers, one) ? { ...one, leaving: true } : one))
 
 /**
- * Whether the chain can go on without its leaving members. While the disks of all others hang, a leaving member
- * is neither fenced nor dropped, because it may yet carry the chain.
+ * Whether the chain can go on without its leaving members. While the disks of all others hang, a leaving
+ * member is neither fenced nor dropped, because it may yet carry the chain.
  */
 export const mayDropLeavers = ({ staying }: AssessedChain): boolean =>
   staying.some(
@@ -153,9 +156,9 @@ const leavingForMs = ({ view, state, config }: AssessedChain, { server }: Assess
   view.nowMs - (state.leavingSinceMs.get(`${config.chain}/${server}`) ?? view.nowMs)
 
 /**
- * Whether a leaving member still gets time to report `left`. A head first finishes its writes, because a Redis
- * client cannot repeat a write whose outcome is unknown. A member that holds the chain up gets no time, unless
- * it is a slow head. Safety does not rest on this wait.
+ * Whether a leaving member still gets time to report `left`. A head first finishes its writes, because a
+ * Redis client cannot repeat a write whose outcome is unknown. A member that holds the chain up gets no time,
+ * unless it is a slow head. Safety does not rest on this wait.
  */
 function endsItsWork(chain: AssessedChain, member: AssessedServer): boolean {
   const said = reportedReplicaState(chain, member)

@@ -1,4 +1,6 @@
-/** The steps that change the order of a chain's members (docs/architecture/failover.md, "Rotating a chain"). */
+/**
+ * The steps that change the order of a chain's members (docs/architecture/failover.md, "Rotating a chain").
+ */
 import {
   type ChainConfig,
   findMember,
@@ -6,8 +8,8 @@ import {
   toServerIds,
 } from '../../../protocol/chain-config.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
-import type { AssessedChain } from '../assess/grades.ts'
-import { mayBeHead, whyUnfitAsHead } from '../assess/reports.ts'
+import { mayBeHead, whyUnfitAsHead } from '../assess/conditions.ts'
+import { type AssessedChain, isDelayInDoubt } from '../assess/grades.ts'
 import { type ChainConfigChange, reportedReplicaState } from '../chain-context.ts'
 import { chooseOrder } from '../choose/choose.ts'
 import { countMembersOutOfSiteOrder, preferredHeadSite, siteOfServer } from '../choose/sites.ts'
@@ -23,7 +25,9 @@ export function replaceHead(chain: AssessedChain): ChainConfigChange | 'wait' | 
   return { step: 'yield', reason: `${whyUnfitAsHead(view, head.server)}: ${config.chain} rotates` }
 }
 
-/** Whether the first member of a configuration may not be the head, another one may, and it can rotate now. */
+/**
+ * Whether the first member of a configuration may not be the head, another one may, and it can rotate now.
+ */
 // Mutant: wrong-clock-stays-head
 export function mustYield(
   { view, state }: Pick<AssessedChain, 'view' | 'state'>,
@@ -70,7 +74,9 @@ function finishRotation(chain: AssessedChain): ChainConfigChange | 'wait' {
 export function reorder(chain: AssessedChain): ChainConfigChange | null {
   const { config, state, view } = chain
   if (!isChainSettled(view, config) || whyHeadOrderEnds(chain) !== null) return null
-  const { rotations = 0, rejoins } = chooseOrder(chain, canSpareMember(chain)) ?? {}
+  const best = chooseOrder(chain, canSpareMember(chain))
+  if (best === undefined || isDelayInDoubt(chain, best.members)) return null
+  const { rotations, rejoins } = best
   if (rotations === 0) {
     if (rejoins === undefined) return null
     const why = `is to join again next to the others of site ${siteOfServer(view, rejoins.server)}`

@@ -1,10 +1,11 @@
 /**
  * The third stage: moves a chain one configuration towards the chain that the second stage has chosen. A step
- * changes no state. It only returns a change, and may say why it waits.
+ * returns a change, and may say why it waits. It changes no state, except for timing such a wait
+ * (`hasLasted`).
  */
 import { protocolVersionOf } from '../../../protocol/chain-config.ts'
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
-import { type ChainConfigChange, SERVING_MEMBERS_MIN } from '../chain-context.ts'
+import type { ChainConfigChange } from '../chain-context.ts'
 import { restoreFromLastMembers } from '../restore/last-member.ts'
 import { isChainSteady } from '../view.ts'
 import { beginJoin, markServing, tendJoiner } from './joining.ts'
@@ -18,7 +19,7 @@ interface Step {
   readonly take: (chain: AssessedChain) => ChainConfigChange | 'wait' | null
 }
 
-/** The first row that applies decides. The rows up to the hearing let the chain commit again. */
+/** The first row that applies decides. Those before the hearing let the chain commit. The docs print them. */
 export const STEPS: readonly Step[] = [
   { when: 'A new member reports its handoff.', effect: 'It serves.', take: markServing },
   {
@@ -47,7 +48,7 @@ export const STEPS: readonly Step[] = [
     take: (chain) => (chain.isInHearing ? 'wait' : null),
   },
   {
-    when: 'A joiner would not improve the chain, or has caught up.',
+    when: 'A joiner is unfit, or has not been needed for some time, or has caught up.',
     effect: 'Its join ends, or it becomes the last member.',
     take: tendJoiner,
   },
@@ -90,8 +91,8 @@ export function nextChainConfigChange(chain: AssessedChain): ChainConfigChange |
 
 /**
  * The version is part of the configuration, because an entry must be readable by every member, also by one
- * that joins later (PROTOCOL, "Versions"). The members are checked again, because one may have gone back while
- * the operator's command was on its way.
+ * that joins later (PROTOCOL, "Versions"). The members are checked again, because one may have gone back
+ * while the operator's command was on its way.
  */
 function raiseProtocolVersion({ view, config }: AssessedChain): ChainConfigChange | null {
   const protocolVersion = protocolVersionOf(view.options)
@@ -106,30 +107,27 @@ function raiseProtocolVersion({ view, config }: AssessedChain): ChainConfigChang
 function explainFlaws({ config, members, staying, newcomer, spares, wanted, waiting }: AssessedChain): void {
   const { chain } = config
   if (staying.length < members.length) return
-  const keepsItsPlace = (one: AssessedServer) =>
-    one.drain === null && (one.condition === null || !canCarry(one))
-  const missing = wanted - staying.filter(keepsItsPlace).length
-  if (missing > 0 && newcomer === undefined) {
-    const reasons = spares()
+  const whyNoSpare = () =>
+    spares()
       .map((spare) => `${spare.server} ${whyNotChosen(spare)}`)
-      .join(', ')
-    waiting.push(
-      `${chain} is ${missing} short of ${wanted} members; ${reasons || 'there is no spare server'}`,
-    )
-  }
+      .join(', ') || 'there is no spare server'
+  const missing = wanted - staying.filter(({ whyRetiring }) => !whyRetiring).length
+  if (missing > 0 && !newcomer)
+    waiting.push(`${chain} is ${missing} short of ${wanted} members; ${whyNoSpare()}`)
   for (const member of staying.filter(({ serving }) => serving)) {
-    const { server, condition, drain } = member
+    const { condition, whyRetiring } = member
+    const tell = (text: string) => waiting.push(`${member.server} ${text}`)
     const isAlone = !staying.some((other) => other !== member && other.serving && canCarry(other))
-    if (!canCarry(member)) waiting.push(`${server} ${condition?.why}, but no other member can serve ${chain}`)
-    else if (drain && isAlone)
-      waiting.push(`${server} is to be drained, but nobody else serves ${chain}: start another server`)
-    else if (drain)
-      waiting.push(
-        `${server} is to be drained, and serves ${chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`,
+    if (!canCarry(member)) tell(`${condition?.why}, but no other member can serve ${chain}`)
+    else if (whyRetiring && isAlone)
+      tell(`${whyRetiring}, but nobody else serves ${chain}: start another server`)
+    else if (whyRetiring)
+      tell(
+        `${whyRetiring}, and serves ${chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`,
       )
     else if (condition)
-      waiting.push(
-        `${server} ${condition.why}, but stays in ${chain} until ${SERVING_MEMBERS_MIN} other members can take over`,
+      tell(
+        `${condition.why}, but stays in ${chain} until others can take over${newcomer ? '' : `; ${whyNoSpare()}`}`,
       )
   }
 }

@@ -7,7 +7,7 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
-import { C0, config, next, report, server, three, type ViewSketch, view } from './sketch.ts'
+import { C0, config, first, next, report, server, three, type ViewSketch, view } from './sketch.ts'
 
 /**
  * Returns the plan that creates the chains. The planner first waits two seconds for more servers to register,
@@ -354,7 +354,7 @@ describe('joining', () => {
   test('a joiner that is gone, drained, or no longer needed is let go', () => {
     expect(next({ servers: three, chain: config(5, 'n1 n2', 'n4') })).toBe('cancel-join: n1 n2')
     expect(next({ servers, chain: config(5, 'n1 n2', 'n4'), drains: ['n4'] })).toBe('cancel-join: n1 n2')
-    expect(next({ servers, chain: config(5, 'n1 n2 n3', 'n4') })).toBe('cancel-join: n1 n2 n3')
+    expect(first({ servers, chain: config(5, 'n1 n2 n3', 'n4') })).toBe('10000 ms, cancel-join: n1 n2 n3')
   })
 
   test('prefers a zone of its own, then data on the disk', () => {
@@ -376,7 +376,7 @@ describe('leaving', () => {
     const drains = ['n2']
     expect(next({ servers, drains, chain: config(5, 'n1 n2 n3') })).toBe('join: n1 n2 n3 +n4')
     expect(next({ servers, drains, chain: config(6, 'n1 n2 n3', 'n4') })).toMatch(
-      /n2 is to be drained, and serves c0 until 3 others do; `catenary chain drain --force`/,
+      /n2 is being drained, and serves c0 until 3 others do; `catenary chain drain --force`/,
     )
     expect(next({ servers, drains, chain: config(8, 'n1 n2 n3 n4') })).toBe('leave: n1 n2- n3 n4')
     const leaving = config(9, 'n1 n2- n3 n4')

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import type { SpaceLevel } from '../../../protocol/space.ts'
@@ -28,6 +29,20 @@ test('a member that is low on space leaves only beside two with ample room', () 
     /^nothing/,
   )
   expect(first({ servers: [full('n1'), full('n2'), full('n3')], chain })).toMatch(/^nothing/)
+})
+
+test('a join that replaces a member goes on while the room of that member comes and goes', () => {
+  const [state, chain] = [newPlannerState(), config(5, 'n1 n2', 'n3')]
+  for (let second = 0; second < 60; second += 4) {
+    const n1 = withSpace('n1', second % 8 === 0 ? 'low' : 'enough', 25, 1000)
+    const sketch = {
+      servers: [n1, ample('n2'), ample('n3')],
+      chain,
+      factor: 2,
+      nowMs: 100_000 + 1000 * second,
+    }
+    expect(next(sketch, state)).toMatch(/^nothing/)
+  }
 })
 
 test('it returns only with clearly more room than it left with, after it has caught up', () => {

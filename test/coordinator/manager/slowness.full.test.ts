@@ -78,6 +78,11 @@ describe('a slow member', () => {
     expect(first(sketch)).toMatch(/leave: n1- n2$/)
   })
 
+  test('decides who is surplus only once that is proven', () => {
+    const sketch = { servers: four, chain: config(5, 'n1 n2 n3 n4'), health: [slowDisk('n2', 101)] }
+    expect(first(sketch)).toMatch(/^40[05]0 ms, demote: n1 n2- n3 n4$/)
+  })
+
   test('TwoServeOn is asserted', () => {
     const proposal = { chain: C0, config: config(6, 'n1 n2-'), expectedVersion: 7, reason: 'wrong' }
     const seen = view({ servers: three, chain: config(5, 'n1 n2') })
@@ -128,6 +133,12 @@ describe('a tail that is 400 ms away', () => {
     const withSyncs = (syncMs: number) => [slowDisk('n1', syncMs), ...away(400).slice(1)]
     expect(first({ servers: at('aab'), chain, health: withSyncs(1_100) })).toMatch(/^nothing/)
     expect(first({ servers: at('aab'), chain, health: withSyncs(1_300) })).toMatch(/demote: n1- n2 n3/)
+  })
+
+  test('is not put next to a member of its site if their link is slow', () => {
+    const reports = [health('n1', { n3: { roundTripMs: 200 } })]
+    expect(first({ servers: at('aba'), chain, health: [] })).toMatch(/^0 ms, yield/)
+    expect(first({ servers: at('aba'), chain, health: reports })).toMatch(/^nothing/)
   })
 
   test('without sites, stays only if it has always been that far', () => {
