@@ -1,15 +1,28 @@
-// Prints docs/architecture/manager.md, with the grades, the aims and the steps from the built code.
+// Prints docs/architecture/manager.md, with the grades, the aims and the steps from the code.
 // Usage: npm run docs
 
-const load = (path) => import(`../dist/coordinator/manager/${path}.js`)
-const { GRADES } = await load('assess/grades')
-const { MEMBER_AIMS, ORDER_AIMS } = await load('choose/cost')
-const { STEPS } = await load('step/steps')
+import { readArguments, readSource } from './source-files.mjs'
+
+const { root } = readArguments()
+
+/** Returns the comment above each element of a constant list, and the first line of that element. */
+function rowsOf(path, name) {
+  const [, list] = new RegExp(`const ${name}\\b.*\\[\\n([^]*?)^\\]`, 'm').exec(
+    readSource(root, `coordinator/manager/${path}`),
+  )
+  return [...list.matchAll(/((?:^ {2}\/\/ .*\n)+)(.*)/gm)].map(([, comment, code]) => ({
+    text: comment.replaceAll(/\s*\/\/ /g, ' ').trim(),
+    code,
+  }))
+}
 
 const link = (path) => `[${path}](../../coordinator/manager/${path})`
 const table = (heads, rows) =>
   [heads, heads.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
-const numbered = (aims) => aims.map(({ aim }, i) => `${i + 1}. ${aim}`).join('\n')
+const numbered = (name) =>
+  rowsOf('choose/cost.ts', name)
+    .map(({ text }, i) => `${i + 1}. ${text}`)
+    .join('\n')
 
 console.log(`# The manager: assess, choose, step
 
@@ -24,8 +37,8 @@ The reports give each server a grade (${link('assess/grades.ts')}), and say whet
 which servers and links are slow, and which links are cut. A new kind of fault needs only ${link('assess/conditions.ts')}.
 
 ${table(
-  ['Grade, from best to worst', 'The server'],
-  Object.entries(GRADES).map(([grade, meaning]) => [`\`${grade}\``, meaning]),
+  ['Grade, from best to worst', 'Meaning'],
+  rowsOf('assess/grades.ts', 'GRADES').map(({ text, code }) => [`\`${/[\w-]+/.exec(code)}\``, text]),
 )}
 
 A server with one of the first two grades can *carry* the chain: the chain commits with it. The manager acts on some conditions only after a
@@ -35,15 +48,15 @@ A server with one of the first two grades can *carry* the chain: the chain commi
 
 The best chain is the one that misses the least of these aims (${link('choose/cost.ts')}). An aim counts for more than all later ones together.
 
-${numbered(MEMBER_AIMS)}
+${numbered('MEMBER_AIMS')}
 
-So a drain waits, and says why, rather than make the chain slow or short. A spare is considered only if
-it reaches all members. On a tie, the chain that needs fewer copies wins, so nothing changes without a gain.
+So a drain waits, and says why, rather than make the chain slow or short. A spare is considered only if it reaches all members.
+On a tie, the chain that needs fewer copies wins, so nothing changes without a gain.
 Zones and the load of the servers decide further ties. They move a member only while [balancing](shards.md) is enabled.
 
 The order of the members has these aims:
 
-${numbered(ORDER_AIMS)}
+${numbered('ORDER_AIMS')}
 
 ## 3. Step
 
@@ -51,7 +64,7 @@ The first row that applies decides the next configuration (${link('step/steps.ts
 
 ${table(
   ['If', 'Then'],
-  STEPS.map(({ when, effect }) => [when, effect]),
+  rowsOf('step/steps.ts', 'STEPS').map(({ text }) => text.replace('If: ', '').split(' Then: ')),
 )}
 
 ## An example

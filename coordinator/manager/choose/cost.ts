@@ -11,93 +11,68 @@ import { countMembersMissingInSites, countMembersOutOfSiteOrder, isInSiteOrder }
 /** The members of a possible chain, head first. */
 export type Lineup = readonly AssessedServer[]
 
-interface Aim {
-  readonly aim: string
-  /** Returns 0 or false if these members reach the aim. Otherwise a higher number is worse. */
-  readonly missed: (members: Lineup, chain: AssessedChain) => number | boolean
-}
-
-const SPEED: Aim = {
-  aim: 'No member is slow, and no link between two neighbours. Otherwise the delay is as short as possible.',
-  missed: (members, { provenDelayOf }) => provenDelayOf(members),
-}
+/** Returns 0 or false if these members reach the aim. Otherwise a higher number is worse. */
+type Aim = (members: Lineup, chain: AssessedChain) => number | boolean
 
 /** The aims that decide who the members are. */
 export const MEMBER_AIMS: readonly Aim[] = [
-  {
-    aim: 'The chain commits: all members can carry it, and they reach each other.',
-    missed: (members, { isCut }) =>
-      Number(!members.every(canCarry)) + members.filter((a) => members.some((b) => isCut(a, b))).length,
-  },
-  {
-    aim: 'Two members serve, unless only one is wanted.',
-    // Mutant: probation-before-redundancy
-    missed(members, { wanted }) {
-      return members.length < Math.min(wanted, SERVING_MEMBERS_MIN)
-    },
-  },
-  {
-    aim: 'A chain that was down takes a second one of its last members, because that copies the least.',
-    missed: (members, chain) =>
-      awaitsSecondMember(chain.config) && !members.some((one) => isReturningLastMember(chain, one)),
-  },
-  {
-    aim: 'Not all members are retiring, because the last one could not even be forced to leave.',
-    missed: (members) => members.every(({ whyRetiring }) => whyRetiring),
-  },
-  {
-    aim: 'The chain takes writes.',
-    missed: (members) => members.some(({ grade }) => grade === 'refuses-writes'),
-  },
-  {
-    aim: 'No server joins during its probation.',
-    missed: (members) => members.filter(({ role, probation }) => role === 'spare' && probation).length,
-  },
-  SPEED,
-  {
-    aim: 'The chain has all the members that it wants.',
-    missed: (members, { wanted }) => Math.abs(wanted - members.length),
-  },
-  {
-    aim: 'No member is retiring, as a drained one is.',
-    missed: (members) => members.filter(({ whyRetiring }) => whyRetiring).length,
-  },
-  { aim: 'Some member may be the head.', missed: (members) => !members.some(({ mayBeHead }) => mayBeHead) },
-  {
-    aim: 'Each site has the members that the placement asks for.',
-    missed: (members, { view }) => countMembersMissingInSites(view, toServerIds(members)),
-  },
+  // The chain commits: all members can carry it, and they reach each other.
+  (members, { isCut }) =>
+    Number(!members.every(canCarry)) + members.filter((a) => members.some((b) => isCut(a, b))).length,
+  // Two members serve, unless only one is wanted.
+  lacksSecondMember,
+  // A chain that was down takes a second one of its last members, because that copies the least.
+  (members, chain) =>
+    awaitsSecondMember(chain.config) && !members.some((one) => isReturningLastMember(chain, one)),
+  // Not all members are retiring, because the last one could not even be forced to leave.
+  (members) => members.every(({ whyRetiring }) => whyRetiring),
+  // The chain takes writes.
+  (members) => members.some(({ grade }) => grade === 'refuses-writes'),
+  // No server joins during its probation.
+  (members) => members.filter(({ role, probation }) => role === 'spare' && probation).length,
+  // No member is slow, and no link between two neighbours. Otherwise the delay is as short as possible.
+  (members, { provenDelayOf }) => provenDelayOf(members),
+  // The chain has all the members that it wants.
+  (members, { wanted }) => Math.abs(wanted - members.length),
+  // No member is retiring, as a drained one is.
+  (members) => members.filter(({ whyRetiring }) => whyRetiring).length,
+  // Some member may be the head.
+  (members) => !members.some(({ mayBeHead }) => mayBeHead),
+  // Each site has the members that the placement asks for.
+  (members, { view }) => countMembersMissingInSites(view, toServerIds(members)),
 ]
 
 /** The aims that decide the order of the members. They count once the members are settled. */
 export const ORDER_AIMS: readonly Aim[] = [
-  { aim: 'The first member may be the head.', missed: ([head]) => !head?.mayBeHead },
-  {
-    aim: 'The head is the one that an operator has ordered, and its site stays in one piece.',
-    missed(members, { view, config }) {
-      const head = view.orders.heads.get(config.chain)
-      if (!members.some(({ server }) => server === head)) return 0
-      return (
-        2 * countMembersOutOfSiteOrder(view, toServerIds(members), head) + Number(members[0]?.server !== head)
-      )
-    },
+  // The first member may be the head.
+  ([head]) => !head?.mayBeHead,
+  // The head is the one that an operator has ordered, and its site stays in one piece.
+  (members, { view, config }) => {
+    const head = view.orders.heads.get(config.chain)
+    if (!members.some(({ server }) => server === head)) return 0
+    const strays = countMembersOutOfSiteOrder(view, toServerIds(members), head)
+    return 2 * strays + Number(members[0]?.server !== head)
   },
-  SPEED,
-  {
-    aim: 'Each site is in one piece, and the head is in the first site of the placement.',
-    missed(members, { view }) {
-      const servers = toServerIds(members)
-      return 2 * countMembersOutOfSiteOrder(view, servers) + Number(!isInSiteOrder(view, servers))
-    },
+  // No link between two neighbours is slow.
+  (members, { provenDelayOf }) => provenDelayOf(members),
+  // Each site is in one piece, and the head is in the first site of the placement.
+  (members, { view }) => {
+    const servers = toServerIds(members)
+    return 2 * countMembersOutOfSiteOrder(view, servers) + Number(!isInSiteOrder(view, servers))
   },
 ]
 
 export const costOf = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): number[] =>
-  aims.map(({ missed }) => Number(missed(members, chain)))
+  aims.map((aim) => Number(aim(members, chain)))
 
 /** Whether no other chain could be better than this one. */
 export const reachesAll = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): boolean =>
-  aims.every(({ missed }) => !missed(members, chain))
+  aims.every((aim) => !aim(members, chain))
+
+// Mutant: probation-before-redundancy
+function lacksSecondMember(members: Lineup, { wanted }: AssessedChain): boolean {
+  return members.length < Math.min(wanted, SERVING_MEMBERS_MIN)
+}
 
 /** Whether a server that does not serve yet is a last member of the chain, and has a whole copy. */
 function isReturningLastMember({ view, config }: AssessedChain, one: AssessedServer): boolean {
