@@ -22,13 +22,7 @@ import { ClientEngine } from './engine.ts'
 import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
 import { Refusals } from './refusals.ts'
-import {
-  mapsOfOneCluster,
-  type OpenTransport,
-  type StatusSurveyOptions,
-  surveyAddresses,
-  surveyStatuses,
-} from './survey.ts'
+import { mapsOfOneCluster, type OpenTransport, surveyAddresses } from './survey.ts'
 import { DEFAULT_NATIVE_PORT, whyInvalidCaFingerprint } from './url.ts'
 import { mergeUrlOptions } from './url-options.ts'
 
@@ -198,16 +192,6 @@ export function surveyServers(options: ConnectOptions, timeoutMs: number, refusa
   })
 }
 
-/** Asks the `servers`, and the others that they know, for their status, even if none serves. @internal */
-export function askServersForStatus(
-  options: ConnectOptions & { readonly timeoutMs: number },
-  survey: Partial<StatusSurveyOptions> = {},
-) {
-  const { servers, transport = 'tcp', timeoutMs, clusterId } = options
-  const peers = transport === 'tcp' ? addressesOf(servers) : new Map(servers.map((id) => [id, null]))
-  return surveyStatuses(peers, dialler(options), { timeoutMs, clusterId, ...survey })
-}
-
 /** The result of asking the servers for their maps, which `connect` does before it starts the engine. */
 interface Survey {
   /** Maps of one cluster, which servers have sent. */
@@ -232,8 +216,8 @@ function checkOptions(options: Partial<ConnectOptions>): void {
   checkOptionFields('connect: limits', limits, buildNumericOptionsSchema(DEFAULT_CLIENT_LIMITS))
 }
 
-/** Returns a function that opens the configured transport, under a random and unique client name. */
-function dialler(options: ConnectOptions): OpenTransport {
+/** Returns a function that opens the configured transport, under a random client name. @internal */
+export function dialler(options: ConnectOptions): OpenTransport {
   const { transport = 'tcp', cluster = CLUSTER, tls } = options
   const self = `client-${randomBytes(8).toString('hex')}`
   const proof = proofOf(options)
@@ -357,9 +341,9 @@ function proofOf({ user, password, transport = 'tcp' }: ConnectOptions): {
 
 /**
  * Parses the `servers` option into a map from peer name to address. The servers' ids are not known yet, so
- * each is named `@host:port`.
+ * each is named `@host:port`. @internal
  */
-function addressesOf(servers: readonly string[]): Map<string, Address> {
+export function addressesOf(servers: readonly string[]): Map<string, Address> {
   return new Map(servers.map((server) => [`@${server}`, toAddress(server)]))
 }
 

@@ -9,15 +9,13 @@ import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientBatch } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
 import { StoreError } from '../protocol/errors.ts'
-import { parseJsonWithSchema } from '../protocol/json.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
-import { type AdminTicket, adminTicketSchema, ticketReplyCaSchema } from '../protocol/ticket.ts'
+import type { AdminTicket } from '../protocol/ticket.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import { nodeTimers } from '../transport/node-timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
 import type { Refusal, Refusals } from './refusals.ts'
-import { toServerStatus } from './results.ts'
 
 /** What a survey has learnt about one server. */
 export interface SurveyedServer {
@@ -45,22 +43,14 @@ export interface SurveyOptions {
   readonly clusterId?: string | undefined
 }
 
-export interface StatusSurveyOptions extends SurveyOptions {
-  readonly wantsTicket?: boolean
-  /** Ends the wait early. Default: it ends when no further answer can come. */
-  readonly isEnough?: (servers: readonly SurveyedServer[]) => boolean
-}
-
 /** The servers to ask, by the names that the transport uses. The address is null over nats. */
 type Peers = ReadonlyMap<string, Address | null>
 export type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
 
 /** Once one server has sent its map, the others get this long. It is what a silent address costs. */
 const OTHERS_MS = 1000
-/** A request for a status is repeated after this long. */
-const AGAIN_MS = 250
-/** The numbers of the requests. A server answers in this order, so the map comes last. */
-const CALLS = { ticket: 1, status: 2, map: 3 } as const
+/** The number of the request for the map. It is the last request, so its answer comes last. */
+const MAP_CALL = 3
 
 /**
  * Asks each address once for its cluster map.
@@ -87,41 +77,28 @@ export async function surveyAddresses(
   return new Map(survey.all.flatMap(({ address, map }) => (map === null ? [] : [[address, map]])))
 }
 
-/** Asks these servers, and the others that they know, for their status, until each answers or refuses. */
-export async function surveyStatuses(
-  peers: Peers,
-  open: OpenTransport,
-  { wantsTicket = false, isEnough, ...options }: StatusSurveyOptions,
-): Promise<readonly SurveyedServer[]> {
-  const ticket = wantsTicket ? [{ type: 'ticket-request', call: CALLS.ticket } as const] : []
-  const survey = new Survey([...ticket, { type: 'status-request', call: CALLS.status }], options)
-  const hasAddresses = ![...peers.values()].includes(null)
-  const again = nodeTimers.every(AGAIN_MS, () => survey.askAgain())
-  const onChange = ({ map }: SurveyedServer) => {
-    if (isEnough?.(survey.all)) return true
-    for (const [id, address] of Object.entries(map?.addresses ?? {}))
-      if (hasAddresses) survey.add(`@${formatAddress(address)}`, address)
-      else survey.add(id, null)
-    return !survey.all.some(mayStillAnswer)
-  }
-  await survey.run(peers, open, onChange).finally(() => again.cancel())
-  return survey.all
-}
+export const mayStillAnswer = ({ state }: SurveyedServer): boolean => state === 'waiting' || state === 'down'
 
-const mayStillAnswer = ({ state }: SurveyedServer): boolean => state === 'waiting' || state === 'down'
+/** Returns what a message says about its sender. */
+type ReadAnswer = (message: ServerToClientMessage, server: SurveyedServer) => Partial<SurveyedServer>
+
+export const readMap: ReadAnswer = (message) =>
+  message.type === 'map-reply' ? { state: 'answered', map: message.map } : {}
 
 /** Sends the same requests to each server over a transport of its own, and records the answers. */
-class Survey {
+export class Survey {
   readonly servers = new Map<string, SurveyedServer>()
   readonly #requests: readonly ClientToServerMessage[]
   readonly #options: SurveyOptions
+  readonly #read: ReadAnswer
   readonly #timers: { cancel(): void }[] = []
   #transport: Transport | null = null
   #end = () => {}
 
   /** @param requests - are sent ahead of the request for the map. */
-  constructor(requests: readonly ClientToServerMessage[], options: SurveyOptions) {
+  constructor(requests: readonly ClientToServerMessage[], options: SurveyOptions, read = readMap) {
     this.#requests = requests
+    this.#read = read
     this.#options = options
   }
 
@@ -142,7 +119,7 @@ class Survey {
     }
     this.#transport = await open({
       onPayload: (peer, payload) => {
-        for (const message of messagesIn(payload)) update(peer, (server) => this.#read(server, message))
+        for (const message of messagesIn(payload)) update(peer, (server) => this.#read(message, server))
         // Whoever answers a request for the map with something else is not awaited any longer.
         if (this.#requests.length === 0) update(peer, () => ({ state: 'down', error: 'it has sent no map' }))
       },
@@ -180,27 +157,8 @@ class Survey {
 
   /** Each server needs its own copy of the requests, because the transport keeps the buffer. */
   #ask(peer: string): void {
-    const batch = encodeClientBatch([...this.#requests, { type: 'map-request', call: CALLS.map }])
+    const batch = encodeClientBatch([...this.#requests, { type: 'map-request', call: MAP_CALL }])
     this.#transport?.send(peer, batch)
-  }
-
-  /** Returns what a message says about its sender. */
-  #read(server: SurveyedServer, message: ServerToClientMessage): Partial<SurveyedServer> {
-    const lacksStatus = this.#requests.length > 0 && server.status === null
-    if (message.type === 'map-reply' && !lacksStatus) return { state: 'answered', map: message.map }
-    if (message.type !== 'status-reply') return {}
-    const { json } = message
-    if (message.call === CALLS.ticket)
-      return {
-        ticket: parseJsonWithSchema(adminTicketSchema, json),
-        ca: parseJsonWithSchema(ticketReplyCaSchema, json)?.ca,
-      }
-    const { status, error } = toServerStatus(server.address, { type: 'status', json })
-    if (status === null) return { error: error.message }
-    const { clusterId = status.clusterId } = this.#options
-    if (status.clusterId === clusterId) return { status }
-    const foreign = `${server.address} belongs to cluster "${status.clusterId}", not to "${clusterId}"`
-    return { state: 'refused', error: foreign }
   }
 }
 

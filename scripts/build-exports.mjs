@@ -25,6 +25,7 @@ function buildCode(format, extension) {
     input: Object.fromEntries(entries.map((entry) => [entry, join(SOURCES, `${entry}.ts`)])),
     platform: 'node',
     external: (specifier) => !specifier.startsWith('.') && !isAbsolute(specifier),
+    plugins: [{ name: 'plain-exports', renderChunk: withPlainExports }],
     experimental: { attachDebugInfo: 'none' },
     output: {
       format,
@@ -40,6 +41,18 @@ function buildCode(format, extension) {
       },
     },
   })
+}
+
+/**
+ * Replaces the getters by which a shared CommonJS file exports its names to the others. They take kilobytes, and
+ * only a variable that changes would need one.
+ */
+function withPlainExports(code) {
+  const getter =
+    /Object\.defineProperty\(exports, ['"](\w+)['"], \{\s*enumerable: true,\s*get: function\s*\(\) \{\s*return (\w+);\s*\}\s*\}\)/g
+  return code.replace(getter, (whole, name, local) =>
+    new RegExp(`\\blet ${local}\\b`).test(code) ? whole : `exports.${name} = ${local}`,
+  )
 }
 
 function buildTypes() {

@@ -1,8 +1,8 @@
 /** Asks all data servers of a cluster for their status, however little of the cluster works. */
 
-import { askServersForStatus } from '../../client/connect.ts'
 import { type ServerStatus, StoreError } from '../../client/index.ts'
 import type { SurveyedServer } from '../../client/survey.ts'
+import { askServersForStatus } from '../../client/survey-statuses.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { withCoordinatorSession } from '../target/connect-coordinators.ts'
 import { withStoreClientForTarget } from '../target/connect-store.ts'

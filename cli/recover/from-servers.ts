@@ -1,8 +1,8 @@
 /** Collects what the data servers know: the cluster's options, and the newest configuration of each chain. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { askServersForStatus } from '../../client/connect.ts'
 import type { SurveyedServer } from '../../client/survey.ts'
+import { askServersForStatus } from '../../client/survey-statuses.ts'
 import { chainIdsForCount } from '../../coordinator/manager/choose/placement.ts'
 import {
   recoverChainConfigs,

@@ -1,10 +1,11 @@
 /** Finds the other processes of a cluster by asking one of its data servers. */
 
-import { askServersForStatus, surveyServers } from '../../client/connect.ts'
+import { surveyServers } from '../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
 import { Refusals } from '../../client/refusals.ts'
 import type { SurveyedServer } from '../../client/survey.ts'
 import { mapsOfOneCluster } from '../../client/survey.ts'
+import { askServersForStatus } from '../../client/survey-statuses.ts'
 import { probeCoordinators } from '../../launcher/coordinator-probe.ts'
 import { classifyHost } from '../../launcher/node/dial-back.ts'
 import { formatAddress, parseHostPort } from '../../protocol/address.ts'

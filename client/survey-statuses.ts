@@ -1,0 +1,71 @@
+/** The survey by which commands learn about servers. It is no part of the client's package. */
+
+import { formatAddress } from '../protocol/address.ts'
+import type { ServerToClientMessage } from '../protocol/client-messages.ts'
+import { parseJsonWithSchema } from '../protocol/json.ts'
+import { adminTicketSchema, ticketReplyCaSchema } from '../protocol/ticket.ts'
+import { nodeTimers } from '../transport/node-timers.ts'
+import { addressesOf, type ConnectOptions, dialler } from './connect.ts'
+import { toServerStatus } from './results.ts'
+import { mayStillAnswer, readMap, Survey, type SurveyedServer, type SurveyOptions } from './survey.ts'
+
+interface StatusSurveyOptions extends SurveyOptions {
+  readonly wantsTicket?: boolean
+  /** Ends the wait early. Default: it ends when no further answer can come. */
+  readonly isEnough?: (servers: readonly SurveyedServer[]) => boolean
+}
+
+/** A request for a status is repeated after this long. */
+const AGAIN_MS = 250
+const CALLS = { ticket: 1, status: 2 } as const
+
+/**
+ * Asks the `servers`, and the others that they know, for their status, until each answers or refuses. No chain
+ * needs to serve for that.
+ */
+export async function askServersForStatus(
+  connect: ConnectOptions & { readonly timeoutMs: number },
+  { wantsTicket = false, isEnough, ...overrides }: Partial<StatusSurveyOptions> = {},
+): Promise<readonly SurveyedServer[]> {
+  const { servers, transport = 'tcp', timeoutMs, clusterId } = connect
+  const hasAddresses = transport === 'tcp'
+  const options = { timeoutMs, clusterId, ...overrides }
+  const ticket = wantsTicket ? [{ type: 'ticket-request', call: CALLS.ticket } as const] : []
+  const survey = new Survey(
+    [...ticket, { type: 'status-request', call: CALLS.status }],
+    options,
+    (message, server) => readStatus(message, server, options),
+  )
+  const peers = hasAddresses ? addressesOf(servers) : new Map(servers.map((id) => [id, null]))
+  const open = dialler(connect)
+  const again = nodeTimers.every(AGAIN_MS, () => survey.askAgain())
+  const onChange = ({ map }: SurveyedServer) => {
+    if (isEnough?.(survey.all)) return true
+    for (const [id, address] of Object.entries(map?.addresses ?? {}))
+      if (hasAddresses) survey.add(`@${formatAddress(address)}`, address)
+      else survey.add(id, null)
+    return !survey.all.some(mayStillAnswer)
+  }
+  await survey.run(peers, open, onChange).finally(() => again.cancel())
+  return survey.all
+}
+
+function readStatus(
+  message: ServerToClientMessage,
+  server: SurveyedServer,
+  options: SurveyOptions,
+): Partial<SurveyedServer> {
+  if (message.type !== 'status-reply') return server.status === null ? {} : readMap(message, server)
+  const { json } = message
+  if (message.call === CALLS.ticket)
+    return {
+      ticket: parseJsonWithSchema(adminTicketSchema, json),
+      ca: parseJsonWithSchema(ticketReplyCaSchema, json)?.ca,
+    }
+  const { status, error } = toServerStatus(server.address, { type: 'status', json })
+  if (status === null) return { error: error.message }
+  const { clusterId = status.clusterId } = options
+  if (status.clusterId === clusterId) return { status }
+  const foreign = `${server.address} belongs to cluster "${status.clusterId}", not to "${clusterId}"`
+  return { state: 'refused', error: foreign }
+}
