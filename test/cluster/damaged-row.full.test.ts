@@ -31,6 +31,11 @@ test(
       const damage = async (position: keyof typeof values, meet: (name: string) => Promise<void>) => {
         const name = await memberAt(cluster, position)
         const store = join(cluster.dataDirectory(name), 'chains', 'c0')
+        // A row that is in the file may still be read from memory for a moment.
+        await until(`${name} has written its rows`, async () => {
+          const [replica] = (await cluster.serverStatus(name))?.replicas ?? []
+          return replica?.dirty === 0 && replica.storeBacklogBytes === 0
+        })
         await until(`${name} has the value in its file`, () =>
           flipBitInStore(store, values[position], offsets[position]),
         )
