@@ -127,7 +127,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
   'leaving-tail-answers': {
     rule: 'a leaving tail names no commit point',
-    mutant: { change: 'remove', noticed: { seed: 39, faults: 'operator' } },
+    mutant: { change: 'remove', noticed: { seed: 42, faults: 'operator' } },
   },
   // Reads (docs/architecture/chain.md).
   'share-query-in-flight': {

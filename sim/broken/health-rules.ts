@@ -5,11 +5,11 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_HEALTH_RULES = {
   'hung-member-stays': {
     rule: 'a member whose disk hangs has to leave',
-    mutant: { change: 'remove', noticed: { seed: 13, faults: 'hung-disk' } },
+    mutant: { change: 'remove', noticed: { story: 'a member whose disk hangs leaves' } },
   },
   'cut-off-member-stays': {
-    rule: 'one of two members that cannot reach each other has to leave',
-    mutant: { change: () => null, noticed: { seed: 7, faults: 'server-cut' } },
+    rule: 'the member that the others cannot reach has to leave',
+    mutant: { change: () => null, noticed: { story: 'a frozen head leaves' } },
   },
   'cut-off-unnoticed': {
     rule: 'a server that is cut off refuses its clients',
@@ -41,7 +41,7 @@ export const BREAKABLE_HEALTH_RULES = {
   },
   'wrong-clock-stays-head': {
     rule: 'a head whose clock is wrong has to yield',
-    mutant: { change: () => false, noticed: { story: 'the clock of the head jumps' } },
+    mutant: { change: () => null, noticed: { story: 'the clock of the head jumps' } },
   },
   'wrong-clock-takes-over': {
     rule: 'a member whose clock is wrong yields in the configuration that puts it first',

@@ -110,6 +110,7 @@ export const whyRetiring = (view: ManagerClusterView, server: ServerId): string 
 /**
  * Returns why a server may not be the head of a chain, or null if it may. Keys expire by the head's clock.
  */
+// Mutant: wrong-clock-stays-head
 export const whyUnfitAsHead = (view: ManagerClusterView, server: ServerId): string | null =>
   reportedHealth(view, server)?.isClockWrong ? `the clock of ${server} is wrong` : null
 

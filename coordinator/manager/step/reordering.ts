@@ -28,7 +28,6 @@ export function replaceHead(chain: AssessedChain): ChainConfigChange | 'wait' | 
 /**
  * Whether the first member of a configuration may not be the head, another one may, and it can rotate now.
  */
-// Mutant: wrong-clock-stays-head
 export function mustYield(
   { view, state }: Pick<AssessedChain, 'view' | 'state'>,
   config: ChainConfig,

@@ -43,6 +43,23 @@ export const CARRIER_STORIES = {
     await mustCarry(cluster, head.name)
   },
 
+  async 'a member whose disk hangs leaves soon, also a chain of two'() {
+    const { cluster, head, tail } = await begin(2)
+    tail.disk.hang()
+    await cluster.seconds(4)
+    assert.deepEqual(toServerIds(cluster.config('c0')?.members ?? []), [head.name])
+    await mustCarry(cluster, head.name)
+  },
+
+  async 'a frozen head leaves, and not the member that accuses it'() {
+    const { cluster, head, tail } = await begin(2)
+    cluster.process(head.name)?.pause()
+    assert.ok(await cluster.until(() => cluster.config('c0')?.epoch !== 1, 2))
+    await cluster.seconds(1)
+    assert.equal(cluster.config('c0')?.epoch, 3, 'one epoch marks the head, and the next one drops it')
+    await mustCarry(cluster, tail.name)
+  },
+
   async 'a drained member stays if the disk of the other one hangs'() {
     const { cluster, head, tail } = await begin(2)
     tail.disk.hang()
