@@ -233,6 +233,9 @@ export class ForwardOnlySimulationRun {
   }
 
   #look(): void {
+    // A store applies its delayed entries when it is read. A view must not change the run by doing that.
+    for (const server of this.cluster.servers)
+      for (const chain of this.cluster.chains) server.hosted(chain)?.store.catchUp()
     const changed = this.#watch.look()
     const handled = this.#handled
     this.#handled = null
