@@ -20,8 +20,8 @@ const AGAIN_MS = 250
 const CALLS = { ticket: 1, status: 2 } as const
 
 /**
- * Asks the `servers`, and the others that they know, for their status, until each answers or refuses. No chain
- * needs to serve for that.
+ * Asks the `servers`, and the others that they know, for their status, until each answers or refuses. No
+ * chain needs to serve for that.
  */
 export async function askServersForStatus(
   connect: ConnectOptions & { readonly timeoutMs: number },

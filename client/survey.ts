@@ -17,7 +17,7 @@ import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
 import type { Refusal, Refusals } from './refusals.ts'
 
-/** What a survey has learnt about one server. */
+/** The result of a survey for one server. */
 export interface SurveyedServer {
   /** `host:port`, or the server's id if the transport needs no addresses. */
   readonly address: string
@@ -120,7 +120,7 @@ export class Survey {
     this.#transport = await open({
       onPayload: (peer, payload) => {
         for (const message of messagesIn(payload)) update(peer, (server) => this.#read(message, server))
-        // Whoever answers a request for the map with something else is not awaited any longer.
+        // A server that answers the request for the map with something else is not awaited any longer.
         if (this.#requests.length === 0) update(peer, () => ({ state: 'down', error: 'it has sent no map' }))
       },
       onRefused: (peer, reason, code, isProved = false) =>

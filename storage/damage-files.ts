@@ -27,7 +27,7 @@ const ASIDE_NAME = /^[^.]+\.(?:log|(damaged|unopenable|diverged)\.(.+))$/
 export type SetAsideCause = Exclude<FilesSetAside['cause'], 'log'>
 
 /**
- * What a server keeps about damage, outside its log and its stores. Every change is durable when the method
+ * A server's records of damage, outside its log and its stores. Every change is durable when the method
  * returns. The methods throw if the disk fails. Only `DamageTracker` calls them.
  */
 export interface DamageStorage {

@@ -1,6 +1,6 @@
 /**
- * Connects the extensions to the core. Each hook calls the extensions in the order in which their effects must
- * happen. `hooks.ts` says what each hook may do.
+ * Connects the extensions to the core. Each hook calls the extensions in the order in which their effects
+ * must happen. `hooks.ts` says what each hook may do.
  *
  * All replicas share one object of hooks, so that each call has one target and Node.js can inline it.
  */

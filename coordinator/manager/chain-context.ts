@@ -1,4 +1,4 @@
-/** What every stage of the manager knows about one chain, and what the last stage returns. */
+/** The input of every stage of the manager for one chain, and the output of the last stage. */
 import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength, type ReplicaReport } from '../../protocol/cluster.ts'
 import type { LogPosition, ServerId } from '../../protocol/ids.ts'

@@ -163,7 +163,7 @@ export interface ClusterChangePlan {
   readonly isBalanced: boolean
 }
 
-/** For how long a server or a link has made a chain slow. All times are in milliseconds. */
+/** Records how long a server or a link has made a chain slow. All times are in milliseconds. */
 export interface SlownessRecord {
   /**
    * Its delay when it was last found slow, that of the quickest chain, and the delay that counted as slow.

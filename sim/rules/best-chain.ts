@@ -3,7 +3,7 @@
  * sequence of steps, and shares no code with the manager, whose choice it checks.
  */
 
-/** What is true of one server. A server that is left out neither works nor joins. */
+/** The true state of one server. A server that is left out neither works nor joins. */
 export interface WorkingServer {
   readonly name: string
   readonly isFull?: boolean

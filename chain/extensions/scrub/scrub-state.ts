@@ -49,7 +49,7 @@ interface ScrubReading {
   readonly at: LogPosition
 }
 
-/** What a server knows that decides how fast its replicas scrub. */
+/** The facts about a server that decide how fast its replicas scrub. */
 export interface ScrubConditions {
   /** The id of the operator's order to scrub now, or null if there is none. */
   readonly order: string | null

@@ -95,7 +95,7 @@ export const describeCondition = ({ why, evidence }: Condition): string =>
   evidence === undefined ? why : `${why} (${evidence})`
 
 /**
- * Speed and room are judged against the best chain of this many of these servers. Two servers are compared
+ * Speed and room are compared with the best chain of this many of these servers. Two servers are compared
  * with each other. Neither can leave for that, but operators hear of it, and it decides a dispute.
  */
 export const alternativeSize = ({ wanted }: ChainContext, servers: readonly ListedServer[]): number =>

@@ -64,7 +64,7 @@ export function roomOf(
   const chainBytes = Math.max(0, ...members.map((one) => view.servers.get(one.server)?.bytes?.[chain] ?? 0))
   const ownBytes = bytes?.[chain] ?? 0
   const lackingBytes = Math.max(0, chainBytes - ownBytes)
-  // The same keys may fill more pages in one store than in another. So an old copy counts as freeing room
+  // One store may need more pages than another for the same keys. So an old copy counts as freeing room
   // only as far as it is over twice as large.
   const freedBytes = Math.max(0, ownBytes - 2 * chainBytes)
   const leftBytes = (store ?? space).roomBytes - lackingBytes + freedBytes

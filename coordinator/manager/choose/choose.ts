@@ -70,7 +70,8 @@ function tieBreakers(chain: AssessedChain, servers: Lineup, members: Lineup): nu
   return [
     spares.length,
     isLoadBalancingEnabled(view) ? 0 : members.filter(({ role }) => role === 'joiner').length,
-    chain.suspectedDelayOf(members), // if one link of a member is proven slow, its other links show who is to blame
+    // If one link of a member is proven slow, its other links show who is to blame.
+    chain.suspectedDelayOf(members),
     Number(!members.some(({ server }) => server === view.orders.heads.get(config.chain))),
     positions(spares),
     ...placementCost(chain, toServerIds(members)),

@@ -150,7 +150,7 @@ function withNeighbours(chosen: readonly ServerRegistration[], loads: ServerLoad
   return tailsOf(byZone.slice(-1)) > tailsOf(bySite.slice(-1)) ? bySite : byZone
 }
 
-/** What a change gains if it lowers each element of `placementCost`. */
+/** Says what a change gains if it lowers each element of `placementCost`. */
 export const PLACEMENT_GAINS = [
   'its members fit the placement better',
   'its members use more zones',
