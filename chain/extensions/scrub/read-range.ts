@@ -10,7 +10,7 @@ import {
   type ScrubSummary,
 } from '../../../protocol/scrub.ts'
 import { type CleanStore, DamagedRowError } from '../../store/clean-store.ts'
-import { RowDigest } from './digest.ts'
+import { RowDigest } from '../../store/row-digest.ts'
 import type { ScrubbedMember } from './scrub-state.ts'
 
 /** A row of any table. `content` is the value of an item, or the owner of a session. */
