@@ -53,6 +53,18 @@ const differenceSchema = v.object({
   wasUndecided: v.boolean(),
 })
 
+/** A position between two rows. Where it is nullable, null is the end of the last table. */
+export type ScrubCursor = SchemaOutput<typeof cursorSchema>
+const cursorSchema = v.object({ table: tableSchema, after: v.nullable(rowIdSchema) })
+
+export const SCRUB_START: ScrubCursor = { table: 'items', after: null }
+
+/** The rows between two positions. */
+export interface ScrubSpan {
+  readonly from: ScrubCursor
+  readonly to: ScrubCursor | null
+}
+
 /** The state of the running scrub, or of the last one. Each member stores it, so that any can continue. */
 export type ScrubProgress = SchemaOutput<typeof scrubProgressSchema>
 export const scrubProgressSchema = v.object({
@@ -60,11 +72,17 @@ export const scrubProgressSchema = v.object({
   order: v.nullable(v.string()),
   isRunning: v.boolean(),
   /** Where the next range begins. Null once all tables are read. */
-  cursor: v.nullable(v.object({ table: tableSchema, after: v.nullable(rowIdSchema) })),
+  cursor: v.nullable(cursorSchema),
+  /** Where the scrub ends, if it has gone back for the ranges that a member has missed. Otherwise absent. */
+  until: v.exactOptional(v.nullable(cursorSchema)),
   /** Number of rows that this scrub has read. */
   rows: countSchema,
-  /** The members that have read every range so far. Absent before the first range, and in release 0.3.0. */
+  /** The members that have taken part. Absent before the first range, and in release 0.3.0. */
   readers: v.exactOptional(v.array(serverIdSchema)),
+  /** For each of the `readers` that has missed ranges, one span that encloses them. */
+  gaps: v.exactOptional(
+    v.array(v.object({ server: serverIdSchema, from: cursorSchema, to: v.nullable(cursorSchema) })),
+  ),
   beganAtWallMs: v.number(),
   /** When the last whole scrub ended, or 0 if none has. */
   endedAtWallMs: v.number(),
@@ -77,5 +95,11 @@ export const countedRowsSchema = v.object({ upTo: keySchema, count: v.number() }
 
 export const isRowBefore = (a: ScrubRowId, b: ScrubRowId): boolean =>
   a.number < b.number || (a.number === b.number && a.key < b.key)
+
+export function isCursorBefore(a: ScrubCursor | null, b: ScrubCursor | null): boolean {
+  if (a === null || b === null) return a !== null
+  if (a.table !== b.table) return SCRUB_TABLES.indexOf(a.table) < SCRUB_TABLES.indexOf(b.table)
+  return b.after !== null && (a.after === null || isRowBefore(a.after, b.after))
+}
 
 export const isSameRow = (a: ScrubRowId, b: ScrubRowId): boolean => a.number === b.number && a.key === b.key

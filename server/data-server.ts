@@ -199,7 +199,7 @@ export class DataServer {
       peers,
       native,
     })
-    const scrubs = new ScrubDriver({ ...context, replicas, damage, local, native })
+    const scrubs = new ScrubDriver({ ...context, scheduler, replicas, damage, local, native })
     const { wal, writer, records } = environment.openWal({
       onDurable: () => this.lifecycle.confirmDurable(),
       beginSync: () => health.beginSync(),

@@ -8,8 +8,6 @@ export interface DurableStore extends CleanStore {
   close(): Promise<void>
   /** The memory used by changes that are not on the disk yet. */
   readonly overlayBytes: number
-  /** The disk space used by keys and values, if the store knows it. */
-  readonly storedBytes?: number
   /** The file of the store, if it has one. */
   readonly file?: CompactableFile | undefined
   /** Opens a snapshot of the current state. Absent if the store does not support snapshots. */

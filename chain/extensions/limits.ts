@@ -35,13 +35,13 @@ interface ExtensionLimits {
   /** Most bytes of keys and values that one step of background work reads or writes. */
   readonly backgroundBytesMax: number
 
-  /** A scrub begins this long after the last one has ended. */
+  /** A scrub begins this long after the last one has ended, and paces itself to end within this time. */
   readonly scrubIntervalMs: number
   /** A replica neither begins nor continues a scrub for this long after its start, unless one is ordered. */
   readonly scrubDelayMs: number
-  /** The pause between two steps of a scrub in the background. */
+  /** The pause between two steps of a scrub in the background. A large store takes further steps. */
   readonly scrubPauseMs: number
-  /** Most rows that a member reads in one step of a scrub. */
+  /** Most rows that a member reads in one step of a scrub. Those further steps have four times as many. */
   readonly scrubRowsMax: number
   /** A step of a scrub ends with the row that reaches this many bytes. */
   readonly scrubBytesMax: number

@@ -168,6 +168,8 @@ export interface CleanStore {
    * from them. So it shows whether a copy of the whole store is complete.
    */
   readonly rowCount: number
+  /** The disk space used by keys and values, if the store knows it. */
+  readonly storedBytes?: number
   /** Whether there may be parts of collections. */
   readonly hasParts: boolean
   readonly sessionCount: number

@@ -205,10 +205,14 @@ function fileStatusOf({ size: { fileBytes, usedBytes }, compactions }: Compactab
 /** Describes the running or last scrub of a store. Returns null if the store knows of none. */
 function scrubStatus({ scrubProgress, rowCount }: DeferredApplyStore): ScrubStatus | null {
   if (scrubProgress === undefined) return null
-  const { cursor, differences, readers: _, ...rest } = scrubProgress
+  const { cursor, differences, order, isRunning, rows, beganAtWallMs, endedAtWallMs } = scrubProgress
   return {
-    ...rest,
-    share: cursor?.table === 'items' ? Math.min(1, rest.rows / Math.max(rowCount, 1)) : 1,
+    order,
+    isRunning,
+    rows,
+    beganAtWallMs,
+    endedAtWallMs,
+    share: cursor?.table === 'items' ? Math.min(1, rows / Math.max(rowCount, 1)) : 1,
     differences: differences.map(({ text }) => text),
   }
 }

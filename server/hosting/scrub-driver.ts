@@ -4,24 +4,27 @@
  */
 
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
-import type { ScrubConditions } from '../../chain/extensions/scrub/scrub-state.ts'
+import { isStepDue } from '../../chain/extensions/scrub/pace.ts'
+import type { ScrubbedMember, ScrubConditions } from '../../chain/extensions/scrub/scrub-state.ts'
 import { newScrubState, type ScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
-import { scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
+import { planScrubSteps, scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { asMillis } from '../../protocol/ids.ts'
+import { asMillis, type ChainId } from '../../protocol/ids.ts'
 import type { InProcessRequests } from '../clients/local-calls.ts'
 import type { NativeProtocolListener } from '../clients/native-listener.ts'
 import type { ServerContext } from '../context.ts'
+import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
 import type { DamageTracker } from './damage-tracker.ts'
 import type { HostedReplicas } from './hosted-replicas.ts'
 import type { ReplicaHost } from './replica-host.ts'
 
 /** A server counts as busy from this rate of its clients' requests. */
 const BUSY_REQUESTS_PER_SECOND = 200
-/** At one tick, no further step begins after this long. */
+/** At one tick, no further step begins after this long. Those that are left take turns with the clients. */
 const TICK_WORK_MS = 10
 
 export interface DataServerForScrubs extends ServerContext {
+  readonly scheduler: Pick<ClientWorkScheduler, 'queue'>
   readonly replicas: Pick<HostedReplicas, 'values'>
   readonly damage: DamageTracker
   readonly local: Pick<InProcessRequests, 'times'>
@@ -35,11 +38,13 @@ export class ScrubDriver implements ScrubConditions {
   readonly #server: DataServerForScrubs
   readonly #limits: ChainLimits
   readonly #states = new WeakMap<ReplicaHost, ScrubState>()
+  readonly #queue: WorkQueue
   #answerCount = 0
 
   constructor(server: DataServerForScrubs) {
     this.#server = server
     this.#limits = { ...CHAIN_LIMITS, ...server.options.limits }
+    this.#queue = server.scheduler.queue(() => this.#takeSteps(() => !this.#queue.isOver))
   }
 
   /** @param sinceMs - the time since the last tick. */
@@ -49,21 +54,32 @@ export class ScrubDriver implements ScrubConditions {
     this.isBusy = 1000 * (answerCount - this.#answerCount) >= BUSY_REQUESTS_PER_SECOND * sinceMs
     this.#answerCount = answerCount
     this.runningCount = 0
-    for (const hosted of replicas.values()) {
-      if (hosted.store.scrubProgress?.isRunning) this.runningCount++
-      if (!hosted.scrubsItself) this.#scrubOwnRows(hosted)
+    for (const { store } of replicas.values()) if (store.scrubProgress?.isRunning) this.runningCount++
+    for (const [, member] of this.#uncomparedMembers()) planScrubSteps(member, this, [member.self])
+    const { clock } = this.#server.environment
+    const endMs = clock.nowMs() + TICK_WORK_MS
+    this.#takeSteps(() => clock.nowMs() < endMs)
+  }
+
+  #takeSteps(mayWork: () => boolean): void {
+    for (const [chain, member] of this.#uncomparedMembers()) {
+      const reason = scrubOwnRows(member, mayWork)
+      if (reason !== null) this.#server.damage.report(chain, reason)
+      else if (isStepDue(member) && !mayWork()) this.#queue.wake()
     }
   }
 
-  #scrubOwnRows(hosted: ReplicaHost): void {
-    const { id, damage, environment, hasStorageFailed } = this.#server
-    const { chain, store } = hosted
-    if (damage.reasonFor(chain) !== null || hasStorageFailed() || store.isReceivingSnapshot) return
-    const scrub = this.#states.get(hosted) ?? newScrubState()
-    this.#states.set(hosted, scrub)
-    const [nowMs, wallMs] = [asMillis(environment.clock.nowMs()), asMillis(environment.clock.wallMs)]
-    const member = { self: id, store, limits: this.#limits, nowMs, wallMs, scrub }
-    const reason = scrubOwnRows(member, this, () => environment.clock.nowMs() - nowMs < TICK_WORK_MS)
-    if (reason !== null) damage.report(chain, reason)
+  /** Yields the replicas that check only their own rows, each with its chain. */
+  *#uncomparedMembers(): Generator<[ChainId, ScrubbedMember], void> {
+    const { id, replicas, damage, environment, hasStorageFailed } = this.#server
+    for (const hosted of replicas.values()) {
+      const { chain, store } = hosted
+      if (hosted.scrubsItself || damage.reasonFor(chain) !== null) continue
+      if (hasStorageFailed() || store.isReceivingSnapshot) continue
+      const scrub = this.#states.get(hosted) ?? newScrubState()
+      this.#states.set(hosted, scrub)
+      const [nowMs, wallMs] = [asMillis(environment.clock.nowMs()), asMillis(environment.clock.wallMs)]
+      yield [chain, { self: id, store, limits: this.#limits, nowMs, wallMs, scrub }]
+    }
   }
 }

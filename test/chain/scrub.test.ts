@@ -1,5 +1,11 @@
 import { describe, expect, test } from 'vitest'
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
+import { ROW_OVERHEAD_BYTES } from '../../chain/extensions/scrub/pace.ts'
+import { newScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
+import { planScrubSteps, scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
+import type { ScanOptions } from '../../chain/store/clean-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asEpoch, asKey, asMillis, asSeq, asServerId, asSessionId } from '../../protocol/ids.ts'
@@ -8,6 +14,7 @@ import { ChainWorld, type WorldOptions } from '../support/chain-world.ts'
 
 const KEYS = 40
 const keyAt = (i: number) => asKey(`k${String(i).padStart(2, '0')}`)
+const JUDGED_MS = 8_000
 const FAR_WALL_MS = asMillis(1e12)
 
 /** A chain with 40 keys, of which every fourth expires, and with one session. */
@@ -204,8 +211,8 @@ test('a scrub begins by itself, goes on at a new head, and rests for a day', () 
   expect([chain.progress?.isRunning, chain.damaged.size]).toEqual([true, 0])
 })
 
-test('a scrub begins again if a member has missed some of its ranges', () => {
-  const chain = new ScrubbedChain(3)
+/** Runs the daily scrub. n3 is away during its steps from `from` to `to`. @returns the number of all steps. */
+function scrubWithAbsence(chain: ScrubbedChain, { from, to }: { from: number; to: number }): number {
   const { world } = chain
   const { members } = world.config
   const publish = (isBack: boolean) => {
@@ -213,12 +220,88 @@ test('a scrub begins again if a member has missed some of its ranges', () => {
     world.publish({ ...world.config, epoch: asEpoch(world.config.epoch + 1), members: next })
     for (const server of world.servers) world.tellConfig(server)
   }
-  chain.store('n3').tamperWithRow(keyAt(13), 'stale')
   chain.tick(299_000)
-  publish(false)
-  for (let i = 0; i < 4; i++) chain.tick(1000)
-  expect(chain.progress).toMatchObject({ isRunning: true, readers: ['n1', 'n2'] })
-  publish(true)
-  for (let i = 0; i < 60; i++) chain.tick(400)
-  expect([...chain.damaged]).toEqual([['n3', expect.stringContaining('outvoted')]])
+  for (let i = 0; i < 60; i++) {
+    if (i === from || i === to) publish(i === to)
+    chain.tick(1000)
+  }
+  return chain.head.replica?.scrub.requests ?? 0
+}
+
+const STEPS = scrubWithAbsence(new ScrubbedChain(3), { from: -1, to: -1 })
+
+test.each([
+  ['at its beginning', { from: 0, to: 2 }, 2],
+  ['in its middle', { from: 2, to: 4 }, 2],
+  ['until after its end', { from: 3, to: 30 }, STEPS - 3],
+  ['during all of it', { from: 0, to: 30 }, STEPS],
+])('a scrub repeats only the ranges that a member has missed %s', (_, absence, repeated) => {
+  const chain = new ScrubbedChain(3)
+  expect(scrubWithAbsence(chain, absence)).toBe(STEPS + repeated)
+  expect(chain.progress).toMatchObject({ isRunning: false, readers: ['n1', 'n2', 'n3'], gaps: [] })
+})
+
+test.each([
+  ['stale', 'outvoted'],
+  ['missing', 'should have 40 rows'],
+] as const)(
+  'a %s row in a missed range is found, and all rows are counted before a verdict',
+  (how, reason) => {
+    const chain = new ScrubbedChain(3)
+    chain.store('n3').tamperWithRow(keyAt(20), how)
+    scrubWithAbsence(chain, { from: 2, to: 4 })
+    expect([...chain.damaged]).toEqual([['n3', expect.stringContaining(reason)]])
+  },
+)
+
+describe.each([
+  ['large values', 27_000],
+  ['small values', 100],
+])('the scrub of 100 GB of %s', (_, valueBytes) => {
+  /** Returns how long a busy member would take, judged by its first steps. Its store only claims that size. */
+  function hoursFor({ tickMs, stepsPerTick }: { tickMs: number; stepsPerTick: number }): number {
+    const item = { value: new Uint8Array(valueBytes), version: asSeq(1), expiresAtWallMs: asMillis(0) }
+    const rowCount = 1e11 / (valueBytes + 16)
+    const store = Object.assign(new MemoryStore(), {
+      storedBytes: rowCount * (valueBytes + 16 + ROW_OVERHEAD_BYTES),
+      scan: ({ after, limit, bytesMax = 0 }: ScanOptions) =>
+        Array.from({ length: Math.min(limit, Math.ceil(bytesMax / (valueBytes + 16))) }, (_, i) => ({
+          ...item,
+          key: asKey(`${Math.max(Number(after), 1e15) + 1 + i}`),
+        })),
+    })
+    const [limits, scrub] = [{ ...CHAIN_LIMITS, scrubDelayMs: 1 }, newScrubState()]
+    for (let ms = 0; ms <= JUDGED_MS; ms += tickMs) {
+      const member = {
+        self: asServerId('n1'),
+        store,
+        limits,
+        scrub,
+        nowMs: asMillis(ms),
+        wallMs: FAR_WALL_MS,
+      }
+      planScrubSteps(member, { order: null, isBusy: true, runningCount: 8 }, [member.self])
+      let steps = 0
+      scrubOwnRows(member, () => ++steps <= stepsPerTick)
+    }
+    return (rowCount / (store.meta.scrub?.rows ?? 0)) * (JUDGED_MS / 3_600_000)
+  }
+
+  test('takes half a day at a resting server', () => {
+    const hours = hoursFor({ tickMs: 400, stepsPerTick: 100 })
+    expect(hours).toBeGreaterThan(11)
+    expect(hours).toBeLessThan(14)
+  })
+
+  test('ends within a day if each step takes 200 ms', () => {
+    expect(hoursFor({ tickMs: 200, stepsPerTick: 1 })).toBeLessThan(24)
+  })
+})
+
+test('the head of a large chain takes the steps that it owes, one after another', () => {
+  const chain = new ScrubbedChain(3, {}, { scrubBytesMax: 40, scrubDelayMs: 1000, scrubPauseMs: 60_000 })
+  // A row counts as 37 bytes, so this size demands about ten rows a second.
+  Object.assign(chain.store('n1'), { storedBytes: 370 * 12 * 3600 })
+  for (let i = 0; i < 3; i++) chain.tick(1000)
+  expect(chain.progress).toMatchObject({ isRunning: true, rows: 20 })
 })

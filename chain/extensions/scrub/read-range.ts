@@ -11,6 +11,7 @@ import {
 } from '../../../protocol/scrub.ts'
 import { type CleanStore, DamagedRowError } from '../../store/clean-store.ts'
 import { RowDigest } from '../../store/row-digest.ts'
+import { payOwedBytes, ROW_OVERHEAD_BYTES } from './pace.ts'
 import type { ScrubbedMember } from './scrub-state.ts'
 
 /** A row of any table. `content` is the value of an item, or the owner of a session. */
@@ -35,6 +36,7 @@ export function readScrubRange(member: ScrubbedMember, range: ScrubRange): Scrub
   try {
     const rows = readRows(store, range, limits.scrubBytesMax)
     if (range.type === 'row') return summarize(rows.filter((row) => isSameRow(row, range.row)))
+    payOwedBytes(member, rows.reduce(addRowBytes, 0))
     checkOrder(range.after, rows)
     if (range.table === 'items') countItems(store, range.after, rows)
     if (range.table === 'sessions') {
@@ -49,6 +51,9 @@ export function readScrubRange(member: ScrubbedMember, range: ScrubRange): Scrub
     return null
   }
 }
+
+const addRowBytes = (bytes: number, { key, content }: Row): number =>
+  bytes + ROW_OVERHEAD_BYTES + key.length + content.length
 
 /** For a range of one row, it may return another row if that one does not exist. */
 function readRows(store: CleanStore, range: ScrubRange, bytesMax: number): Row[] {

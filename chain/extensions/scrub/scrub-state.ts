@@ -13,8 +13,12 @@ export interface ScrubState {
   // At the member that leads the scrub.
   /** No step begins before this time. Null until the first tick. */
   nextStepAtMs: number | null
-  /** How many more steps may begin before the next tick. */
+  /** How many more steps may begin before the next tick, apart from those that are owed. */
   stepsLeft: number
+  /** How far the scrub is behind the pace that the size of the store demands (`pace.ts`). */
+  owedBytes: number
+  /** When `owedBytes` was last raised. Null unless a scrub is taking steps. */
+  pacedAtMs: number | null
   /** The operator's order that was seen last. */
   order: string | null
   /** The limit on rows while a difference is narrowed down to one row. Otherwise null. */
@@ -78,6 +82,8 @@ export type ScrubbedMember = Pick<Replica, 'self' | 'store' | 'limits' | 'nowMs'
 export const newScrubState = (): ScrubState => ({
   nextStepAtMs: null,
   stepsLeft: 0,
+  owedBytes: 0,
+  pacedAtMs: null,
   order: null,
   narrowedLimit: null,
   rechecked: [],

@@ -12,6 +12,7 @@ import { isSameLogPosition, type ServerId } from '../../../protocol/ids.ts'
 import type { ScrubProgress } from '../../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { isHead, type Replica } from '../../state.ts'
+import { isStepDue, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
 import type { ScrubConditions } from './scrub-state.ts'
 import { endScrubStep, planScrubSteps, saveScrubProgress, takeNextScrubRange } from './steps.ts'
@@ -45,16 +46,18 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
 }
 
 /** Votes from different epochs must not be combined, because a member may have been rebuilt in between. */
-function forgetStepsOfOldEpoch({ scrub, config }: Replica): void {
+function forgetStepsOfOldEpoch(replica: Replica): void {
+  const { scrub, config } = replica
   if (config === null || scrub.epoch === config.epoch) return
-  Object.assign(scrub, { epoch: config.epoch, round: null, rechecked: [], stepsLeft: 0, order: null })
+  Object.assign(scrub, { epoch: config.epoch, round: null, rechecked: [], order: null })
+  pauseSteps(replica)
 }
 
 /** Sends this member's summary, and at the head begins the next step. Called at each flush. */
 export function runScrub(replica: Replica, out: ReplicaOutbox): void {
   const { scrub } = replica
   if (scrub.reply !== null) sendReply(replica, out)
-  while (scrub.stepsLeft > 0 && scrub.round === null && beginStep(replica, out)) sendReply(replica, out)
+  while (isStepDue(replica) && scrub.round === null && beginStep(replica, out)) sendReply(replica, out)
 }
 
 /** @returns false if no step may begin now. */
@@ -145,7 +148,7 @@ function onReply(
   if (summary === null || !leadsScrub(replica)) {
     // The step is repeated after the next pause. A damaged member is about to leave the chain.
     scrub.round = null
-    scrub.stepsLeft = 0
+    pauseSteps(replica)
     return
   }
   if (isBusy) scrub.stepsLeft = 0

@@ -4,20 +4,24 @@
  * 2. If the members differ in a range, it halves the range until one row is left, and lists that row.
  * 3. At the end it reads the listed rows again, and only then accuses anybody. By then each member has checked
  *    its own checksums and its row count, so a member that can know of its damage does not vote.
- * 4. If a member that serves now has missed a range, the next scrub begins at once.
+ * 4. If a member that serves now has missed ranges, the scrub goes back for those (`gaps.ts`).
  *
  * This file knows no messages, so it also serves a member that only checks itself.
  */
 import type { ServerId } from '../../../protocol/ids.ts'
 import {
+  isCursorBefore,
   isRowBefore,
   isSameRow,
+  SCRUB_START,
   SCRUB_TABLES,
   type ScrubDifference,
   type ScrubProgress,
   type ScrubRange,
   type ScrubRowId,
 } from '../../../protocol/scrub.ts'
+import { findMissedSpan, withReaders } from './gaps.ts'
+import { addOwedBytes, isStepDue, OWED_ROWS_FACTOR, owesStep, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
 import type { RowVerdict, ScrubbedMember, ScrubConditions } from './scrub-state.ts'
 import { accusedMembers, compareRow, type SummariesByMember } from './verdict.ts'
@@ -26,8 +30,8 @@ import { accusedMembers, compareRow, type SummariesByMember } from './verdict.ts
 const LOOK_EVERY_MS = 60_000
 /** An urgent scrub has pauses that are this many times shorter. */
 const URGENT_FACTOR = 4
-/** An urgent scrub takes this many steps after each pause while the server has few clients. */
-const URGENT_STEPS = 32
+/** An urgent scrub takes up to this many steps after each pause while the server has few clients. */
+const URGENT_STEPS = 1024
 /** Further differences are not listed. One is enough to rebuild a member, or to warn the operator. */
 const DIFFERENCES_MAX = 16
 const NOBODY: ReadonlyMap<ServerId, string> = new Map()
@@ -47,6 +51,7 @@ export function planScrubSteps(
   const { order, isBusy, runningCount } = conditions
   scrub.stepsLeft = 0
   scrub.nextStepAtMs ??= nowMs + limits.scrubDelayMs
+  if (scrub.pacedAtMs !== null) addOwedBytes(member)
   const isNewOrder = order !== null && order !== scrub.order
   let progress = store.meta.scrub
   const mustRepeat = hasSkippedVoter(progress, voters)
@@ -55,9 +60,10 @@ export function planScrubSteps(
   const isOrdered = order !== null && order !== progress?.order
   // The difference is negative if the wall clock was set back.
   const isDue = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
-  if (progress === undefined || isOrdered || mustRepeat || (isDue && !progress.isRunning))
-    progress = begin(member, order)
+  if (progress === undefined || isOrdered || (isDue && !progress.isRunning)) progress = begin(member, order)
+  else if (mustRepeat) progress = goBack(member, progress, voters)
   const { isRunning, differences } = progress
+  scrub.pacedAtMs = isRunning ? nowMs : null
   const isUrgent =
     (order !== null && order === progress.order) || differences.some((one) => !one.wasUndecided)
   const pauseMs = (limits.scrubPauseMs * Math.max(runningCount, 1)) / (isUrgent ? URGENT_FACTOR : 1)
@@ -72,8 +78,22 @@ export function planScrubSteps(
 /** Whether a scrub has ended without reading all rows of one of the voters, because that one was away. */
 // Mutant: scrub-skips-absent-member
 function hasSkippedVoter(progress: ScrubProgress | undefined, voters: readonly ServerId[]): boolean {
-  const readers = progress?.isRunning === false ? progress.readers : undefined
-  return readers !== undefined && voters.some((voter) => !readers.includes(voter))
+  return progress?.isRunning === false && findMissedSpan(progress, voters) !== null
+}
+
+/**
+ * Lets a scrub that has ended go on with the ranges that voters have missed. Those voters cannot check their row
+ * counts in this way, and so nobody may be accused. If the members differ, a whole scrub begins instead.
+ */
+function goBack(member: ScrubbedMember, ended: ScrubProgress, voters: readonly ServerId[]): ScrubProgress {
+  const span = findMissedSpan(ended, voters)
+  const isNewcomer = (voter: ServerId) => !ended.readers?.includes(voter)
+  if (span === null || ended.differences.length > 0 || voters.some(isNewcomer))
+    return begin(member, ended.order)
+  const gaps = (ended.gaps ?? []).filter(({ server }) => !voters.includes(server))
+  const progress = { ...ended, isRunning: true, cursor: span.from, until: span.to, gaps }
+  member.store.setMeta({ scrub: progress })
+  return progress
 }
 
 function begin({ scrub, store, wallMs }: ScrubbedMember, order: string | null): ScrubProgress {
@@ -81,7 +101,7 @@ function begin({ scrub, store, wallMs }: ScrubbedMember, order: string | null): 
   const progress: ScrubProgress = {
     order,
     isRunning: true,
-    cursor: { table: 'items', after: null },
+    cursor: SCRUB_START,
     rows: 0,
     beganAtWallMs: wallMs,
     endedAtWallMs,
@@ -93,12 +113,15 @@ function begin({ scrub, store, wallMs }: ScrubbedMember, order: string | null): 
 }
 
 /** Returns the range of the next step, or null if no step may begin now. */
-export function takeNextScrubRange({ scrub, store, limits }: ScrubbedMember): ScrubRange | null {
+export function takeNextScrubRange(member: ScrubbedMember): ScrubRange | null {
+  const { scrub, store, limits } = member
   const progress = store.meta.scrub
-  if (progress === undefined || scrub.stepsLeft === 0) return null
-  scrub.stepsLeft--
+  if (!progress?.cursor) scrub.owedBytes = 0
+  if (progress === undefined || !isStepDue(member)) return null
+  scrub.stepsLeft = Math.max(scrub.stepsLeft - 1, 0)
+  const rowsMax = limits.scrubRowsMax * (owesStep(member) ? OWED_ROWS_FACTOR : 1)
   if (progress.cursor !== null)
-    return { type: 'rows', ...progress.cursor, limit: scrub.narrowedLimit ?? limits.scrubRowsMax }
+    return { type: 'rows', ...progress.cursor, limit: scrub.narrowedLimit ?? rowsMax }
   const listed = progress.differences[scrub.rechecked.length]
   return listed === undefined ? null : { type: 'row', table: listed.table, row: listed.row }
 }
@@ -114,8 +137,9 @@ export function endScrubStep(
   if (progress === undefined) return NOBODY
   const voters = [...summaries.keys()].sort()
   if (range.type === 'rows') {
-    const readers = (progress.readers ?? voters).filter((reader) => summaries.has(reader))
-    progress = { ...advance(member, progress, range, summaries), readers }
+    progress = advance(member, progress, range, summaries)
+    const from = { table: range.table, after: range.after }
+    progress = endAtGap(withReaders(progress, { from, to: progress.cursor }, voters))
   } else {
     const listed = progress.differences[scrub.rechecked.length]
     if (listed !== undefined) scrub.rechecked.push(compareRow(listed, summaries))
@@ -128,12 +152,20 @@ export function endScrubStep(
     // After an accusation the scrub goes on until those rows agree. That also repeats a lost verdict.
     if (progress.isRunning && accused.size === 0)
       progress = { ...progress, isRunning: false, endedAtWallMs: wallMs }
-    scrub.stepsLeft = 0
+    pauseSteps(member)
   }
   saveScrubProgress(member, progress)
   // This does not wait for the next tick, so that an operator never sees an end that leaves a member out.
-  if (hasSkippedVoter(progress, voters)) begin(member, progress.order)
+  if (hasSkippedVoter(progress, voters)) goBack(member, progress, voters)
   return accused
+}
+
+/** Ends a scrub that has gone back where the gaps end. If it has found a difference, it reads all rows again. */
+function endAtGap(progress: ScrubProgress): ScrubProgress {
+  const { until, readers: _, gaps: __, ...whole } = progress
+  if (until === undefined) return progress
+  if (progress.differences.length > 0) return { ...whole, cursor: SCRUB_START, rows: 0 }
+  return isCursorBefore(progress.cursor, until) ? progress : { ...progress, cursor: null }
 }
 
 /** Moves the cursor past a range in which the members agree, or narrows down their difference. */
@@ -176,17 +208,12 @@ export function saveScrubProgress({ store }: ScrubbedMember, progress: ScrubProg
 }
 
 /**
- * Takes the steps that are due at a replica that is compared with no other one. Called at each tick.
+ * Takes the steps that are due at a replica that is compared with no other one.
  *
  * @returns why the member is damaged, or null.
  */
-export function scrubOwnRows(
-  member: ScrubbedMember,
-  conditions: ScrubConditions,
-  mayWork: () => boolean,
-): string | null {
-  planScrubSteps(member, conditions, [member.self])
-  while (member.scrub.stepsLeft > 0 && mayWork()) {
+export function scrubOwnRows(member: ScrubbedMember, mayWork: () => boolean): string | null {
+  while (isStepDue(member) && mayWork()) {
     const range = takeNextScrubRange(member)
     if (range === null) break
     const summary = readScrubRange(member, range)

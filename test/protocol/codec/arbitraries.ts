@@ -307,10 +307,13 @@ const scrubRange = fc.oneof(
   fc.record({ type: kind('rows'), table: scrubTable, after: orNull(scrubRow), limit: count }),
   fc.record({ type: kind('row'), table: scrubTable, row: scrubRow }),
 )
+const scrubCursor = fc.record({ table: scrubTable, after: orNull(scrubRow) })
 const scrubProgress = fc.record({
   order: orNull(text),
   isRunning: fc.boolean(),
-  cursor: orNull(fc.record({ table: scrubTable, after: orNull(scrubRow) })),
+  cursor: orNull(scrubCursor),
+  until: orNull(scrubCursor),
+  gaps: fc.array(fc.record({ server, from: scrubCursor, to: orNull(scrubCursor) }), { maxLength: 2 }),
   rows: count,
   readers: fc.subarray([asServerId('n1'), asServerId('n2')]),
   beganAtWallMs: count,

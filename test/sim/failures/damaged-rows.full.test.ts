@@ -1,7 +1,10 @@
 /** A member meets a damaged row while clients work, in virtual time (docs/architecture/damage.md). */
 
 import { describe, expect, test } from 'vitest'
-import { asChainId } from '../../../protocol/ids.ts'
+import { asChainId, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { SimCluster } from '../../../sim/cluster.ts'
+import { stopClientsAndRunFinalChecks } from '../../../sim/finish.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimDataServer } from '../../../sim/server/sim-data-server.ts'
 import { Bench, POSITIONS, type Position } from './bench.ts'
 import { SCRUB_STORIES } from './scrub-stories.ts'
@@ -81,3 +84,26 @@ test('a spare deletes its damaged log by itself', async () => {
   ])
   expect(await cluster.until(() => spare.damage.listAside().length === 0, 5)).toBe(true)
 })
+
+// A restarted member of Hermes gets a new copy, so it has no scrub to go on with.
+test.each(['craq', 'raft', 'abd'] as const)(
+  'a scrub of %s goes on after all servers restart',
+  async (replication) => {
+    const shape = { replication, coordinators: 1, servers: 3, znodeClients: 0 }
+    const cluster = new SimCluster({ rng: new Rng(1), shape: { ...shape, scrubsOften: true } })
+    expect(await cluster.begin()).toBe(true)
+    await cluster.seconds(1)
+    await stopClientsAndRunFinalChecks(cluster)
+    const store = cluster.members()[0]?.stores.get(C0) ?? expect.fail('there is no store')
+    const item = { value: new Uint8Array(1), version: asSeq(1), expiresAtWallMs: asMillis(0) }
+    for (const { stores } of cluster.servers)
+      for (let i = 0; i < 800; i++) stores.get(C0)?.putSnapshotItem({ ...item, key: asKey(`scrubbed ${i}`) })
+    expect(await cluster.until(() => (store.meta.scrub?.rows ?? 0) > 400, 20)).toBe(true)
+    const { beganAtWallMs } = store.meta.scrub ?? {}
+    for (const server of cluster.servers) server.crash()
+    for (const server of cluster.servers) server.boot()
+    expect(store.meta.scrub).toMatchObject({ beganAtWallMs, isRunning: true })
+    expect(await cluster.until(() => store.meta.scrub?.isRunning === false, 30)).toBe(true)
+    expect(store.meta.scrub?.beganAtWallMs).toBe(beganAtWallMs)
+  },
+)

@@ -1,0 +1,45 @@
+/**
+ * Notes which ranges of a scrub each member has missed, so that only those are read again when it is back
+ * (docs/architecture/damage.md).
+ */
+import type { ServerId } from '../../../protocol/ids.ts'
+import { isCursorBefore, SCRUB_START, type ScrubProgress, type ScrubSpan } from '../../../protocol/scrub.ts'
+
+/** Returns the progress with its `readers` and `gaps` after `voters` have read `span`. */
+export function withReaders(
+  progress: ScrubProgress,
+  span: ScrubSpan,
+  voters: readonly ServerId[],
+): ScrubProgress {
+  const { readers = voters, gaps = [], until } = progress
+  const newcomers = voters.filter((voter) => !readers.includes(voter))
+  const all = [...readers, ...newcomers]
+  // A scrub that only fills gaps never comes to the ranges after `until`.
+  const missedByNewcomer = { from: SCRUB_START, to: until === undefined ? span.from : null }
+  return {
+    ...progress,
+    readers: all,
+    gaps: all.flatMap((server) => {
+      const missed: ScrubSpan[] = gaps.filter((gap) => gap.server === server)
+      if (newcomers.includes(server)) missed.push(missedByNewcomer)
+      if (!voters.includes(server)) missed.push(span)
+      return missed.length === 0 ? [] : { ...missed.reduce(enclose), server }
+    }),
+  }
+}
+
+/** Returns the smallest span with all ranges that a voter has missed, or null if there are none. */
+export function findMissedSpan(
+  { readers, gaps = [] }: ScrubProgress,
+  voters: readonly ServerId[],
+): ScrubSpan | null {
+  if (readers === undefined) return null
+  if (voters.some((voter) => !readers.includes(voter))) return { from: SCRUB_START, to: null }
+  const missed: ScrubSpan[] = gaps.filter(({ server }) => voters.includes(server))
+  return missed.length === 0 ? null : missed.reduce(enclose)
+}
+
+const enclose = (a: ScrubSpan, b: ScrubSpan): ScrubSpan => ({
+  from: isCursorBefore(a.from, b.from) ? a.from : b.from,
+  to: isCursorBefore(a.to, b.to) ? b.to : a.to,
+})

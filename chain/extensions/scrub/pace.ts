@@ -1,0 +1,46 @@
+/**
+ * The pace that the size of a store demands. Time adds to the bytes that a scrub *owes*, and each range that it
+ * reads pays some of them. While it owes a whole step, it takes steps beyond those of `scrubPauseMs`, also beside
+ * busy clients. The pace depends on nothing but the size, so a restart or a new head needs no history.
+ */
+import type { ScrubbedMember } from './scrub-state.ts'
+
+/**
+ * The items are read in this share of `scrubIntervalMs`. The rest is for the expiry index, which is smaller
+ * than the items, and for pauses.
+ */
+const ITEMS_TIME_SHARE = 1 / 2
+/** A scrub that was held up makes up for at most this much time, so that clients feel no burst. */
+const CATCH_UP_MS = 1000
+/** A row has at least this many bytes in the store's file, apart from its key and its value. */
+export const ROW_OVERHEAD_BYTES = 24
+/**
+ * A step that is owed may have this many times `scrubRowsMax` rows. Each step takes a round trip through the
+ * chain, so short steps could not keep the pace in a store of small rows.
+ */
+export const OWED_ROWS_FACTOR = 4
+
+/** Adds the bytes that are due since the last call. Called at each tick, once the scrub may take steps. */
+export function addOwedBytes({ scrub, store, limits, nowMs }: ScrubbedMember): void {
+  const sinceMs = nowMs - (scrub.pacedAtMs ?? nowMs)
+  scrub.pacedAtMs = nowMs
+  const bytesPerMs = (store.storedBytes ?? 0) / (ITEMS_TIME_SHARE * limits.scrubIntervalMs)
+  const bytesMax = limits.scrubBytesMax + bytesPerMs * CATCH_UP_MS
+  scrub.owedBytes = Math.min(scrub.owedBytes + bytesPerMs * sinceMs, bytesMax)
+}
+
+/** A scrub that is ahead of its pace saves up no more than its last step. */
+export function payOwedBytes({ scrub }: ScrubbedMember, bytes: number): void {
+  scrub.owedBytes = Math.max(scrub.owedBytes, 0) - bytes
+}
+
+export const owesStep = ({ scrub, limits }: ScrubbedMember): boolean =>
+  scrub.owedBytes >= limits.scrubBytesMax
+
+export const isStepDue = (member: ScrubbedMember): boolean => member.scrub.stepsLeft > 0 || owesStep(member)
+
+/** Lets no further step begin before the next tick. */
+export function pauseSteps({ scrub }: ScrubbedMember): void {
+  scrub.stepsLeft = 0
+  scrub.owedBytes = 0
+}
