@@ -1,6 +1,6 @@
 /** Runs a data server in a real process: with LMDB, a log, and this machine's sockets and timers. */
 
-import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { crashOnBug } from '../../client/crash-on-bug.ts'
@@ -15,6 +15,7 @@ import type { LinkAuthentication } from '../../runtime/security/link-authenticat
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { reserveShares } from '../../storage/directory/reserve.ts'
 import { type DiskSpace, diskSpaceAt } from '../../storage/files/disk-space.ts'
+import { removePath } from '../../storage/files/large-files.ts'
 import { PAGE_BYTES } from '../../storage/lmdb/file-options.ts'
 import { lmdbStoreFiles } from '../../storage/lmdb/file-replacement.ts'
 import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
@@ -117,7 +118,7 @@ function nodeMachine(options: OpenDataServerOptions, sent: SentTrafficCounters):
     },
     deleteStore: (chain) => {
       stores.delete(chain)
-      rmSync(storePath(chain), { recursive: true, force: true })
+      removePath(storePath(chain))
     },
     storeFiles: lmdbStoreFiles(storePath, (chain) => stores.get(chain)?.startOver()),
     disk: options.disk ?? (() => diskSpaceAt(options.data.path)),

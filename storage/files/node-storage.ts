@@ -6,6 +6,7 @@ import { crc32 } from 'node:zlib'
 import { crashOnBug } from '../../client/crash-on-bug.ts'
 import { nodeEventLoop } from '../../transport/node-timers.ts'
 import { syncPath } from './directories.ts'
+import { removePath } from './large-files.ts'
 import type { FileSystem, OpenFile, OpenMode, StorageEnvironment } from './storage-environment.ts'
 
 const FLAGS: Readonly<Record<OpenMode, string | number>> = {
@@ -25,7 +26,7 @@ export const nodeFiles: FileSystem = {
   rename: (from, to) => fs.renameSync(from, to),
   renameAsync: (from, to) => fs.promises.rename(from, to),
   link: (from, to) => fs.linkSync(from, to),
-  remove: (path) => fs.rmSync(path, { recursive: true, force: true }),
+  remove: removePath,
 }
 
 export const nodeStorage: StorageEnvironment = {

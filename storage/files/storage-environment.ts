@@ -44,7 +44,7 @@ export interface FileSystem {
   renameAsync(from: string, to: string): Promise<void>
   /** Gives a file a second name (a hard link). */
   link(from: string, to: string): void
-  /** Deletes a file, or a directory with its content, if it exists. */
+  /** Deletes a file, or a directory with its content, if it exists. The space may be freed later. */
   remove(path: string): void
 }
 

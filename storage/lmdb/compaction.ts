@@ -8,13 +8,13 @@
  */
 
 import fs from 'node:fs'
-import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactionProgress } from '../durable-store.ts'
 import { syncPathAsync } from '../files/directories.ts'
 import { isDiskFull } from '../files/disk-space.ts'
+import { closeDeletedFile, cutDeletedFile, removePath } from '../files/large-files.ts'
 import { nodeFiles } from '../files/node-storage.ts'
 import {
   buildLmdbOpenOptions,
@@ -36,25 +36,22 @@ export interface StoreCompactionHooks {
   /**
    * Makes the store read from the copy, which now has the name of its file.
    *
-   * @param old - the replaced file. The store must pass it to `freeReplacedFileBlocks`, and close it.
+   * @param old - a descriptor of the replaced file. The store must pass it to `closeReplacedFile`.
    */
-  adopt(copy: OpenFile, old: FileHandle): void
+  adopt(copy: OpenFile, old: number): void
   /** Called if the rename may not be durable. The store must write nothing more. */
   onBroken(error: Error): void
 }
 
 /** After each step, the disk and the core rest for as long as the step took, but at most for this long. */
 const PAUSE_MS_MAX = 100
-/** A replaced file is cut by this many bytes at a time. */
-const CUT_BYTES = 16 * 1024 * 1024
 /** LMDB reads the first pages of a file when it closes it. */
 const KEPT_BYTES = 64 * 1024
 
 const copyPathOf = (path: string): string => join(path, 'compacting')
 
 /** Deletes the copy that a crash has left in a store's directory. */
-export const deleteUnfinishedCompactionCopy = (path: string): void =>
-  fs.rmSync(copyPathOf(path), { recursive: true, force: true })
+export const deleteUnfinishedCompactionCopy = (path: string): void => removePath(copyPathOf(path))
 
 /**
  * @throws if the compaction is abandoned or fails. The store then keeps its file, and the copy is deleted.
@@ -64,7 +61,7 @@ export async function compactFile(store: StoreCompactionHooks): Promise<void> {
   const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
   store.beforeStep({ share: 0, copiedBytes: 0 })
   try {
-    await fs.promises.rm(copyPath, { recursive: true, force: true })
+    removePath(copyPath)
     await runInWriterThread(async () => {
       prepareStoreDirectory(copyPath)
       return { type: 'begin-copy', file, target: buildLmdbOpenOptions(copyPath), stepBytes }
@@ -82,7 +79,7 @@ export async function compactFile(store: StoreCompactionHooks): Promise<void> {
     throw isDiskFull(path) ? new Error('the disk is full. Make room', { cause }) : cause
   } finally {
     await runInWriterThread(async () => ({ type: 'drop-copy', file }))
-    await fs.promises.rm(copyPath, { recursive: true, force: true })
+    removePath(copyPath)
   }
 }
 
@@ -96,14 +93,15 @@ async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): P
   const { path } = store
   const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
   await run({ type: 'copy', file }) // throws if the copy has missed a batch since the last step
-  const old = await fs.promises.open(join(path, DATA_FILE), 'r+')
+  const old = fs.openSync(join(path, DATA_FILE), 'r+')
   let copy: OpenFile | null = null
   try {
     copy = new OpenFile(copyPath)
     copy.checkCounts(copy.readMeta())
     await fs.promises.rename(join(copyPath, DATA_FILE), join(path, DATA_FILE))
   } catch (error) {
-    await Promise.all([copy?.close(), old.close()])
+    fs.closeSync(old)
+    await copy?.close()
     throw error
   }
   try {
@@ -113,22 +111,24 @@ async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): P
   } catch (error) {
     // A power cut may bring the old file back. So it stays whole, and no later batch may count as durable.
     store.onBroken(asError(error))
-    await Promise.all([copy.close(), old.close()])
+    fs.closeSync(old)
+    await copy.close()
     throw error
   }
   store.adopt(copy, old)
 }
 
 /**
- * Frees the blocks of a replaced file that nobody reads any more, in the background and a few at a time.
- * Otherwise closing the file would unmap and free all of them at once, on the event loop.
+ * Closes a replaced file that nobody reads any more. It is cut first, in the background. Otherwise closing it
+ * would unmap all its pages at once, on the event loop.
+ *
+ * @param mayWait - false once the store is being closed, which must not wait for the disk to free a large file.
  */
-export async function freeReplacedFileBlocks(old: FileHandle): Promise<void> {
-  const { size, nlink } = await old.stat()
-  if (nlink > 0) return // somebody has made a hard link to it
-  for (let left = size; left > KEPT_BYTES; ) {
-    left = Math.max(left - CUT_BYTES, KEPT_BYTES)
-    await old.truncate(left)
+export async function closeReplacedFile(old: OpenFile, fd: number, mayWait: () => boolean): Promise<void> {
+  try {
+    await cutDeletedFile(fd, KEPT_BYTES, mayWait)
+  } finally {
+    await old.close()
+    closeDeletedFile(fd)
   }
-  await old.datasync()
 }

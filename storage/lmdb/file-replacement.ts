@@ -10,6 +10,7 @@ import type { ChainId } from '../../protocol/ids.ts'
 import type { StoreFiles } from '../damage-files.ts'
 import { writeFileAtomically } from '../files/atomic-file.ts'
 import { syncPath } from '../files/directories.ts'
+import { removePath } from '../files/large-files.ts'
 import { nodeFiles, nodeStorage } from '../files/node-storage.ts'
 import { createStoreDirectory, DATA_FILE, LOCK_FILE, storeFileBytes } from './file-options.ts'
 
@@ -52,7 +53,7 @@ export function replaceFileIfOrdered(path: string): void {
     syncPath(nodeFiles, folder)
   }
   for (const name of [DATA_FILE, LOCK_FILE, ORDER_FILE]) {
-    fs.rmSync(join(path, name), { force: true })
+    removePath(join(path, name))
     // The order must outlast the old file, and must be gone before the new one exists.
     syncPath(nodeFiles, path)
   }

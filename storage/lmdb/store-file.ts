@@ -1,4 +1,3 @@
-import type { FileHandle } from 'node:fs/promises'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type ClientSessionRecord, DamagedRowError } from '../../chain/store/clean-store.ts'
 import { EXPIRY_INDEX_START } from '../../chain/store/memory-store.ts'
@@ -6,7 +5,7 @@ import { asMillis, type Key, type Millis, type SessionId } from '../../protocol/
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
 import type { StoredRow } from './checked-database.ts'
-import { compactFile, deleteUnfinishedCompactionCopy, freeReplacedFileBlocks } from './compaction.ts'
+import { closeReplacedFile, compactFile, deleteUnfinishedCompactionCopy } from './compaction.ts'
 import {
   buildLmdbOpenOptions,
   createStoreDirectory,
@@ -239,10 +238,10 @@ export class StoreFile implements CompactableFile {
         this.compactions = { count, share: step.share, problem: null }
         beforeStep(step)
       },
-      adopt: (copy, handle) => {
+      adopt: (copy, fd) => {
         const old = this.#file
         this.#opened = copy
-        const retired = this.#inBackground(retire(old, handle))
+        const retired = this.#inBackground(Promise.all(old.readings).then(() => closeReplacedFile(old, fd, () => !this.#isClosed)))
         if (old.readings.size === 0) released = retired
         this.#measure(0)
       },
@@ -277,17 +276,6 @@ export class StoreFile implements CompactableFile {
     while (this.#background.size > 0) await Promise.all(this.#background)
     await runInWriterThread(async () => ({ type: 'close', file: buildLmdbOpenOptions(this.#path) }))
     await this.#opened?.close()
-  }
-}
-
-/** Closes a file that a compaction has replaced, once its last reader has ended. That frees its space. */
-async function retire(old: OpenFile, handle: FileHandle): Promise<void> {
-  await Promise.all(old.readings)
-  try {
-    await freeReplacedFileBlocks(handle)
-  } finally {
-    await old.close()
-    await handle.close()
   }
 }
 

@@ -1,0 +1,66 @@
+/**
+ * Deletes large files without holding the event loop. A file system frees the blocks of a file when the last
+ * name and the last descriptor are gone, and that takes seconds for each gigabyte. So a descriptor is kept
+ * while the name is deleted, and the blocks are freed through it in the background. If the process ends
+ * first, the kernel frees the rest.
+ */
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+
+/** A file is cut by this many bytes at a time, so that the syncs of the log get their turn in between. */
+const CUT_BYTES = 16 * 1024 * 1024
+/** A file of this size is freed in one piece. So a segment of the log stays whole for whoever still reads it. */
+const UNCUT_BYTES = 128 * 1024 * 1024
+
+/** The files are freed one after the other, in one pool thread. This promise never rejects. */
+let queue = Promise.resolve()
+
+/** Deletes a file, or a directory with its content, if it exists. No file in it may be mapped into memory. */
+export function removePath(path: string): void {
+  const descriptors = openLargeFiles(path)
+  try {
+    fs.rmSync(path, { recursive: true, force: true })
+  } finally {
+    for (const fd of descriptors) closeDeletedFile(fd)
+  }
+}
+
+function openLargeFiles(path: string): number[] {
+  try {
+    const stats = fs.lstatSync(path, { throwIfNoEntry: false })
+    if (stats?.isDirectory()) return fs.readdirSync(path).flatMap((name) => openLargeFiles(join(path, name)))
+    return stats?.isFile() && stats.size > CUT_BYTES ? [fs.openSync(path, 'r+')] : []
+  } catch {
+    return [] // the file is then deleted in the usual way
+  }
+}
+
+/** Frees and closes a deleted file in the background. */
+export function closeDeletedFile(fd: number): void {
+  // After an error, the kernel still frees the file when it is closed.
+  const ignore = () => {}
+  queue = queue
+    .then(() => cutDeletedFile(fd, UNCUT_BYTES, () => sleep(0, true, { ref: false })))
+    .catch(ignore)
+    .then(() => promisify(fs.close)(fd))
+    .catch(ignore)
+}
+
+/**
+ * Cuts a file down to `keptBytes`, unless it still has a name, such as a hard link.
+ *
+ * @param mayGoOn - is asked before each step.
+ */
+export async function cutDeletedFile(
+  fd: number,
+  keptBytes: number,
+  mayGoOn: () => boolean | Promise<boolean>,
+): Promise<void> {
+  const { size, nlink } = fs.fstatSync(fd)
+  for (let left = size; nlink === 0 && left > keptBytes && (await mayGoOn()); ) {
+    left = Math.max(left - CUT_BYTES, keptBytes)
+    await promisify(fs.ftruncate)(fd, left)
+  }
+}
