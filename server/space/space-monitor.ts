@@ -174,7 +174,8 @@ export class SpaceMonitor {
     const { logger, clock } = this.#server.environment
     if (isFull === this.#logged.isFull || clock.nowMs() - this.#logged.atMs < LOG_EVERY_MS) return
     this.#logged = { isFull, atMs: clock.nowMs() }
-    if (isFull) logger.error(disk, 'the disk is full, except for its reserve. Delete keys, or make room')
+    if (isFull && disk.freeBytes === 0) logger.error(disk, 'the disk has no free bytes or inodes. Make room')
+    else if (isFull) logger.error(disk, 'the disk is full, except for its reserve. Delete keys, or make room')
     else logger.warn(disk, 'the disk has room again')
   }
 

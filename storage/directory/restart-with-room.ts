@@ -5,10 +5,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '../../runtime/logger.ts'
-import { diskSpaceAt } from '../files/disk-space.ts'
+import { diskSpaceAt, lacksInodes } from '../files/disk-space.ts'
 import { isOutOfSpaceError } from './reserve.ts'
 
 const LOOK_EVERY_MS = 1000
+const NO_INODES = 'the disk has too few free inodes: waiting until other files are deleted (see `df -i`)'
 
 interface RestartOptions<Running> {
   /** The data directory. */
@@ -18,6 +19,12 @@ interface RestartOptions<Running> {
   readonly start: (onFailure: (error: Error) => void) => Promise<Running>
   /** Gets the error of a restart that has failed. It must end the process. */
   readonly onFatal: (error: unknown) => void
+}
+
+/** Every start creates files. Without inodes it would fail, and its supervisor would soon give up. */
+export async function waitForInodes({ path, logger }: { path: string; logger: Logger }): Promise<void> {
+  if (lacksInodes(path)) logger.error(NO_INODES)
+  while (lacksInodes(path)) await sleep(LOOK_EVERY_MS)
 }
 
 export class RestartWithRoom<Running extends { stop(): Promise<void> }> {
@@ -40,13 +47,15 @@ export class RestartWithRoom<Running extends { stop(): Promise<void> }> {
     await (await this.#running).stop()
   }
 
-  #start(): Promise<Running> {
+  async #start(): Promise<Running> {
+    await waitForInodes(this.#options)
     return this.#options.start((error) => {
       if (isOutOfSpaceError(error)) this.#restart().catch(this.#options.onFatal)
     })
   }
 
   async #restart(): Promise<void> {
+    if (lacksInodes(this.#options.path)) this.#options.logger.error(NO_INODES)
     do await sleep(LOOK_EVERY_MS, undefined, { ref: false })
     while (!this.#isStopped && !this.#hasRoom)
     if (this.#isStopped) return
