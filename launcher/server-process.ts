@@ -60,7 +60,8 @@ import type { DataDirectory } from '../storage/directory/directory-identity.ts'
 import { RestartWithRoom } from '../storage/directory/restart-with-room.ts'
 import { checkTransportName, openClientTransport } from '../transport/open-client.ts'
 import { SignThread } from './signs/sign-thread.ts'
-import { checkStoresAfterDeaths, recordCleanStop } from './store-check.ts'
+import { openStartListener, type StartListener } from './start-listener.ts'
+import { checkStoresAfterDeaths } from './store-check.ts'
 
 interface ServerProcessOptions {
   readonly id: string
@@ -139,11 +140,16 @@ export async function startDataServerInThisProcess(
   options: ServerProcessOptions,
 ): Promise<RunningDataServer> {
   let newest: RunningDataServer
+  const { binding = BIND_AS_ADVERTISED, host, httpPort } = options
+  const listen = () => openStartListener(boundAddress(binding, { host, port: httpPort }))
+  let starting: StartListener | null = listen()
   const restarts = new RestartWithRoom({
     path: options.dataPath,
     logger: options.logger,
     start: async (onFailure) => {
-      newest = await startParts(options, onFailure)
+      const listener = starting ?? listen()
+      starting = null
+      newest = await startParts(options, onFailure, listener).finally(listener.close)
       return newest
     },
     onFatal: crashOnBug,
@@ -155,6 +161,7 @@ export async function startDataServerInThisProcess(
 async function startParts(
   options: ServerProcessOptions,
   onFailure: (error: Error) => void,
+  starting: StartListener,
 ): Promise<RunningDataServer> {
   const { id, logger, binding = BIND_AS_ADVERTISED } = options
   checkOptions(options)
@@ -177,7 +184,7 @@ async function startParts(
   const { cluster, savedState } = await findCluster(options, environment, data)
   const { durability, replication } = cluster
   const maySetAside = options.protocolNamed(replication).rebuildsDamagedMembers === true
-  await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
+  const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
   const incarnation = data.nextIncarnation()
   const wiring = new MembershipWiring()
   let redis: TcpRedisListener | null = null
@@ -218,6 +225,7 @@ async function startParts(
     workSignCarrier: signs.carrier(cluster.clusterId),
   })
   programs.onWork = server.work.advance
+  await starting.close()
   const http: HttpListener = await openServerHttpListener({
     server,
     cluster,
@@ -265,7 +273,11 @@ async function startParts(
   return {
     ports: { native: server.address?.port ?? null, http: http.port, redis: redis?.port ?? null },
     status: () => server.status(),
-    stop: () => stopAll({ server, membership, compactor, redis, http, signs, tls, data, savedState, logger }),
+    stop: () =>
+      stopAll(
+        { server, membership, compactor, redis, http, signs, tls, data, savedState, logger },
+        recordCleanStop,
+      ),
   }
 }
 
@@ -334,7 +346,7 @@ interface Parts {
   readonly logger: Logger
 }
 
-async function stopAll(parts: Parts): Promise<void> {
+async function stopAll(parts: Parts, recordCleanStop: () => void): Promise<void> {
   const { server, membership, compactor, redis, http, signs, tls, data, savedState, logger } = parts
   compactor.stop()
   // The next head cannot begin while a client caches keys of this one. So go on serving until none does.
@@ -344,7 +356,7 @@ async function stopAll(parts: Parts): Promise<void> {
   await redis?.close()
   await server.stop()
   if (server.storageError === null) await savedState.flush()
-  recordCleanStop(data.path)
+  recordCleanStop()
   await http.close()
   await signs.close()
   tls?.close()

@@ -1,18 +1,18 @@
-/** The child process of store-check.ts. It reads every row of each store whose path it is sent. */
+/** The child process of store-check.ts. It opens each store that it is sent, reads rows, and writes once. */
 import { DamagedRowError } from '../chain/store/clean-store.ts'
 import { asError } from '../runtime/as-error.ts'
 import { isDiskFull } from '../storage/files/disk-space.ts'
 import { openLmdbStore } from '../storage/lmdb/lmdb-store.ts'
-import type { StoreCheckMessage } from './store-check.ts'
+import type { StoreCheckMessage, StoreCheckRequest } from './store-check.ts'
 
 const send = (message: StoreCheckMessage) => new Promise((resolve) => process.send?.(message, resolve))
 
-async function check(path: string): Promise<StoreCheckMessage> {
+async function check({ path, near }: StoreCheckRequest): Promise<StoreCheckMessage> {
   try {
     const reasons: string[] = []
     const store = openLmdbStore({ path, onDamage: (reason) => reasons.push(reason) })
     try {
-      for (const _ of store.snapshot().checkRows()) await send({ type: 'progress' })
+      for (const _ of store.checkRows(near)) await send({ type: 'progress' })
       // Only a write reads LMDB's list of free pages. This one stores the same position again.
       if (store.meta.applied.seq > 0 && !isDiskFull(path)) store.setMeta({})
     } finally {
@@ -25,5 +25,5 @@ async function check(path: string): Promise<StoreCheckMessage> {
   }
 }
 
-process.on('message', (path) => void check(String(path)).then(send))
+process.on('message', (request: StoreCheckRequest) => void check(request).then(send))
 process.on('disconnect', () => process.exit())

@@ -33,13 +33,6 @@ export interface StoreSnapshot {
   page(after: Key | null, bytesMax: number, prefix?: Key): StoredItem[]
   /** Yields all items in byte order. @throws as `page` does, also at the end if they are not `rowCount`. */
   items(): Generator<StoredItem, void>
-  /**
-   * Checks every row of the store's file, also the sessions, the expiry index and the position, and then their
-   * number. It pauses after each few hundred kilobytes, and yields how many bytes it has read.
-   *
-   * @throws as `page` does.
-   */
-  checkRows(): Generator<number, void>
   close(): void
 }
 

@@ -10,6 +10,7 @@ import { asKey } from '../../protocol/ids.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { replicationProtocolByName } from '../../replication/hosts.ts'
 import { asError } from '../../runtime/as-error.ts'
+import { boundAddress } from '../../runtime/binding.ts'
 import { foreignCoordinatorRefusal, openClusterSession } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSource } from '../../runtime/node-control-environment.ts'
@@ -18,9 +19,11 @@ import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+import { waitForInodes } from '../../storage/directory/restart-with-room.ts'
 import { writeFileAtomically } from '../../storage/files/atomic-file.ts'
 import { nodeStorage } from '../../storage/files/node-storage.ts'
 import { startDataServerInThisProcess } from '../server-process.ts'
+import { openStartListener } from '../start-listener.ts'
 import { joinRequestRoute } from './admission.ts'
 import { CoordinatorChildProcess, type CoordinatorChildProcessOptions } from './coordinator-child.ts'
 import { classifyHost } from './dial-back.ts'
@@ -28,7 +31,13 @@ import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_HTTP_PATH } from './join-messages.ts'
 import { FIRST_USERS, NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { openNodeTls } from './node-tls.ts'
-import { checkSecret, type NodeSetupOptions, prepareNodeDirectory, removedNodeText } from './prepare.ts'
+import {
+  checkSecret,
+  type NodeSetupOptions,
+  portsAfterRestart,
+  prepareNodeDirectory,
+  removedNodeText,
+} from './prepare.ts'
 import { refuseIfClone, refuseIfClusterHasOtherCopy } from './refuse-clone.ts'
 import { NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
 import { addToRoster, markRemovedInRoster, serverIdForNode } from './roster.ts'
@@ -61,7 +70,10 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const directory = new NodeDirectory(options.dataPath)
   checkSecret(directory, { isChanging: options.formerSecretFile !== null })
   const knownTls = await openNodeTls(directory, options)
-  await refuseIfClone(directory, { host }, knownTls)
+  await answerChecksDuring(directory, options, async () => {
+    await waitForInodes({ path: directory.path, logger })
+    await refuseIfClone(directory, { host }, knownTls)
+  })
   const tls = await prepareNodeDirectory(directory, options, knownTls)
   const { tlsFiles } = directory.state
 
@@ -82,8 +94,10 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     source.refusalOf,
   )
   const patience = setTimeout(() => say(waitingText(directory)), NOT_READY_REPORT_DELAY_MS)
-  if (directory.state.movedFrom !== null) await finishMove(client, directory)
-  if (role === 'founding') await finishFounding(client, directory)
+  if (directory.state.movedFrom !== null)
+    await answerChecksDuring(directory, options, () => finishMove(client, directory))
+  if (role === 'founding')
+    await answerChecksDuring(directory, options, () => finishFounding(client, directory))
   const number =
     directory.state.number ??
     (await retryOnSessionLossOrMissingZnode(() => addToRoster(client, directory.state)))
@@ -153,6 +167,21 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
       say(`Node ${serverIdForNode(number)} has stopped.`)
     },
   }
+}
+
+/**
+ * Answers `/healthz` while a step of the start waits. A new node does so only once it has its number, so that a
+ * script which starts the next node after that answer knows the names that the nodes get.
+ */
+async function answerChecksDuring(
+  directory: NodeDirectory,
+  options: NodeOptions,
+  step: () => Promise<void>,
+): Promise<void> {
+  if (!directory.hasNode || directory.state.number === null) return step()
+  const port = portsAfterRestart(directory.state, options)['http-port']
+  const listener = openStartListener(boundAddress(options.binding, { host: options.host, port }))
+  await step().finally(listener.close)
 }
 
 function coordinatorSourceOf(directory: NodeDirectory, { logger }: NodeOptions): CoordinatorSource {

@@ -12,6 +12,7 @@
 import type { Database, RangeOptions, RootDatabase, RootDatabaseOptions } from 'lmdb'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { asError } from '../../runtime/as-error.ts'
+import type { LastKeys } from './last-keys.ts'
 import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
 import { SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
 import { hasSoundKey, hasSoundPayload } from './row-checksums.ts'
@@ -49,9 +50,13 @@ type Range = Omit<RangeOptions, 'start' | 'end' | 'transaction'> &
  */
 const UNCOPIED = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
 
+/** A page holds fewer rows than this. */
+const ROWS_AROUND = 256
+
 /** Every method that reads throws a `DamagedRowError`, and no other error. */
 export class CheckedDatabase {
-  readonly #name: SubDatabaseName
+  readonly name: SubDatabaseName
+  readonly #lastKeys: LastKeys | null
   readonly #number: number
   readonly #database: Database<Buffer, PhysicalKey>
   /** The last gap that was checked. New keys often arrive in order, and then all fall into one gap. */
@@ -64,8 +69,9 @@ export class CheckedDatabase {
   readonly #probedRows: Iterable<StoredRow>
 
   /** @param create - whether a missing sub-database is created. Otherwise it counts as damage. */
-  constructor(root: RootDatabase, name: SubDatabaseName, create: boolean) {
-    this.#name = name
+  constructor(root: RootDatabase, name: SubDatabaseName, create: boolean, lastKeys: LastKeys | null = null) {
+    this.#lastKeys = lastKeys
+    this.name = name
     this.#number = SUB_DATABASE_NAMES.indexOf(name)
     // The library documents `keyEncoder` and `create` for every database, but its types lack them.
     const options: RootDatabaseOptions & { name: string; create: boolean } = {
@@ -99,6 +105,7 @@ export class CheckedDatabase {
   }
 
   getUnchecked(key: PhysicalKey): Buffer | undefined {
+    this.#lastKeys?.note(this.#number, key)
     try {
       return this.#database.getBinaryFast(key)
     } catch (error) {
@@ -108,6 +115,7 @@ export class CheckedDatabase {
 
   /** Yields all rows from `start` in byte order, as they are now or as a transaction sees them. */
   *from(start: PhysicalKey, transaction?: LmdbTransaction): Generator<StoredRow, void> {
+    this.#lastKeys?.note(this.#number, start)
     let previous = this.#keyAtOrBefore(start, transaction)
     const first = previous === null ? this.#firstKey(undefined, false, transaction) : null
     let rows: Iterator<StoredRow> | undefined
@@ -120,6 +128,7 @@ export class CheckedDatabase {
           throw this.#outOfOrder()
         previous = key
         yield next.value
+        this.#lastKeys?.note(this.#number, key)
       }
     } catch (error) {
       throw this.#asDamage(error)
@@ -127,6 +136,19 @@ export class CheckedDatabase {
       rows?.return?.() // closes the cursor
     }
     this.#checkIsLast(previous, transaction)
+  }
+
+  /** Reads the rows on both sides of a key, so that LMDB meets the pages that a read or a write of it needs. */
+  readAround(key: PhysicalKey): void {
+    this.get(key)
+    let start = key
+    try {
+      for (start of this.#database.getKeys({ start: key, reverse: true, limit: ROWS_AROUND }));
+    } catch (error) {
+      throw this.#asDamage(error)
+    }
+    let count = 0
+    for (const _ of this.from(start)) if (++count > 2 * ROWS_AROUND) return
   }
 
   #checkAbsent(key: PhysicalKey): void {
@@ -149,7 +171,7 @@ export class CheckedDatabase {
     const isLast =
       key === this.#firstKey(undefined, true, transaction) &&
       (key !== null || transaction !== undefined || this.stats.entryCount === 0)
-    if (!isLast) throw new DamagedRowError(`some rows of the table "${this.#name}" cannot be reached`)
+    if (!isLast) throw new DamagedRowError(`some rows of the table "${this.name}" cannot be reached`)
   }
 
   /** Returns the checked key of the first row of a range. Without `start`, it begins at the edge. */
@@ -183,17 +205,17 @@ export class CheckedDatabase {
 
   #checkKey(key: PhysicalKey, value: Buffer): void {
     if (!hasSoundKey(this.#number, key, value))
-      throw new DamagedRowError(`a key in the table "${this.#name}" does not match its checksum`)
+      throw new DamagedRowError(`a key in the table "${this.name}" does not match its checksum`)
   }
 
   #outOfOrder(): DamagedRowError {
-    return new DamagedRowError(`the rows of the table "${this.#name}" are out of order`)
+    return new DamagedRowError(`the rows of the table "${this.name}" are out of order`)
   }
 
   #asDamage(cause: unknown): DamagedRowError {
     if (cause instanceof DamagedRowError) return cause
     this.#database.resetReadTxn() // after an error, LMDB refuses all reads in the same transaction
-    const message = `the table "${this.#name}" cannot be read: ${asError(cause).message}`
+    const message = `the table "${this.name}" cannot be read: ${asError(cause).message}`
     return new DamagedRowError(message, null, { cause })
   }
 }

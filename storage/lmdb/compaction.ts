@@ -16,6 +16,7 @@ import { syncPathAsync } from '../files/directories.ts'
 import { isDiskFull } from '../files/disk-space.ts'
 import { closeDeletedFile, cutDeletedFile, removePath } from '../files/large-files.ts'
 import { nodeFiles } from '../files/node-storage.ts'
+import { padToLastPage } from './file-length.ts'
 import {
   buildLmdbOpenOptions,
   DATA_FILE,
@@ -93,6 +94,7 @@ async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): P
   const { path } = store
   const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
   await run({ type: 'copy', file }) // throws if the copy has missed a batch since the last step
+  if (padToLastPage(copyPath)) await syncPathAsync(nodeFiles, join(copyPath, DATA_FILE))
   const old = fs.openSync(join(path, DATA_FILE), 'r+')
   let copy: OpenFile | null = null
   try {

@@ -41,10 +41,11 @@ export interface IncrementalFileCopy {
   readonly target: RawLmdbFile
   /**
    * Copies the next rows in one durable transaction.
+   * @param onRow - gets the key of each row that was read.
    * @throws if the copy cannot be written, or has missed a batch. If the source is damaged, the error has the
    * code `damaged`.
    */
-  step(): CopyProgress
+  step(onRow: (database: number, key: Buffer) => void): CopyProgress
   /**
    * Repeats a batch that the source has committed. A failure is kept for `step`, because the store is well.
    */
@@ -87,7 +88,7 @@ export function beginFileCopy(
   }
 
   /** Reads rows after the cursor, and moves the cursor past them. */
-  function nextRows(bytesMax: number): RowChange[] {
+  function nextRows(bytesMax: number, onRow: (database: number, key: Buffer) => void): RowChange[] {
     const rows: RowChange[] = []
     let bytes = 0
     for (; cursor.database < source.databases.length; cursor = { database: cursor.database + 1, key: null }) {
@@ -99,6 +100,7 @@ export function beginFileCopy(
         if (!checksums.isSound(database, key, row.value)) throw new Error('a row does not match its checksum')
         if (previous !== null && key.compare(previous) <= 0) throw new Error('the rows are out of order')
         previous = key
+        onRow(database, key)
         rows.push({ database, key, value: row.value })
         bytes += key.length + row.value.length
         if (bytes < bytesMax) continue
@@ -115,11 +117,11 @@ export function beginFileCopy(
     return counts.reduce((sum, count) => sum + count, 0)
   }
 
-  function step(): CopyProgress {
+  function step(onRow: (database: number, key: Buffer) => void): CopyProgress {
     if (failure !== null) throw failure
     let rows: RowChange[]
     try {
-      rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes))
+      rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes), onRow)
     } catch (error) {
       source.root.resetReadTxn()
       throw damage(`the store cannot be copied: ${(error as Error).message}`)

@@ -32,7 +32,7 @@ export const storeFileBytes = (path: string, name = DATA_FILE): number =>
 /** The size of the lock file that LMDB creates itself. It also accepts a larger one. */
 const LOCK_BYTES_MIN = 8272
 /** LMDB begins a file with two pages of its own. */
-const HEADER_BYTES = 2 * PAGE_BYTES
+export const HEADER_BYTES = 2 * PAGE_BYTES
 
 /**
  * Prepares the directory of a store that is not open, so that a full disk cannot end the process.
@@ -57,30 +57,6 @@ export function prepareStoreDirectory(path: string): void {
 /** Returns the inode of a store's file, or null if it does not exist. */
 export const storeFileInode = (path: string): bigint | null =>
   fs.statSync(join(path, DATA_FILE), { bigint: true, throwIfNoEntry: false })?.ino ?? null
-
-/** Where each of LMDB's two first pages has its magic number, and the number of the file's last page. */
-const META_PAGE = { magicAt: 24, magic: 0xbeefc0de, lastPageAt: 144 }
-
-/**
- * Whether a store's file has a wrong header, or is shorter than the header says. LMDB may crash on such a file.
- * This is no proof of damage, because LMDB does not write free pages at the end.
- */
-export function seemsCutShort(path: string): boolean {
-  const fileBytes = storeFileBytes(path)
-  if (fileBytes < HEADER_BYTES) return false
-  const header = Buffer.alloc(HEADER_BYTES)
-  const file = fs.openSync(join(path, DATA_FILE), 'r')
-  try {
-    fs.readSync(file, header)
-  } finally {
-    fs.closeSync(file)
-  }
-  return [0, PAGE_BYTES].some(
-    (page) =>
-      header.readUInt32LE(page + META_PAGE.magicAt) !== META_PAGE.magic ||
-      (header.readUIntLE(page + META_PAGE.lastPageAt, 6) + 1) * PAGE_BYTES > fileBytes,
-  )
-}
 
 /**
  * LMDB's errors for a file that makes no sense: PAGE_NOTFOUND, CORRUPTED, VERSION_MISMATCH, INVALID,

@@ -55,6 +55,7 @@ import { isDiskFull } from '../files/disk-space.ts'
 import { WriteBatchMemoryQuota } from './batch-memory-quota.ts'
 import { PAGE_BYTES } from './file-options.ts'
 import { ItemReadCache } from './item-read-cache.ts'
+import type { LastKey } from './last-keys.ts'
 import { overlaysSinceLastClear, scanOverlaysAndLmdb } from './merged-items.ts'
 import { checkCount } from './open-file.ts'
 import { type SealedOverlay, type UnflushedItem, UnflushedWriteOverlay } from './overlay.ts'
@@ -465,13 +466,10 @@ export class LmdbStore implements DurableStore {
     const layers = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))
     const reading = layers.at(-1)?.cleared === true ? null : this.#file.beginReading()
     let open = true
-    /** The running calls of `checkRows`. Their cursors must be closed before the transaction. */
-    const checks: Generator<number, void>[] = []
     const close = () => {
       if (!open) return
       open = false
       this.#snapshots.delete(close)
-      for (const check of checks) check.return()
       reading?.done()
     }
     this.#snapshots.add(close)
@@ -498,14 +496,17 @@ export class LmdbStore implements DurableStore {
         yield* found
       }
     }
-    function* checkRows(): Generator<number, void> {
-      if (reading === null) return
-      const check = reading.checkRows()
-      checks.push(check)
-      for (let step = read(() => check.next()); step.done !== true; step = read(() => check.next()))
-        yield step.value
-    }
-    return { applied, keyCount, rowCount, page, items, checkRows, close }
+    return { applied, keyCount, rowCount, page, items, close }
+  }
+
+  /**
+   * Checks every row of the file and their number, or reads only the rows `near` some keys. It pauses now and
+   * then. Nothing may be written meanwhile.
+   *
+   * @throws {DamagedRowError}
+   */
+  checkRows(near: readonly LastKey[] | null): Iterable<unknown> {
+    return this.#file.checkRows(near)
   }
 
   #schedule(): void {

@@ -13,8 +13,9 @@ import {
 import { countedRowsSchema, scrubProgressSchema } from '../../protocol/scrub.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { FormatError } from '../files/format-error.ts'
-import { CheckedDatabase, checkPayload, type LmdbTransaction } from './checked-database.ts'
+import { CheckedDatabase, checkPayload } from './checked-database.ts'
 import { buildLmdbOpenOptions, isDamageErrorCode, PAGE_BYTES, storeFileInode } from './file-options.ts'
+import { type LastKey, LastKeys } from './last-keys.ts'
 import { OrderedTable } from './ordered-table.ts'
 import type { StoreMetaAfterOverlay } from './overlay.ts'
 import { encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
@@ -61,6 +62,7 @@ export class OpenFile {
   readonly readings = new Set<Promise<void>>()
   readonly inode: bigint | null
   readonly #path: string
+  readonly #lastKeys: LastKeys | null
   readonly #databases: Record<SubDatabaseName, CheckedDatabase>
 
   /**
@@ -69,11 +71,13 @@ export class OpenFile {
    */
   constructor(path: string) {
     this.#path = path
+    this.#lastKeys = LastKeys.openIfWanted(path)
     let root: RootDatabase | undefined
     try {
       root = open({ ...buildLmdbOpenOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
-      this.#databases = openDatabases(root, path)
+      this.#databases = openDatabases(root, path, this.#lastKeys)
     } catch (cause) {
+      this.#lastKeys?.close()
       void root?.close()
       if (!isDamageErrorCode((cause as { code?: unknown }).code)) throw cause
       throw new DamagedRowError(`the store cannot be opened: ${asError(cause).message}`, null, { cause })
@@ -86,8 +90,8 @@ export class OpenFile {
   }
 
   /** Returns null if nothing has been written to the file yet. */
-  readMeta(transaction?: LmdbTransaction): StoredMeta | null {
-    return metaIn(this.#databases.state, this.#path, transaction)
+  readMeta(): StoredMeta | null {
+    return metaIn(this.#databases.state, this.#path)
   }
 
   *readSessions(): Generator<ClientSessionRecord, void> {
@@ -115,12 +119,12 @@ export class OpenFile {
   }
 
   /** Reads and checks every row, and then their number. It pauses by yielding the bytes that it has read. */
-  *checkRows(transaction: LmdbTransaction): Generator<number, void> {
+  *checkRows(): Generator<number, void> {
     const counts = new Map<SubDatabaseName, number>()
     let [rows, bytes] = [0, 0]
     for (const name of SUB_DATABASE_NAMES) {
       let count = 0
-      for (const { key, value } of this.#databases[name].from('', transaction)) {
+      for (const { key, value } of this.#databases[name].from('')) {
         checkPayload(name, value)
         count++
         bytes += key.length + value.length
@@ -130,8 +134,13 @@ export class OpenFile {
       }
       counts.set(name, count)
     }
-    checkAllCounts(this.readMeta(transaction), (name) => counts.get(name) ?? 0)
+    checkAllCounts(this.readMeta(), (name) => counts.get(name) ?? 0)
     yield bytes
+  }
+
+  /** Reads the rows around some keys. It pauses after each key. */
+  *readAround(keys: readonly LastKey[]): Generator<void, void> {
+    for (const { table, key } of keys) yield this.#databases[table].readAround(key)
   }
 
   /** Makes reads see the batch that the writer thread has just committed. */
@@ -148,26 +157,31 @@ export class OpenFile {
   }
 
   close(): Promise<void> {
+    this.#lastKeys?.close()
     return this.root.close()
   }
 }
 
 /** A crash may have interrupted the creation of the sub-databases, but only before the first batch. */
-function openDatabases(root: RootDatabase, path: string): Record<SubDatabaseName, CheckedDatabase> {
+function openDatabases(
+  root: RootDatabase,
+  path: string,
+  lastKeys: LastKeys | null,
+): Record<SubDatabaseName, CheckedDatabase> {
   const state = new CheckedDatabase(root, 'state', true)
   // Up to format 3, the state was plain JSON.
   const raw = state.getUnchecked(META_KEY)
   const older = raw && parseJsonWithSchema(formatSchema, raw.toString('utf8', 0, raw.length))
   if (older) throw new FormatError(`the store in ${path}`, older.format, FORMAT)
   const isNew = metaIn(state, path) === null
-  const opened = SUB_DATABASE_NAMES.map((name) => [name, new CheckedDatabase(root, name, isNew)])
+  const opened = SUB_DATABASE_NAMES.map((name) => [name, new CheckedDatabase(root, name, isNew, lastKeys)])
   const databases = Object.fromEntries(opened) as Record<SubDatabaseName, CheckedDatabase>
   if (isNew) checkAllCounts(null, (name) => databases[name].stats.entryCount)
   return databases
 }
 
-function metaIn(state: CheckedDatabase, path: string, transaction?: LmdbTransaction): StoredMeta | null {
-  for (const { value } of state.from('', transaction)) {
+function metaIn(state: CheckedDatabase, path: string): StoredMeta | null {
+  for (const { value } of state.from('')) {
     checkPayload('state', value)
     const json = copyPayload(value).toString()
     const refuse = (problem: string) => new DamagedRowError(`the state of the store is corrupt: ${problem}`)

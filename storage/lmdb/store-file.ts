@@ -6,6 +6,7 @@ import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
 import type { StoredRow } from './checked-database.ts'
 import { closeReplacedFile, compactFile, deleteUnfinishedCompactionCopy } from './compaction.ts'
+import { padToLastPage } from './file-length.ts'
 import {
   buildLmdbOpenOptions,
   createStoreDirectory,
@@ -14,6 +15,7 @@ import {
   storeFileInode,
 } from './file-options.ts'
 import { replaceFileIfOrdered } from './file-replacement.ts'
+import type { LastKey } from './last-keys.ts'
 import { OpenFile, putMeta, type StoredMeta } from './open-file.ts'
 import type { SealedOverlay, UnflushedItem } from './overlay.ts'
 import { encodeOrderedNumber } from './physical-keys.ts'
@@ -32,7 +34,6 @@ const STEP_BYTES = 2 * 1024 * 1024
 /** A view of the items that later batches and compactions do not change. The caller ends it with `done`. */
 interface Reading {
   from(start: Key): Generator<StoredRow, void>
-  checkRows(): Generator<number, void>
   done(): void
 }
 
@@ -114,6 +115,12 @@ export class StoreFile implements CompactableFile {
     this.#file.checkSessions(range)
   }
 
+  /** @param near - the keys around which rows are read. If null, all rows are checked. */
+  checkRows(near: readonly LastKey[] | null): Iterable<unknown> {
+    if (this.#opened === null) return []
+    return near === null ? this.#opened.checkRows() : this.#opened.readAround(near)
+  }
+
   /** Begins a read transaction, which sees the items as they are now. */
   beginReading(): Reading {
     const file = this.#file
@@ -126,7 +133,6 @@ export class StoreFile implements CompactableFile {
     readings.add(ended)
     return {
       from: (start) => items.from(start, transaction),
-      checkRows: () => file.checkRows(transaction),
       done: () => {
         transaction.done()
         readings.delete(ended)
@@ -157,6 +163,7 @@ export class StoreFile implements CompactableFile {
       putMeta(meta, writes)
       return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
     })
+    padToLastPage(this.#path)
     this.#opened ??= new OpenFile(this.#path)
     this.#opened.onWritten()
     this.#meta = meta
@@ -241,7 +248,9 @@ export class StoreFile implements CompactableFile {
       adopt: (copy, fd) => {
         const old = this.#file
         this.#opened = copy
-        const retired = this.#inBackground(Promise.all(old.readings).then(() => closeReplacedFile(old, fd, () => !this.#isClosed)))
+        const retired = this.#inBackground(
+          Promise.all(old.readings).then(() => closeReplacedFile(old, fd, () => !this.#isClosed)),
+        )
         if (old.readings.size === 0) released = retired
         this.#measure(0)
       },

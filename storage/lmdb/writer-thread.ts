@@ -6,6 +6,7 @@
  * as a few buffers, and on Linux it has a lower priority than the threads that serve clients.
  */
 import { once } from 'node:events'
+import type * as Fs from 'node:fs'
 import { createRequire } from 'node:module'
 import type * as Os from 'node:os'
 import type * as Threads from 'node:worker_threads'
@@ -22,6 +23,7 @@ import {
   type RowChange,
 } from './file-copy.ts'
 import { isDamageErrorCode } from './file-options.ts'
+import { createKeyWriter, LAST_KEYS } from './last-keys.ts'
 import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
 import { createRawRowChecksums, type RawRowChecksums, ROW_LAYOUT } from './row-checksums.ts'
 
@@ -62,6 +64,7 @@ interface JobFailure {
 interface WorkerData {
   readonly layout: typeof ROW_LAYOUT
   readonly names: readonly string[]
+  readonly lastKeys: typeof LAST_KEYS
   readonly busy: Int32Array<SharedArrayBuffer>
 }
 
@@ -110,9 +113,10 @@ async function handOver(job: Job): Promise<CopyProgress | null> {
 function startWorker(): Worker {
   const lmdb = JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))
   const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os'), require('node:zlib')`
+  const functions = [writeChunks, beginFileCopy, createRawRowChecksums, createKeyWriter]
   // Start the thread from a function's source text, so that a bundle needs no separate worker file.
-  const source = `(${serveJobs})(${parts}, ${writeChunks}, ${beginFileCopy}, ${createRawRowChecksums})`
-  const workerData: WorkerData = { layout: ROW_LAYOUT, names: SUB_DATABASE_NAMES, busy }
+  const source = `(${serveJobs})(${parts}, require('node:fs'), ${functions})`
+  const workerData: WorkerData = { layout: ROW_LAYOUT, names: SUB_DATABASE_NAMES, lastKeys: LAST_KEYS, busy }
   process.on('exit', awaitJob)
   return new Worker(source, { eval: true, execArgv: [], workerData }).on('error', () => {
     process.off('exit', awaitJob)
@@ -133,12 +137,14 @@ function awaitJob(): void {
  * writing thread, so it must use nothing else of this file.
  *
  * @param databases - those of `SUB_DATABASE_NAMES`, opened with binary keys.
+ * @param beforeChange - is called before each row is put or removed.
  * @param changes - if given, it gets every row that is put or removed.
  */
 function writeChunks(
   databases: readonly RawLmdbDatabase[],
   chunks: readonly Uint8Array<ArrayBuffer>[],
   checksums: RawRowChecksums,
+  beforeChange: (database: number, key: Buffer) => void,
   changes?: RowChange[],
 ): void {
   const tails = databases.at(-1) as RawLmdbDatabase
@@ -157,6 +163,7 @@ function writeChunks(
         value = next !== undefined && value.equals(next.subarray(0, valueBytes)) ? checksums.emptyRow() : null
       }
       if (value !== null) checksums.seal(kind & 0x7f, key, value)
+      beforeChange(kind & 0x7f, key)
       if (value === null) database.removeSync(key)
       else database.putSync(key, value)
       changes?.push({ database: kind & 0x7f, key, value })
@@ -173,12 +180,14 @@ function serveJobs(
   lmdb: typeof Lmdb,
   os: typeof Os,
   zlib: typeof Zlib,
+  fs: typeof Fs,
   write: typeof writeChunks,
   copy: typeof beginFileCopy,
   createChecksums: typeof createRawRowChecksums,
+  createNoter: typeof createKeyWriter,
 ): void {
   const port = threads.parentPort as Threads.MessagePort
-  const { layout, names, busy }: WorkerData = threads.workerData
+  const { layout, names, lastKeys, busy }: WorkerData = threads.workerData
   const checksums = createChecksums(zlib.crc32, layout)
   const files = new Map<string, RawLmdbFile>()
   /** The copies of running compactions, by the path of their source. */
@@ -214,7 +223,7 @@ function serveJobs(
     return found
   }
 
-  function run(job: Job): CopyProgress | null {
+  function run(job: Job, noteKey: (database: number, key: Buffer) => void): CopyProgress | null {
     const { path } = job.file
     switch (job.type) {
       case 'write': {
@@ -222,7 +231,7 @@ function serveJobs(
         const changes: RowChange[] | undefined = copies.has(path) ? [] : undefined
         root.transactionSync(() => {
           if (job.clears) for (const database of databases) database.clearSync()
-          write(databases, job.chunks, checksums, changes)
+          write(databases, job.chunks, checksums, noteKey, changes)
         })
         if (changes !== undefined) copyOf(job.file).follow(changes, job.clears)
         return null
@@ -235,7 +244,7 @@ function serveJobs(
         copies.set(path, copy(opened(job.file), open(job.target), job.stepBytes, checksums))
         return null
       case 'copy':
-        return copyOf(job.file).step()
+        return copyOf(job.file).step(noteKey)
       case 'adopt-copy': {
         const { target } = copyOf(job.file)
         void files.get(path)?.root.close()
@@ -252,12 +261,15 @@ function serveJobs(
 
   port.on('message', (job: Job) => {
     let result: CopyProgress | JobFailure | null
+    const noter = createNoter(fs, lastKeys, job.file.path)
     try {
-      result = run(job)
+      // The thread's slots follow those of the main thread. Its keys begin with a constant byte.
+      result = run(job, (database, key) => noter?.write(names.length + database, key.subarray(1)))
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error)
       result = { message, code: (error as Partial<JobFailure> | null)?.code }
     }
+    noter?.close()
     Atomics.store(busy, 0, 0)
     Atomics.notify(busy, 0)
     // Hand the chunks back to be freed. This thread allocates little, so its own collector runs too seldom.

@@ -3,13 +3,14 @@ import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { afterEach, beforeEach, expect, test } from 'vitest'
-import { checkStoresAfterDeaths, recordCleanStop } from '../../launcher/store-check.ts'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { checkStoresAfterDeaths } from '../../launcher/store-check.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
 const CHAINS = ['c0', 'c1', 'c2']
 let dataPath: string
+let recordCleanStop: () => void
 const storePath = (chain: string) => join(dataPath, 'chains', chain)
 const namesIn = (folder: string) =>
   fs.existsSync(join(dataPath, folder)) ? fs.readdirSync(join(dataPath, folder)) : []
@@ -35,7 +36,7 @@ async function start(signal?: NodeJS.Signals, maySetAside = true): Promise<strin
     checked.push(chain)
     if (chain === 'c1' && signal !== undefined) process.kill(childPid, signal)
   }
-  await checkStoresAfterDeaths({ dataPath, maySetAside, logger: pino({}, { write }) })
+  recordCleanStop = await checkStoresAfterDeaths({ dataPath, maySetAside, logger: pino({}, { write }) })
   return checked
 }
 
@@ -51,7 +52,7 @@ async function rowCounts(): Promise<number[]> {
 
 test('stores are checked only after two deaths in a row, and sound ones stay', async () => {
   await dieTwice()
-  recordCleanStop(dataPath)
+  recordCleanStop()
   await dieTwice()
   expect(await start()).toEqual(CHAINS)
   expect([namesIn('damaged'), await rowCounts()]).toEqual([[], [1, 1, 1]])
@@ -77,10 +78,62 @@ test('a protocol that cannot rebuild a member keeps the store', async () => {
   expect([namesIn('damaged'), await rowCounts()]).toEqual([['c1'], [1, 1, 1]])
 })
 
-test('a damaged row only marks its store, and a stopped child blames none', async () => {
+const keyOf = (i: number) => asKey(`key ${String(i).padStart(5, '0')}`)
+const itemOf = (i: number) => ({
+  key: keyOf(i),
+  value: Buffer.of(1),
+  version: asSeq(1),
+  expiresAtWallMs: asMillis(0),
+})
+
+async function useStore(work: (store: LmdbStore) => unknown): Promise<void> {
+  const store = openLmdbStore({ path: storePath('c2') })
+  await work(store)
+  await store.close()
+}
+
+// A damaged key stands in for a page that crashes LMDB: the child's verdict shows whether it has read that row.
+test.each<[string, (store: LmdbStore, i: number) => unknown]>([
+  ['read', (store, i) => store.get(keyOf(i))],
+  ['scanned', (store, i) => store.scan({ prefix: asKey(''), after: keyOf(i - 1000), limit: 1000 })],
+  [
+    'written',
+    async (store, i) => {
+      store.putSnapshotItem(itemOf(i))
+      store.get(keyOf(0))
+      await store.flush()
+    },
+  ],
+])('after any number of deaths, only the rows around the key that was %s last are read', async (_, use) => {
+  await useStore((store) => {
+    for (let i = 0; i < 5000; i++) store.putSnapshotItem(itemOf(i))
+  })
   const file = join(storePath('c2'), 'data.mdb')
-  fs.writeFileSync(file, fs.readFileSync(file, 'latin1').replace('=1000', '=9000'), 'latin1')
+  fs.writeFileSync(file, fs.readFileSync(file, 'latin1').replaceAll('key 04000', 'key 0400/'), 'latin1')
   await dieTwice()
-  await start('SIGTERM')
-  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c2'], [1, 1, 1]])
+  await start()
+  await useStore((store) => use(store, 2000))
+  await start()
+  expect(namesIn('damaged')).toEqual([])
+  await useStore((store) => use(store, 3900))
+  await start('SIGTERM') // a stopped child blames no store
+  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c2'], [1, 1, 5001]])
+  recordCleanStop()
+  await start()
+  expect(namesIn('chains/c2')).not.toContain('last-keys')
+})
+
+test('free pages that LMDB has not written do not make a file look cut short', async () => {
+  const truncate = vi.spyOn(fs, 'truncateSync')
+  fs.rmSync(storePath('c2'), { recursive: true })
+  await useStore(async (store) => {
+    // The second batch takes new pages at the end of the file, and frees them again.
+    for (const [i, value] of [Buffer.of(1), null].entries()) {
+      const writes = Array.from({ length: 3000 }, (_, key) => ({ ...itemOf(key), value }))
+      store.apply({ epoch: asEpoch(1), seq: asSeq(1 + i), origin: null, writes, sessions: null })
+      await store.flush()
+    }
+  })
+  expect(truncate).toHaveBeenCalled()
+  expect(await start()).toEqual([])
 })

@@ -57,7 +57,6 @@ test('a backup has the write', async () => {
       items: function* () {
         yield* items
       },
-      checkRows: function* () {},
       close: () => {},
     }
   })

@@ -111,7 +111,7 @@ test('100 random damaged rows are all found, and none is served or copied', {
     else if (how.kind !== 'flip-key') expectRightOrRefused(store, name)
     const backup = orDamage(() => Array.from(store.snapshot().items(), asText))
     if (!(backup instanceof DamagedRowError)) expect(backup, name).toEqual(expected.at(-2))
-    expect(() => [...store.snapshot().checkRows()], name).toThrow(DamagedRowError)
+    expect(() => [...store.checkRows(null)], name).toThrow(DamagedRowError)
     await expect(
       store.file.compact(() => {}),
       name,

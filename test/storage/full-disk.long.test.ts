@@ -3,10 +3,13 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pino } from 'pino'
 import { expect, type TestContext, test, vi } from 'vitest'
 import type { Entry } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import { seemsCutShort } from '../../storage/lmdb/file-options.ts'
+import { RestartWithRoom } from '../../storage/directory/restart-with-room.ts'
+import { checkFileLength } from '../../storage/lmdb/file-length.ts'
 import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 import { builtEntry } from '../support/cluster.ts'
 
@@ -85,10 +88,38 @@ test.for([0, 1, 2, 3])(
     await expect(store.flush()).rejects.toThrow('cannot be written: ENOSPC')
     await store.close()
     rmSync(filler)
-    expect(seemsCutShort(path)).toBe(false)
+    expect(checkFileLength(path)).toBe('whole')
     const again = openLmdbStore({ path })
     again.apply(entry(1))
     await again.flush()
     await again.close()
   },
 )
+
+test('without free inodes, a process neither starts nor says that the disk has room', async (context) => {
+  const path = mountSmallDisk('8m,nr_inodes=64', context)
+  const fillers = Array.from({ length: 64 }, (_, i) => join(path, `filler${i}`))
+  const fill = () => expect(() => fillers.map((file) => writeFileSync(file, ''))).toThrow('ENOSPC')
+  const lines: string[] = []
+  const failures: ((error: Error) => void)[] = []
+  fill()
+  const restarts = new RestartWithRoom({
+    path,
+    logger: pino({}, { write: (line) => lines.push(JSON.parse(line).msg) }),
+    start: async (onFailure) => {
+      failures.push(onFailure)
+      return { stop: async () => {} }
+    },
+    onFatal: (error) => lines.push(String(error)),
+  })
+  for (const starts of [0, 1]) {
+    await sleep(1500)
+    expect([failures.length, lines.splice(0)]).toEqual([starts, [expect.stringContaining('inodes')]])
+    for (const file of fillers) rmSync(file, { force: true })
+    await vi.waitUntil(() => failures.length > starts, 20_000)
+    lines.length = 0
+    fill()
+    if (starts === 0) failures[0]?.(new Error('ENOSPC'))
+  }
+  await restarts.stop()
+})

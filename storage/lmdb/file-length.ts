@@ -1,0 +1,53 @@
+/**
+ * Compares the length of a store's file with its header, because LMDB may crash on a file that is cut short.
+ *
+ * A short file alone proves nothing: LMDB does not write free pages at the end. So the file is padded after
+ * each batch. The header describes the last two transactions, and the sync of the newer one has made the
+ * padding of the older one durable. Therefore only the newer one can reach beyond a sound file, after a crash.
+ */
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { DATA_FILE, HEADER_BYTES, PAGE_BYTES, storeFileBytes } from './file-options.ts'
+
+/** Where each of LMDB's two first pages has its magic number, and the number of the file's last page. */
+const META_PAGE = { magicAt: 24, magic: 0xbeefc0de, lastPageAt: 144 }
+
+/**
+ * - `unpadded`: the file lacks only pages of its last transaction, which may be free ones.
+ * - `cut-short`: it lacks more, or its header is wrong. A sound file of release 0.3.0 may look like this, too.
+ */
+export function checkFileLength(path: string): 'whole' | 'unpadded' | 'cut-short' {
+  const fileBytes = storeFileBytes(path)
+  if (fileBytes < HEADER_BYTES) return 'whole'
+  const lengths = lengthsInHeader(path)
+  if (lengths === null || fileBytes < Math.min(...lengths)) return 'cut-short'
+  if (fileBytes >= Math.max(...lengths)) return 'whole'
+  return fileBytes % PAGE_BYTES === 0 ? 'unpadded' : 'cut-short'
+}
+
+/**
+ * Makes a file as long as its header says, which takes no space. Nothing may write to it meanwhile.
+ *
+ * @returns whether it was shorter.
+ */
+export function padToLastPage(path: string): boolean {
+  const fileBytes = storeFileBytes(path)
+  if (fileBytes < HEADER_BYTES) return false
+  const bytes = Math.max(...(lengthsInHeader(path) ?? []))
+  if (bytes > fileBytes) fs.truncateSync(join(path, DATA_FILE), bytes)
+  return bytes > fileBytes
+}
+
+/** Returns the length of the file after each of its last two transactions, or null if the header is wrong. */
+function lengthsInHeader(path: string): number[] | null {
+  const header = Buffer.alloc(HEADER_BYTES)
+  const file = fs.openSync(join(path, DATA_FILE), 'r')
+  try {
+    fs.readSync(file, header)
+  } finally {
+    fs.closeSync(file)
+  }
+  const pages = [0, PAGE_BYTES]
+  if (pages.some((page) => header.readUInt32LE(page + META_PAGE.magicAt) !== META_PAGE.magic)) return null
+  return pages.map((page) => (header.readUIntLE(page + META_PAGE.lastPageAt, 6) + 1) * PAGE_BYTES)
+}

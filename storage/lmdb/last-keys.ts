@@ -1,0 +1,98 @@
+/**
+ * Notes the keys that LMDB is about to read or write, so that the next start can find out whether they have
+ * ended the process. Each note costs a system call. So a store notes keys only while its directory has the file
+ * for them, which the launcher creates when the server seems to be in a crash loop.
+ *
+ * The file has a slot for each sub-database, first for the main thread and then for the writer thread. A slot
+ * holds the length of its last key plus one (2 bytes), and that key. It is never synced.
+ */
+import fs from 'node:fs'
+import { join } from 'node:path'
+import type { PhysicalKey } from './physical-keys.ts'
+import { SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
+
+export interface LastKey {
+  readonly table: SubDatabaseName
+  readonly key: PhysicalKey
+}
+
+export const LAST_KEYS = { file: 'last-keys', slotBytes: 2048 } as const
+const SLOT_TABLES = [...SUB_DATABASE_NAMES, ...SUB_DATABASE_NAMES]
+/** The longest key that LMDB accepts, without its constant first byte. */
+const KEY_BYTES_MAX = 1977
+/** The main thread looks after this many notes whether the file is still wanted. */
+const LOOK_EVERY_NOTES = 1024
+
+/** Makes a store note its keys from when it is opened next. */
+export const beginNotingKeys = (path: string): void =>
+  fs.writeFileSync(join(path, LAST_KEYS.file), Buffer.alloc(SLOT_TABLES.length * LAST_KEYS.slotBytes))
+
+/** Returns the keys that a store has noted last, and makes it note no more. */
+export function takeLastKeys(path: string): LastKey[] {
+  const file = join(path, LAST_KEYS.file)
+  if (!fs.existsSync(file)) return []
+  const bytes = fs.readFileSync(file)
+  fs.rmSync(file)
+  return SLOT_TABLES.flatMap((table, slot) => {
+    const at = slot * LAST_KEYS.slotBytes + 2
+    const length = at > bytes.length ? -1 : bytes.readUInt16LE(at - 2) - 1
+    return length < 0 || length > KEY_BYTES_MAX
+      ? []
+      : { table, key: bytes.toString('latin1', at, at + length) }
+  })
+}
+
+/**
+ * Opens the file, or returns null if the store does not note its keys. No failure reaches the caller. The writer
+ * thread is started from this function's source text, so it must not refer to anything else in this file.
+ */
+export function createKeyWriter(files: typeof fs, { file, slotBytes }: typeof LAST_KEYS, path: string) {
+  if (!files.existsSync(`${path}/${file}`)) return null
+  const slot = Buffer.alloc(slotBytes)
+  let fd: number
+  try {
+    fd = files.openSync(`${path}/${file}`, 'r+')
+  } catch {
+    return null
+  }
+  return {
+    write(index: number, key: Buffer): void {
+      slot.writeUInt16LE(key.length + 1)
+      try {
+        files.writeSync(fd, slot, 0, 2 + key.copy(slot, 2), index * slotBytes)
+      } catch {
+        // A read must not fail because the disk is full or read-only.
+      }
+    },
+    close: () => files.closeSync(fd),
+  }
+}
+
+/** The notes of the main thread. */
+export class LastKeys {
+  readonly #file: string
+  #writer: ReturnType<typeof createKeyWriter>
+  #count = 0
+
+  static openIfWanted(path: string): LastKeys | null {
+    const lastKeys = new LastKeys(path)
+    return lastKeys.#writer === null ? null : lastKeys
+  }
+
+  private constructor(path: string) {
+    this.#file = join(path, LAST_KEYS.file)
+    this.#writer = createKeyWriter(fs, LAST_KEYS, path)
+  }
+
+  /** @param database - an index in `SUB_DATABASE_NAMES`. */
+  note(database: number, key: PhysicalKey): void {
+    if (this.#writer === null) return
+    this.#writer.write(database, Buffer.from(key, 'latin1'))
+    if (++this.#count % LOOK_EVERY_NOTES === 0 && !fs.existsSync(this.#file)) this.close()
+  }
+
+  close(): void {
+    this.#writer?.close()
+    this.#writer = null
+  }
+}

@@ -1,0 +1,22 @@
+import fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, test, vi } from 'vitest'
+import { removePath } from '../../storage/files/large-files.ts'
+
+const MIB = 1024 * 1024
+const folder = fs.mkdtempSync(join(tmpdir(), 'catenary-large-'))
+afterAll(() => fs.rmSync(folder, { recursive: true }))
+
+test('the name of a large file is gone at once, and the file is cut later, unless it has another name', async () => {
+  const store = join(folder, 'store')
+  fs.mkdirSync(store)
+  const [linked = 0, plain = 0] = ['linked', 'plain'].map((name) => fs.openSync(join(store, name), 'w'))
+  for (const fd of [linked, plain]) fs.ftruncateSync(fd, 200 * MIB)
+  fs.linkSync(join(store, 'linked'), join(folder, 'kept'))
+  removePath(store)
+  expect([fs.readdirSync(folder), fs.fstatSync(plain).size]).toEqual([['kept'], 200 * MIB])
+  await vi.waitUntil(() => fs.fstatSync(plain).size === 128 * MIB, 10_000)
+  expect(fs.fstatSync(linked).size).toBe(200 * MIB)
+  for (const fd of [linked, plain]) fs.closeSync(fd)
+})
