@@ -14,7 +14,7 @@ import { invariant } from '../protocol/invariants.ts'
 import type { ReplicaEvent, ReplicaOutbox } from './events.ts'
 import { takeWhile } from './log.ts'
 import { applyDuringRecounts } from './recovery/recount.ts'
-import { checkSnapshotIfAtEnd } from './recovery/snapshot-incoming.ts'
+import { storePagesAtCommitPoint } from './recovery/snapshot-incoming.ts'
 import { durableSeqFromHeadToHere, isHead, isTail, type Replica } from './state.ts'
 
 /** Starts writing the log's new entries to the disk. They are dirty until they commit. */
@@ -79,7 +79,7 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
     hooks.beforeApply(replica, entries)
     if (replica.recounts.size === 0) store.applyBatch(entries)
     else for (const entry of entries) applyDuringRecounts(replica, entry)
-    if (replica.incoming !== null) checkSnapshotIfAtEnd(replica, replica.incoming)
+    if (replica.incoming !== null) storePagesAtCommitPoint(replica, replica.incoming)
     hooks.onCommit(replica, entries)
   }
   if (isHead(replica))
@@ -97,7 +97,10 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
  */
 function nextStop(replica: Replica): number {
   const ifAhead = (seq: Seq | null) => (seq !== null && seq > replica.log.commit.seq ? seq : Infinity)
-  return Math.min(ifAhead(replica.incoming?.upTo ?? null), ifAhead(replica.hooks.commitStop(replica)))
+  return Math.min(
+    ifAhead(replica.incoming?.pages[0]?.upTo ?? null),
+    ifAhead(replica.hooks.commitStop(replica)),
+  )
 }
 
 /**

@@ -10,6 +10,7 @@ import type { PreviousConfigAndRole } from './hooks.ts'
 import { reconnectUpstream } from './link-upstream.ts'
 import { cancelQueriesOfOldEpoch, failAllWaitingReads } from './read-path.ts'
 import { hasCorruptLog } from './recovery/decode-failures.ts'
+import { becomeEmpty } from './recovery/restore.ts'
 import { logFirstEntryOfRestorer, serveOrStandBy } from './recovery/second-member.ts'
 import { neighbourSilenceMs } from './round-trip.ts'
 import {
@@ -88,6 +89,8 @@ function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: Replic
 function beginServing(replica: Replica, out: ReplicaOutbox): void {
   const { config } = replica
   if (config === null) return
+  // This process has registered without data, so it was chosen as an empty replica.
+  if (replica.incoming?.from === null) becomeEmpty(replica, out)
   const sole = servingMembers(config).length === 1
   // A member of the chain's first configuration has an empty log and was never a member before. The chain is
   // new, so no entry can have committed without this replica.

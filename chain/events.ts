@@ -104,6 +104,7 @@ const CORE_MESSAGES = [
   'barrier-reply',
   'link-request',
   'link-accept',
+  'snapshot-range',
   'snapshot-page',
   'snapshot-ack',
   'config',
@@ -250,6 +251,11 @@ export interface ReplicaOutbox {
   isWanted?(request: RequestId): boolean
   /** Sends a report to the manager (docs/architecture/failover.md). It replaces the previous report. */
   report(report: ReplicaReport): void
+  /**
+   * Whether the store's disk has not kept up with its changes, so that they collect in memory. After a true
+   * result, a `flush` event follows when the disk has written some. Default: false.
+   */
+  isStoreBehind?(): boolean
   /** Starts to write the store to the disk. Each call later causes one `store-flushed` event, in order. */
   flushStore(): void
   /**

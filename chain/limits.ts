@@ -61,8 +61,8 @@ interface CoreLimits {
   /** Most unconfirmed snapshot pages in flight to a near joiner. A far one gets a multiple. */
   readonly snapshotPagesInFlight: number
   /**
-   * While clients use a replica, sending its snapshot takes at most this fraction of the time (above 0, up to
-   * 1). Without clients, the snapshot is sent at full speed.
+   * Sending a snapshot takes the time that the replica's clients leave, but at least this fraction (above 0, up
+   * to 1).
    */
   readonly copyShare: number
   /**

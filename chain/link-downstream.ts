@@ -16,13 +16,9 @@ import { hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
 import { lacksCommittedEntry } from './recovery/diverged.ts'
 import { beginRecount, WHOLE_STORE } from './recovery/recount.ts'
 import { mayLinkDownstream } from './recovery/second-member.ts'
-import {
-  beginOutgoingSnapshot,
-  joinerSendWindowFactor,
-  recordJoinerRoundTrip,
-  rewindOutgoingSnapshot,
-} from './recovery/snapshot-outgoing.ts'
-import { NEW_SNAPSHOT_AFTER_RECOUNT } from './recovery/snapshot-state.ts'
+import { beginOutgoingSnapshot } from './recovery/snapshot-outgoing.ts'
+import { joinerSendWindowFactor, recordJoinerRoundTrip } from './recovery/snapshot-pace.ts'
+import { NEEDS_SNAPSHOT_AFTER_RECOUNT } from './recovery/snapshot-state.ts'
 import { roundTripToHeadMs } from './round-trip.ts'
 import {
   type DownstreamLink,
@@ -72,7 +68,8 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
     downstream.unconfirmedBytes += bytes
   }
   const durableNews = Math.min(durableSeqFromHeadToHere(replica), last) > downstream.sentDurable
-  const commitNews = isTail(replica) && log.commit.seq > downstream.sentCommit
+  const commitNews =
+    (isTail(replica) || downstream.snapshot !== null) && log.commit.seq > downstream.sentCommit
   if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
     sendAppend(replica, downstream, NO_ENTRIES, out)
   }
@@ -181,25 +178,23 @@ export function onLinkRequest(
   const isLongReplay =
     message.last.seq === 0 && message.transfer === 0 && log.commit.seq > REPLAYED_ENTRIES_MAX
   const common = isLongReplay ? null : commonPosition(replica, message)
-  const resumed = message.transfer > 0 && old?.snapshot?.transfer === message.transfer && common !== null
-  const start = resumed ? common : common !== null && message.transfer === 0 ? common : log.commit
-  const snapshot = resumed
-    ? (old?.snapshot ?? null)
-    : common === null || message.transfer !== 0
-      ? beginOutgoingSnapshot(replica)
-      : null
-  if (resumed && snapshot !== null) rewindOutgoingSnapshot(snapshot)
-  if (message.transfer === NEW_SNAPSHOT_AFTER_RECOUNT) beginRecount(replica, WHOLE_STORE)
+  const needsRows = common === null || message.transfer !== 0
+  // The receiver's store cannot go back, so an interrupted snapshot goes on only with pages of a later position.
+  const mayContinue = common !== null && message.commit.seq <= log.commit.seq
+  const rightUpTo = mayContinue ? (message.keptRows?.rightUpTo ?? null) : null
+  const start = !needsRows || rightUpTo !== null ? (common ?? log.commit) : log.commit
+  if (message.transfer === NEEDS_SNAPSHOT_AFTER_RECOUNT) beginRecount(replica, WHOLE_STORE)
   const accept: LinkAccept = {
     type: 'link-accept',
     epoch: replica.config.epoch,
     incarnation: replica.incarnation,
     attempt: message.attempt,
     from: start,
-    transfer: snapshot?.transfer ?? 0,
+    transfer: needsRows ? ++replica.transfers : 0,
     // Mutant: handoff-to-commit
     last: log.last,
     ...(lacksCommittedEntry(log, message.commit) && { lacksCommit: true }),
+    ...(needsRows && message.keptRows && { keptRows: { rightUpTo } }),
   }
   replica.downstream = {
     server: from,
@@ -219,13 +214,17 @@ export function onLinkRequest(
     leastHopMs: null,
     belowMs: 0,
     readsPerSecond: 0,
-    snapshot,
+    snapshot: needsRows ? beginOutgoingSnapshot(replica, accept) : null,
   }
   out.send(from, accept)
-  const how = snapshot === null ? `sends entries from ${start.seq + 1}` : 'sends a snapshot'
-  out.note(
-    `links ${from} (it holds ${message.last.epoch}/${message.last.seq}): ${how}, epoch ${replica.config.epoch}`,
-  )
+  const held = `${message.last.epoch}/${message.last.seq}`
+  out.note(`links ${from} (it holds ${held}): ${describeTransfer(accept)}, epoch ${replica.config.epoch}`)
+}
+
+function describeTransfer({ transfer, keptRows, from }: LinkAccept): string {
+  if (transfer === 0) return `sends entries from ${from.seq + 1}`
+  if (keptRows === undefined) return 'sends a snapshot'
+  return keptRows.rightUpTo === null ? 'compares the stores' : 'continues a snapshot'
 }
 
 /**

@@ -16,17 +16,18 @@ import { outranksMemberThatWentOnAlone, setAsideIfDiverged } from './recovery/di
 import { persistTruncateOrReset } from './recovery/rewrite.ts'
 import { serveOrStandBy } from './recovery/second-member.ts'
 import {
-  beginIncomingSnapshot,
+  continuesSnapshot,
+  expectSnapshotPages,
   flushSnapshotIfComplete,
-  storeSnapshotPage,
+  rowsToKeep,
+  storePagesAtCommitPoint,
 } from './recovery/snapshot-incoming.ts'
-import { NEW_SNAPSHOT, NEW_SNAPSHOT_AFTER_RECOUNT } from './recovery/snapshot-state.ts'
+import { NEEDS_SNAPSHOT, NEEDS_SNAPSHOT_AFTER_RECOUNT, type SnapshotPage } from './recovery/snapshot-state.ts'
 import { neighbourSilenceMs, roundTripToTailMs, timeoutWithRoundTripMs } from './round-trip.ts'
 import { isJoiner, isTail, localDurableSeq, ownMemberRecord, type Replica, upstreamServer } from './state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type Append = Extract<ChainMessage, { type: 'append' }>
-type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
 
 // Entries and acks.
 
@@ -167,6 +168,7 @@ export function requestUpstreamLink(
   const { upstream, config, log } = replica
   if (upstream === null || config === null || hasRepeatedDecodeFailure(replica, upstream.server)) return
   upstream.requestedAt = replica.nowMs
+  const keptRows = replica.serving ? null : rowsToKeep(replica)
   out.send(upstream.server, {
     type: 'link-request',
     epoch: config.epoch,
@@ -175,20 +177,22 @@ export function requestUpstreamLink(
     last,
     commit: log.commit,
     transfer: wantedTransfer(replica),
+    ...(keptRows !== null && { keptRows }),
   })
 }
 
 /** Returns the `transfer` of a link request, which says whether this replica needs a snapshot. */
 function wantedTransfer(replica: Replica): number {
   const { upstream, incoming } = replica
-  if (incoming?.isComplete === false)
-    return incoming.from === upstream?.server ? NEW_SNAPSHOT_AFTER_RECOUNT : NEW_SNAPSHOT
-  if (hasCorruptLog(replica) || needsRebuild(replica) || outranksMemberThatWentOnAlone(replica))
-    return NEW_SNAPSHOT
-  // This replica has all keys if it receives no snapshot, or if the last page has arrived. Then only entries
-  // are missing, and any predecessor can send those.
-  if (incoming === null || incoming.upTo !== null) return 0
-  return resumes(replica, incoming.transfer) ? incoming.transfer : NEW_SNAPSHOT
+  if (incoming?.state === 'miscounted' && incoming.from === upstream?.server)
+    return NEEDS_SNAPSHOT_AFTER_RECOUNT
+  const lacksRows = incoming?.state === 'copying' || incoming?.state === 'miscounted'
+  return lacksRows ||
+    hasCorruptLog(replica) ||
+    needsRebuild(replica) ||
+    outranksMemberThatWentOnAlone(replica)
+    ? NEEDS_SNAPSHOT
+    : 0
 }
 
 export function onLinkAccept(
@@ -200,7 +204,13 @@ export function onLinkAccept(
   const { upstream, log } = replica
   if (upstream === null || upstream.server !== from || upstream.incarnation !== message.incarnation) return
   if (upstream.attempt !== message.attempt || upstream.linked) return // it answers an earlier handshake
-  if (message.transfer === 0 && !log.has(message.from)) {
+  invariant(
+    'CleanMeansCommitted',
+    message.transfer === 0 || !replica.serving,
+    () => `${replica.chain}: a snapshot is offered to serving ${replica.self}`,
+  )
+  const keepsLog = message.transfer === 0 || continuesSnapshot(message)
+  if (keepsLog && !log.has(message.from)) {
     // The logs differ at `from` or before it.
     const shared = log.newestPossiblyShared(message.from)
     upstream.attempt = ++replica.attempts
@@ -210,18 +220,11 @@ export function onLinkAccept(
       shared !== null && shared.seq > log.commit.seq ? shared : log.commit,
     )
   }
-  if (message.transfer !== 0 && !resumes(replica, message.transfer)) {
-    invariant(
-      'CleanMeansCommitted',
-      !replica.serving,
-      () => `${replica.chain}: a snapshot is offered to serving ${replica.self}`,
-    )
-    if (!setAsideIfDiverged(replica, message, out)) return
+  if (keepsLog) dropAbove(replica, message, out)
+  else if (!setAsideIfDiverged(replica, message, out)) return
+  if (message.transfer !== 0) {
     replica.standsBy = false
-    beginIncomingSnapshot(replica, message, out)
-  } else {
-    if (message.transfer !== 0 && replica.incoming !== null) replica.incoming.nextPage = 0
-    dropAbove(replica, message, out)
+    expectSnapshotPages(replica, message, out)
   }
   upstream.linked = true
   upstream.heardAt = replica.nowMs
@@ -230,16 +233,6 @@ export function onLinkAccept(
   advanceCommitAndRecovery(replica, out)
   out.note(`linked to ${from} at seq ${log.last}, epoch ${message.epoch}`)
 }
-
-/**
- * Whether the sender continues the snapshot that this replica has already received in part. An equal snapshot
- * number (`transfer`) alone does not prove that, because the sender numbers its snapshots anew after a
- * restart.
- */
-const resumes = ({ incoming, upstream }: Replica, transfer: number): boolean =>
-  incoming?.transfer === transfer &&
-  incoming.from === upstream?.server &&
-  incoming.incarnation === upstream.incarnation
 
 /**
  * Drops the dirty entries that the new predecessor does not have, because their seqs may be given to other
@@ -268,19 +261,20 @@ export function onSnapshotPage(
   message: SnapshotPage,
   out: ReplicaOutbox,
 ): void {
-  const { incoming, upstream, config } = replica
+  const { incoming, upstream } = replica
   if (
-    incoming === null ||
+    incoming?.state !== 'copying' ||
     upstream?.server !== from ||
     upstream.attempt !== message.attempt ||
     !upstream.linked
   )
     return
-  // A page is missing, so the link must have broken. A new handshake resumes after the last confirmed page.
-  if (message.page !== incoming.nextPage) return reconnectUpstream(replica, out)
-  storeSnapshotPage(replica, incoming, message)
-  if (config === null) return
-  out.send(from, { type: 'snapshot-ack', epoch: config.epoch, attempt: message.attempt, page: message.page })
+  // A page is missing, so the link must have broken. A new handshake goes on after the last page that is stored.
+  if (message.page !== incoming.nextPage || message.upTo < replica.log.commit.seq)
+    return reconnectUpstream(replica, out)
+  incoming.nextPage++
+  incoming.pages.push(message)
+  storePagesAtCommitPoint(replica, incoming)
   endSnapshotIfChecked(replica, out)
 }
 
@@ -290,9 +284,9 @@ export function onSnapshotPage(
  */
 function endSnapshotIfChecked(replica: Replica, out: ReplicaOutbox): void {
   const { incoming, upstream } = replica
-  if (incoming?.isComplete !== false) return flushSnapshotIfComplete(replica, out)
+  if (incoming?.state !== 'miscounted') return flushSnapshotIfComplete(replica, out)
   if (upstream?.linked !== true || replica.reportState === 'failed') return
-  const problem = `the snapshot from ${incoming.from} does not have the ${incoming.rowCount} rows and ${incoming.sessionCount} sessions that it should have`
+  const problem = `the snapshot from ${incoming.from} does not have as many rows and sessions as it should`
   out.note(problem)
   if (!incoming.isSecondTry) return reconnectUpstream(replica, out)
   replica.reportState = 'failed'
@@ -302,6 +296,7 @@ function endSnapshotIfChecked(replica: Replica, out: ReplicaOutbox): void {
 /** Notes that this replica's data is damaged. Unless it serves, it asks for a snapshot. */
 export function onDamaged(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.damage = reason
+  if (replica.incoming !== null) replica.incoming.isRebuild = false // the new store must be replaced, too
   if (replica.reportState === 'synced') replica.reportState = 'member'
   if (needsRebuild(replica) && replica.reportState !== 'failed') reconnectUpstream(replica, out)
 }
@@ -361,8 +356,8 @@ export function retryUpstreamHandshake(replica: Replica, out: ReplicaOutbox): vo
   const silent =
     neighbourSilenceMs(replica, upstream, out) >= timeoutWithRoundTripMs(replica, limits.retryMs * 4)
   const stuck =
-    incoming !== null &&
-    incoming.upTo === null &&
+    incoming?.state === 'copying' &&
+    incoming.pages.length === 0 &&
     neighbourSilenceMs(replica, { server: upstream.server, heardAt: incoming.progressAt }, out) >=
       timeoutWithRoundTripMs(replica, limits.retryMs * 8)
   if (stuck) incoming.progressAt = nowMs

@@ -239,7 +239,7 @@ export interface Replica extends ReplicaExtensionState {
   /** The counts of the store's rows that are under way or kept up to date, by their purpose. */
   readonly recounts: Map<string, RowRecount>
   incoming: IncomingSnapshot | null
-  /** Number of snapshots that this replica has begun to send. */
+  /** Number of links over which this replica has begun to send a snapshot. */
   transfers: number
   /** Number of truncations and resets of the log since the process started (see the `durable` event). */
   rewrites: number

@@ -49,8 +49,8 @@ import {
 import { runUnlessDamaged } from './recovery/damage.ts'
 import { expireDecodeFailure, recordDecodeFailure } from './recovery/decode-failures.ts'
 import { continueRecounts } from './recovery/recount.ts'
-import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
-import { onSnapshotAck, sendSnapshotPages } from './recovery/snapshot-outgoing.ts'
+import { askForMorePages, onStoreFlushed } from './recovery/snapshot-incoming.ts'
+import { onSnapshotReply, sendSnapshotPages } from './recovery/snapshot-outgoing.ts'
 import { sendReplicaReportIfChanged } from './report.ts'
 import { isMemberOrJoiner, type Replica } from './state.ts'
 import { onWrite } from './write-path.ts'
@@ -143,8 +143,9 @@ function dispatch(
       return onLinkAccept(replica, from, message, out)
     case 'snapshot-page':
       return onSnapshotPage(replica, from, message, out)
+    case 'snapshot-range':
     case 'snapshot-ack':
-      return onSnapshotAck(replica, from, message)
+      return onSnapshotReply(replica, from, message)
     default:
       return unreachable(message)
   }
@@ -162,6 +163,7 @@ function flush(replica: Replica, out: ReplicaOutbox): void {
   if (needsReadBarrier(replica)) sendReadBarrier(replica, out)
   else sendVersionQuery(replica, out)
   forwardReadBarriers(replica, out) // the head may just have queued its own barrier
+  askForMorePages(replica, out)
   sendAck(replica, out)
   sendReplicaReportIfChanged(replica, out)
 }

@@ -35,21 +35,22 @@ export type ChainMessage =
       readonly last: LogPosition
       readonly commit: LogPosition
       /**
-       * Says whether the sender is in the middle of copying a snapshot:
-       * - A positive number identifies the snapshot that it is copying from the receiver of this request.
+       * Says whether the sender needs a snapshot:
        * - 0 means that its data is complete.
-       * - -1 means that it needs a new snapshot: it is damaged, or has an incomplete one from another server.
+       * - -1 means that it does, because it is damaged or its last one was interrupted. Release 0.3.0 may send
+       *   the number of that snapshot instead.
        * - -2 means that the receiver's last snapshot had the wrong number of rows, and that it needs a new one.
        */
       readonly transfer: number
+      /** Set if the sender has rows that a snapshot should compare, and not send again. */
+      readonly keptRows?: KeptRows
     }
   /**
    * The predecessor's reply to `link-request`. `from` is a position up to which both logs agree. The
    * successor drops its entries after `from`, and the next `append` starts at `from.seq + 1`.
    *
-   * If the successor needs a full copy of the data, `transfer` names a new snapshot. The successor then
-   * discards its state, and receives the snapshot's pages as well as the entries. Each page shows the state
-   * at `from` or later.
+   * If entries alone cannot bring the successor up to date, it also receives a snapshot. Unless that continues
+   * an interrupted one, the successor discards its log, and goes on after `from`.
    */
   | {
       readonly type: 'link-accept'
@@ -57,12 +58,13 @@ export type ChainMessage =
       readonly incarnation: Incarnation
       readonly attempt: number
       readonly from: LogPosition
-      /**
-       * Identifies the snapshot that the successor will receive, or is 0 if it needs none. If the
-       * `link-request` had the same number, that interrupted snapshot continues, and its pages are numbered
-       * from 0 again. Otherwise a new snapshot begins.
-       */
+      /** 0 if the successor needs no snapshot. Otherwise a number that no earlier link has had. */
       readonly transfer: number
+      /**
+       * Set if the snapshot compares ranges, which begin after `rightUpTo`. If it is absent, the successor
+       * empties its store.
+       */
+      readonly keptRows?: KeptRows
       /**
        * The seq of the sender's newest entry. A server that is still joining the chain has caught up once
        * this entry is durable there. A server that has just become a member starts to answer requests once it
@@ -113,9 +115,22 @@ export type ChainMessage =
       readonly space?: readonly MemberSpaceLimit[]
     }
   /**
-   * One page of a snapshot, which copies a replica's data to its successor. Each page is read from the
-   * sender's store when it is sent, while writes continue. So the pages show different moments (a fuzzy
-   * snapshot). The receiver gets a consistent state by also applying the entries that are written meanwhile.
+   * The receiver of a snapshot to its sender: "these are my rows after the previous range, up to `until`".
+   * Ranges are numbered from 0 on each link. The last one has no end.
+   */
+  | {
+      readonly type: 'snapshot-range'
+      readonly epoch: Epoch
+      readonly attempt: number
+      readonly range: number
+      readonly until: Key | null
+      /** Eight bytes for each row, in the order of the keys (`chain/recovery/compare-ranges.ts`). */
+      readonly fingerprints: Uint8Array
+    }
+  /**
+   * One page of a snapshot, which gives a replica's successor the rows that it lacks. Each page is read from
+   * the sender's store when it is sent, while writes continue. The receiver stores it when it has applied
+   * exactly the entries up to `upTo`.
    */
   | {
       readonly type: 'snapshot-page'
@@ -125,9 +140,11 @@ export type ChainMessage =
       readonly items: readonly ({ readonly key: Key } & VersionedValue)[]
       readonly sessions: readonly SnapshotClientSession[]
       /**
-       * Whether this is the snapshot's last page. The receiver's data is complete once it has also applied
-       * the log entries up to `upTo`.
+       * Set if the page answers the receiver's oldest open range. `kept` has a bit for each of its rows, which
+       * is set if this page has found the row equal. Unless it `endsRange`, it ends at its last such row or item.
        */
+      readonly compared?: { readonly kept: Uint8Array; readonly endsRange: boolean }
+      /** Whether this is the snapshot's last page. */
       readonly done: boolean
       readonly upTo: Seq
       /** The number of all rows and of all client sessions at `upTo`, as the sender's store has kept them. */
@@ -282,6 +299,11 @@ export type ChainMessage =
    * their old chain may still answer reads. It repeats the query's epoch and number.
    */
   | { readonly type: 'slots-unwritten'; readonly epoch: Epoch; readonly query: number }
+
+export interface KeptRows {
+  /** The rows up to this key are those of the chain at the successor's commit point. Null if none may be. */
+  readonly rightUpTo: Key | null
+}
 
 /** A key and its value, as they are copied when the key moves to another chain. */
 export interface SlotMoveKeyValue {

@@ -27,6 +27,7 @@ export const INVARIANTS = {
     'a chain gives slots up only after the manager has ordered it for a copy that has caught up',
   OneCluster: 'what belongs to one cluster never enters another one',
   DamageStaysLocal: 'the content of a damaged row never reaches a log entry or another store',
+  CopiedRowsAreRight: 'the rows that a snapshot has passed are those of the chain at the receiver’s position',
   ServingNeverEmpty: 'a configuration never loses its last serving member',
   SecondCopyFirst:
     'a chain that was down keeps its last members and commits nothing until two serve, or one goes on alone',

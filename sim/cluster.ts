@@ -352,6 +352,8 @@ export class SimCluster extends SimWorld {
           delegationMs: this.shape.delegationMs,
           valueBytesMax: SIM_VALUE_BYTES_MAX,
           retainedBytesMax,
+          // A snapshot of a few pages would end before any fault could meet it.
+          snapshotPageBytes: Math.min(CHAIN_LIMITS.snapshotPageBytes, retainedBytesMax / 10),
           busyReadsPerSecond: this.shape.busyReadsPerSecond,
           ...(this.shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_FEW }),
           ...(this.shape.scrubsOften && FREQUENT_SCRUB_LIMITS),

@@ -1,6 +1,7 @@
 import type {
   ClientSessionRecord,
   ExpiryIndexEntry,
+  RowChecksum,
   ScanOptions,
   SessionQuotaUsage,
   SessionWriteResults,
@@ -91,6 +92,20 @@ export class DeferredApplyStore implements DurableStore {
     return items
   }
 
+  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
+    const rows = this.#current().checksums(options)
+    this.#onWork(1 + rows.length)
+    return rows
+  }
+
+  deleteSnapshotItem(key: Key): void {
+    this.#current().deleteSnapshotItem(key)
+  }
+
+  deleteSessions(): void {
+    this.#current().deleteSessions()
+  }
+
   putSnapshotItem(item: StoredItem): void {
     this.#current().putSnapshotItem(item)
   }
@@ -177,6 +192,10 @@ export class DeferredApplyStore implements DurableStore {
 
   get overlayBytes(): number {
     return this.#store.overlayBytes
+  }
+
+  get waitingBatchCount(): number {
+    return this.#store.waitingBatchCount
   }
 
   /** The size of all changes that are not in the file yet, those of the delayed entries included. */

@@ -8,6 +8,8 @@ export interface DurableStore extends CleanStore {
   close(): Promise<void>
   /** The memory used by changes that are not on the disk yet. */
   readonly overlayBytes: number
+  /** Number of batches that are complete and not on the disk yet. */
+  readonly waitingBatchCount: number
   /** The file of the store, if it has one. */
   readonly file?: CompactableFile | undefined
   /** Opens a snapshot of the current state. Absent if the store does not support snapshots. */

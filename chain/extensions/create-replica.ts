@@ -358,6 +358,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'released-write':
         return onWriteReleased(replica, event.request, out)
       case 'store-flushed':
+        refreshCleanSeqToVersionOffset(replica) // a snapshot may have replaced the row that has the offset
         return markSlotMoveDurableIfFlushed(replica)
       case 'space':
         return setOwnSpaceLimit(replica, event.limit)

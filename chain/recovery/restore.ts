@@ -15,6 +15,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import type { DecodeFailure, ReplicaOutbox, WriteAheadLogRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { persistTruncateOrReset } from './rewrite.ts'
+import { interruptedSnapshot } from './snapshot-incoming.ts'
 
 const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
 
@@ -34,8 +35,9 @@ interface Replayed {
  * If the replica joins the chain again, it drops those that its predecessor lacks. If it was the last serving
  * member, it keeps them all.
  *
- * If log and store do not match, as after an interrupted snapshot, the replica starts empty. The manager then
- * cannot restart the chain from its incomplete data.
+ * If log and store do not match, the replica keeps its rows only to compare them in a snapshot. Such a store
+ * never counts as a copy, and neither does one whose snapshot was interrupted. So the manager cannot restart
+ * the chain from it.
  *
  * Everything that is restored counts as durable. So the caller must sync log and store first, because a
  * killed process may have left data that is only in the page cache.
@@ -47,14 +49,17 @@ export function restoreReplica(
 ): void {
   const replayed = replay(records)
   const { store, log } = replica
-  const { applied } = store.meta
-  const fits = !store.meta.receivingSnapshot && appendReplayed(replica, replayed, applied, out)
+  const { applied, receivingSnapshot, snapshotProgress } = store.meta
   const { decodeFailure } = replayed
-  if (!fits && decodeFailure === null) {
-    out.note(`log and store do not fit together (applied ${applied.seq}): comes back empty`)
+  const hasPosition = !receivingSnapshot || (Boolean(snapshotProgress) && decodeFailure === null)
+  const fits = hasPosition && appendReplayed(replica, replayed, applied, out)
+  if (!fits && (decodeFailure === null || receivingSnapshot)) {
+    out.note(`log and store do not fit together (applied ${applied.seq}): comes back without a position`)
     setAsideIfStoreLostEntries(replica, replayed, out)
-    return becomeEmpty(replica, out)
+    return store.rowCount === 0 ? becomeEmpty(replica, out) : forgetPosition(replica, out)
   }
+  // Mutant: half-copy-counts
+  if (receivingSnapshot) replica.incoming = interruptedSnapshot(replica)
   if (!fits) log.reset(applied)
   let clean = Math.min(replayed.commit.seq, log.last)
   if (decodeFailure !== null && (decodeFailure.seq > applied.seq || !fits)) {
@@ -96,15 +101,30 @@ function setAsideIfStoreLostEntries(replica: Replica, replayed: Replayed, out: R
 export function discardDamagedData(replica: Replica, out: ReplicaOutbox): void {
   out.note('deletes its damaged data, because other servers have taken its place')
   out.setStoreAside?.('damaged')
-  replica.incoming = null
   replica.lacksRows = false
   replica.recounts.clear()
   becomeEmpty(replica, out)
 }
 
-function becomeEmpty(replica: Replica, out: ReplicaOutbox): void {
+export function becomeEmpty(replica: Replica, out: ReplicaOutbox): void {
+  replica.incoming = null
   replica.store.clear()
   replica.store.setMeta({ receivingSnapshot: false, memberEpoch: NO_EPOCH })
+  emptyLog(replica, out)
+}
+
+function forgetPosition(replica: Replica, out: ReplicaOutbox): void {
+  replica.store.setMeta({
+    receivingSnapshot: true,
+    snapshotProgress: null,
+    memberEpoch: NO_EPOCH,
+    applied: EMPTY,
+  })
+  replica.incoming = interruptedSnapshot(replica)
+  emptyLog(replica, out)
+}
+
+function emptyLog(replica: Replica, out: ReplicaOutbox): void {
   replica.log.reset(EMPTY)
   persistTruncateOrReset(replica, { type: 'reset', to: EMPTY }, out)
 }

@@ -1,103 +1,159 @@
 /**
- * Receives a snapshot: pages of the sender's clean store. New entries keep arriving at the same time, so the
- * chain need not stop its writes for the transfer (docs/PROTOCOL.md, trap 14).
+ * Receives a snapshot: the rows in which the sender's clean store differs from this one, in the order of
+ * their keys (docs/architecture/repair.md). New entries keep arriving at the same time, so the chain need not
+ * stop its writes (docs/PROTOCOL.md, trap 14).
+ *
+ * A page is stored at exactly the position at which it was read. So the rows up to the last page are always
+ * those of the chain at the commit point (invariant CopiedRowsAreRight). Any member that has the later entries
+ * can continue the snapshot, also after a restart of either side.
  */
+
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
+import { type Key, NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../events.ts'
+import { takeWhile } from '../log.ts'
 import type { Replica } from '../state.ts'
+import { deleteUnmarkedRows, describeNextRange } from './compare-ranges.ts'
+import { needsRebuild, orIfDamaged } from './damage.ts'
 import { persistTruncateOrReset } from './rewrite.ts'
-import { mergeSnapshotSession } from './snapshot-outgoing.ts'
-import type { IncomingSnapshot } from './snapshot-state.ts'
+import { ROWS_PER_PAGE } from './snapshot-outgoing.ts'
+import { mergeSnapshotSession } from './snapshot-sessions.ts'
+import type { IncomingSnapshot, SnapshotPage } from './snapshot-state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
-type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
+
+/** Returns the state of a snapshot that a restart has interrupted. It goes on with the next link. */
+export const interruptedSnapshot = ({ store, nowMs }: Replica): IncomingSnapshot => ({
+  from: null,
+  state: 'copying',
+  isSecondTry: false,
+  isRebuild: store.meta.snapshotProgress?.isRebuild ?? false,
+  described: null,
+  pages: [],
+  nextPage: 0,
+  unconfirmedPage: null,
+  progressAt: nowMs,
+})
 
 /**
- * Starts to receive a snapshot, and discards this replica's own state. If the replica restarts before the
- * snapshot is complete and durable, it discards the incomplete snapshot too.
+ * Returns what a link request says about this replica's rows, unless a snapshot should begin with an empty
+ * store. A miscounted store is compared once more only with another sender, because its own count may be
+ * the wrong one.
  */
-export function beginIncomingSnapshot(
-  replica: Replica,
-  { from, transfer }: LinkAccept,
-  out: ReplicaOutbox,
-): void {
-  const { upstream } = replica
+export function rowsToKeep(replica: Replica): { readonly rightUpTo: Key | null } | null {
+  const { store, incoming, upstream } = replica
+  const isMiscounted = incoming?.state === 'miscounted'
+  if (needsRebuild(replica) || (isMiscounted && incoming.from === upstream?.server)) return null
+  const progress = incoming === null || isMiscounted ? null : store.meta.snapshotProgress
+  return store.rowCount === 0 && !progress ? null : { rightUpTo: progress?.rightUpTo ?? null }
+}
+
+/** Whether the sender goes on with an interrupted snapshot, and with the log that belongs to it. */
+export const continuesSnapshot = ({ keptRows }: LinkAccept): boolean =>
+  keptRows !== undefined && keptRows.rightUpTo !== null
+
+/** Prepares for the pages of a new link. Unless they continue a snapshot, no row counts as right from now on. */
+export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: ReplicaOutbox): void {
+  const { upstream, incoming: before, store } = replica
   if (upstream === null) return
   const isRebuild = replica.damage !== null
-  const isSecondTry = replica.incoming?.isComplete === false && replica.incoming.from === upstream.server
-  if (isRebuild && replica.incoming?.isRebuild !== true) out.setStoreAside?.('damaged')
+  if (needsRebuild(replica)) out.setStoreAside?.('damaged')
+  const after = accept.keptRows?.rightUpTo ?? null
+  replica.incoming = {
+    ...interruptedSnapshot(replica),
+    from: upstream.server,
+    isSecondTry: before?.from === upstream.server && (before.isSecondTry || before.state === 'miscounted'),
+    isRebuild,
+    described: accept.keptRows === undefined ? null : { open: [], count: 0, after, hasLast: false },
+  }
+  if (continuesSnapshot(accept)) return
   replica.recounts.clear()
   replica.lacksRows = false
-  replica.store.clear()
-  replica.store.setMeta({ receivingSnapshot: true, memberEpoch: NO_EPOCH, applied: from })
-  replica.log.reset(from)
+  if (accept.keptRows === undefined) store.clear()
+  // The metadata changes first, because a batch of the store may end between any two calls.
+  // Mutant: old-progress-trusted
+  const snapshotProgress = null
+  store.setMeta({ receivingSnapshot: true, snapshotProgress, memberEpoch: NO_EPOCH, applied: accept.from })
+  store.deleteSessions()
+  replica.log.reset(accept.from)
   replica.upstreamDurable = NO_SEQ
   replica.decodeFailure = null
-  replica.incoming = {
-    transfer,
-    from: upstream.server,
-    incarnation: upstream.incarnation,
-    nextPage: 0,
-    upTo: null,
-    rowCount: 0,
-    sessionCount: 0,
-    isComplete: null,
-    isSecondTry,
-    isRebuild,
-    flushing: false,
-    progressAt: replica.nowMs,
-  }
   if (replica.reportState === 'synced') replica.reportState = 'member' // it is no longer caught up
-  persistTruncateOrReset(replica, { type: 'reset', to: from }, out)
+  persistTruncateOrReset(replica, { type: 'reset', to: accept.from }, out)
+}
+
+/** Stores the pages that were read at the commit point. Called for each new page, and after each commit. */
+export function storePagesAtCommitPoint(replica: Replica, incoming: IncomingSnapshot): void {
+  for (const page of takeWhile(incoming.pages, (page) => isAtPositionOf(replica, page)))
+    storePage(replica, incoming, page)
 }
 
 /**
- * Stores a snapshot page. The sender reads each page only when it sends it, so the page may have versions
- * that are newer than the start of the snapshot. That is safe. The page arrives before every entry that
- * committed after the page was read, and the store skips a write that is older than the stored version. So
- * pages and entries together produce the sender's state.
+ * Whether the store is at the position at which a page was read. A page from a later position would be wrong
+ * after a restart, if the chain has lost that position meanwhile.
  */
-export function storeSnapshotPage(replica: Replica, incoming: IncomingSnapshot, message: SnapshotPage): void {
-  for (const item of message.items) replica.store.putSnapshotItem(item)
-  for (const part of message.sessions)
-    replica.store.putSnapshotSession(mergeSnapshotSession(replica.store.session(part.session), part))
-  incoming.nextPage++
-  incoming.progressAt = replica.nowMs
-  if (!message.done) return
-  incoming.upTo = message.upTo
-  incoming.rowCount = message.rowCount
-  incoming.sessionCount = message.sessionCount
-  checkSnapshotIfAtEnd(replica, incoming)
+// Mutant: pages-stored-early
+function isAtPositionOf({ log }: Replica, page: SnapshotPage): boolean {
+  return page.upTo <= log.commit.seq
 }
 
-/**
- * Compares the store with the sender's counts. The pages were read at different positions, so the two stores
- * are equal only from `upTo` on, and the counts hold only there. Called after the last page and each entry.
- */
-export function checkSnapshotIfAtEnd({ store, log }: Replica, incoming: IncomingSnapshot): void {
-  if (incoming.upTo === null || incoming.isComplete !== null || log.commit.seq < incoming.upTo) return
+function storePage({ store, nowMs }: Replica, incoming: IncomingSnapshot, page: SnapshotPage): void {
+  const { described, isRebuild } = incoming
+  const rightUpTo =
+    described === null ? (page.items.at(-1)?.key ?? null) : deleteUnmarkedRows(store, described, page)
+  for (const item of page.items) store.putSnapshotItem(item)
+  if (rightUpTo !== null) store.setMeta({ snapshotProgress: { rightUpTo, isRebuild } })
+  for (const part of page.sessions)
+    store.putSnapshotSession(mergeSnapshotSession(store.session(part.session), part))
+  incoming.unconfirmedPage = page.page
+  incoming.progressAt = nowMs
+  if (!page.done) return
   // Mutant: joins-unchecked
-  incoming.isComplete = store.rowCount === incoming.rowCount && store.sessionCount === incoming.sessionCount
+  const isComplete = store.rowCount === page.rowCount && store.sessionCount === page.sessionCount
+  incoming.state = isComplete ? 'complete' : 'miscounted'
 }
 
 /**
- * Flushes the store once the snapshot is complete: all pages have arrived, the entries that committed
- * during the transfer have been applied, and no row is missing.
+ * Confirms the pages that are in the store, and describes the next range. Called when an iteration ends. The
+ * sender has only a few unconfirmed pages in flight, so it waits for a disk that is slower than itself.
  */
+export function askForMorePages(replica: Replica, out: ReplicaOutbox): void {
+  const { incoming, upstream, config, store, limits } = replica
+  if (incoming === null || upstream?.linked !== true || config === null) return
+  const head = { epoch: config.epoch, attempt: upstream.attempt }
+  const { unconfirmedPage, described } = incoming
+  if (unconfirmedPage !== null) {
+    incoming.progressAt = replica.nowMs
+    // Mutant: pages-confirmed-from-memory
+    if (incoming.state === 'copying' && out.isStoreBehind?.()) return
+    out.send(upstream.server, { type: 'snapshot-ack', ...head, page: unconfirmedPage })
+    incoming.unconfirmedPage = null
+  }
+  if (described === null) return
+  const bounds = { limit: ROWS_PER_PAGE, bytesMax: limits.snapshotPageBytes }
+  // Two ranges for each that is answered fill the window soon, and no iteration takes long.
+  for (let count = 0; count < 2; count++) {
+    if (described.hasLast || described.open.length > limits.snapshotPagesInFlight) return
+    const range = orIfDamaged(() => describeNextRange(store, described, bounds), null)
+    if (range === null) return
+    out.send(upstream.server, { type: 'snapshot-range', ...head, ...range })
+  }
+}
+
+/** Flushes the store once all pages are in it, and no row is missing. */
 export function flushSnapshotIfComplete(replica: Replica, out: ReplicaOutbox): void {
   const { incoming } = replica
-  if (incoming?.isComplete !== true || incoming.flushing) return
-  incoming.flushing = true
+  if (incoming?.state !== 'complete') return
+  incoming.state = 'flushing'
   replica.flushesPending++
-  replica.store.setMeta({ receivingSnapshot: false })
+  replica.store.setMeta({ receivingSnapshot: false, snapshotProgress: null })
   out.flushStore()
 }
 
 /** Completes the snapshot once it is durable. */
 export function onStoreFlushed(replica: Replica, out: ReplicaOutbox): void {
   replica.flushesPending = Math.max(0, replica.flushesPending - 1)
-  if (replica.incoming?.flushing !== true || replica.flushesPending > 0) return
+  if (replica.incoming?.state !== 'flushing' || replica.flushesPending > 0) return
   out.note(`has a complete snapshot, ${replica.store.keyCount} keys at seq ${replica.log.commit.seq}`)
   if (replica.incoming.isRebuild) {
     replica.damage = null

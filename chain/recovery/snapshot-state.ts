@@ -1,15 +1,19 @@
-import type { Incarnation, Key, Millis, Seq, ServerId, SessionId } from '../../protocol/ids.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { Key, Millis, Seq, ServerId, SessionId } from '../../protocol/ids.ts'
+
+export type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
+export type SnapshotRange = Extract<ChainMessage, { type: 'snapshot-range' }>
 
 /** Values of `transfer` in a `link-request`. */
-export const NEW_SNAPSHOT = -1
-export const NEW_SNAPSHOT_AFTER_RECOUNT = -2
+export const NEEDS_SNAPSHOT = -1
+export const NEEDS_SNAPSHOT_AFTER_RECOUNT = -2
 
 /**
  * How much of the store has been sent: first its keys, then its client sessions, each with its oldest results
  * first.
  */
 export interface SnapshotCursor {
-  /** The last key that was sent; null before the first. */
+  /** The last key that was sent or found equal; null before the first. */
   readonly key: Key | null
   readonly keysDone: boolean
   /** The last client session that was sent. */
@@ -18,21 +22,20 @@ export interface SnapshotCursor {
   readonly result: Seq | null
 }
 
-/** A snapshot that is being sent to the successor or joiner. */
+/** A snapshot that is being sent over one link. After a break, the receiver says where to go on. */
 export interface OutgoingSnapshot {
-  readonly transfer: number
   sent: SnapshotCursor
   sentLast: boolean
   nextPage: number
-  /**
-   * The snapshot pages in flight. Each remembers where it begins, so that sending can resume there after a
-   * broken link.
-   */
+  /** The receiver's ranges that are not answered yet, in the order of their keys. Null if it has no rows. */
+  readonly ranges: SnapshotRange[] | null
+  nextRange: number
   unconfirmed: SentSnapshotPage[]
   /** Whether clients used this replica during the work on the last confirmed page. */
   isBusy: boolean
-  /** When the last page was confirmed. */
+  /** When the last page was confirmed, and the replica's count of client requests at that time. */
   confirmedAt: Millis
+  requestsAtConfirmation: number
   /** The shortest round trip that was measured while no page was in flight, or null before the first one. */
   distanceMs: number | null
   /** The time that a page costs, without the distance, as a moving average. */
@@ -52,7 +55,6 @@ export interface OutgoingSnapshot {
 
 export interface SentSnapshotPage {
   readonly page: number
-  readonly before: SnapshotCursor
   readonly bytes: number
   readonly sentAt: Millis
   /**
@@ -63,30 +65,35 @@ export interface SentSnapshotPage {
 }
 
 /**
- * A snapshot that is being received. Until it is complete and on the disk, the replica reports nothing as
- * durable and does not serve.
+ * A snapshot that is being received, or was interrupted. Until it is complete and on the disk, the replica
+ * reports nothing as durable and does not serve. The store's metadata says how far it has come.
  */
 export interface IncomingSnapshot {
-  readonly transfer: number
-  readonly from: ServerId
-  readonly incarnation: Incarnation
-  nextPage: number
-  /**
-   * The sender's commit point when it sent the last page, or null until that page arrives. The snapshot is
-   * consistent only after all entries up to this seq have been applied too.
-   */
-  upTo: Seq | null
-  /** The number of rows and client sessions that the sender had at `upTo`. */
-  rowCount: number
-  sessionCount: number
-  /** Whether the store had those numbers when it was at `upTo`. Null until then. */
-  isComplete: boolean | null
-  /** Whether the sender's previous snapshot was incomplete, so that it has recounted its rows since. */
+  /** The last sender, or null if there has been none since the process started. */
+  readonly from: ServerId | null
+  /** After the last page, the store is `complete` if it has as many rows and sessions as the sender's. */
+  state: 'copying' | 'miscounted' | 'complete' | 'flushing'
+  /** Whether the sender's previous snapshot was miscounted, so that it has recounted its rows since. */
   readonly isSecondTry: boolean
-  /** Whether this replica was damaged when the snapshot began, so that its end clears the mark. */
-  readonly isRebuild: boolean
-  flushing: boolean
+  /** Whether a damaged store was set aside for this snapshot, so that its end clears the mark. */
+  isRebuild: boolean
+  /** The ranges of its own rows that this replica has described. Null if the sender sends all rows. */
+  readonly described: DescribedRanges | null
+  /** The pages that wait until the store is at the position at which they were read. */
+  readonly pages: SnapshotPage[]
+  nextPage: number
+  /** The newest page that is in the store, unless it has been confirmed. */
+  unconfirmedPage: number | null
   progressAt: Millis
+}
+
+export interface DescribedRanges {
+  /** The ranges that are not wholly answered yet. Pages have passed the first `settled` keys of a range. */
+  readonly open: { readonly until: Key | null; readonly keys: readonly Key[]; settled: number }[]
+  count: number
+  /** The next range begins after this key. */
+  after: Key | null
+  hasLast: boolean
 }
 
 /** A count of the store's rows by reading them (`recount.ts`). */

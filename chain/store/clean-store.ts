@@ -47,6 +47,14 @@ export interface StoredItem extends VersionedValue {
   readonly key: Key
 }
 
+/** What a store can tell about an item without reading a large value. */
+export interface RowChecksum {
+  readonly key: Key
+  readonly version: Seq
+  /** 32 bits that cover the value and the expiry time. Stores of the same kind give equal items the same. */
+  readonly checksum: number
+}
+
 /** The keys that begin with `prefix` and are greater than `after` in byte order. */
 export interface ScanOptions {
   readonly prefix: Key
@@ -74,11 +82,13 @@ export interface StoreMeta {
   readonly applied: LogPosition
   /** The highest epoch in which this replica was a member, or 0 for a new or emptied store. */
   readonly memberEpoch: Epoch
-  /**
-   * Whether a snapshot is being received. The content is then inconsistent, and must be discarded after a
-   * restart.
-   */
+  /** Whether a snapshot is being received. The store is then no copy of anything. */
   readonly receivingSnapshot: boolean
+  /**
+   * How far that snapshot has come: the items up to `rightUpTo` are those of the chain at `applied`. Without
+   * it, no item is known to be right.
+   */
+  readonly snapshotProgress?: { readonly rightUpTo: Key; readonly isRebuild: boolean } | null
   /** The running or the last scrub. Absent if the store knows of none. */
   readonly scrub?: ScrubProgress
   /**
@@ -123,19 +133,20 @@ export interface CleanStore {
   get(key: Key): VersionedValue | null
   /** Returns items in byte order. The cost does not depend on how many other keys share their prefix. */
   scan(options: ScanOptions): StoredItem[]
+  /** Describes the items that `scan` would return. A large value counts less towards `bytesMax`. */
+  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[]
   /**
    * Applies a committed entry, and moves `meta.applied` to it. Entries arrive in seq order. A write that is
-   * older than the stored version of its key is skipped. So entries may be applied on top of a snapshot whose
-   * pages were read at different times.
+   * older than the stored version of its key is skipped.
    */
   apply(entry: Entry): void
   /** Applies each of these entries, of which there is at least one. */
   applyBatch(entries: EntryBatch): void
-  /**
-   * Stores one item of a snapshot unless the store has a newer version of its key. Does not move `applied`.
-   */
+  /** Stores an item of another store, whatever version its key has here. Does not move `applied`. */
   putSnapshotItem(item: StoredItem): void
+  deleteSnapshotItem(key: Key): void
   putSnapshotSession(record: ClientSessionRecord): void
+  deleteSessions(): void
   /**
    * Deletes all data and metadata except `memberEpoch`, the last epoch in which the replica was a member.
    * `applied` goes back to the position before the first entry.

@@ -22,6 +22,7 @@ import type {
   CleanStore,
   ClientSessionRecord,
   ExpiryIndexEntry,
+  RowChecksum,
   ScanOptions,
   SessionQuotaUsage,
   SessionWriteResults,
@@ -29,6 +30,7 @@ import type {
   StoreMeta,
 } from './clean-store.ts'
 import { withRowCounted } from './clean-store.ts'
+import { RowDigest } from './row-digest.ts'
 import { SessionResultBuffer } from './session-result-buffer.ts'
 import { SortedList } from './sorted-list.ts'
 
@@ -80,6 +82,15 @@ export class MemoryStore implements CleanStore {
     return found
   }
 
+  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
+    return this.scan({ prefix: asKey(''), ...options }).map(({ key, value, version, expiresAtWallMs }) => {
+      const digest = new RowDigest()
+      digest.addNumber(expiresAtWallMs)
+      digest.addBytes(value)
+      return { key, version, checksum: digest.word }
+    })
+  }
+
   apply(entry: Entry): void {
     let i = 0
     for (const { key, value, expiresAtWallMs } of entry.writes) {
@@ -98,14 +109,20 @@ export class MemoryStore implements CleanStore {
   }
 
   putSnapshotItem(item: StoredItem): void {
-    const stored = this.#items.get(item.key)
-    if (stored !== undefined && stored.version > item.version) return
     const { value, version, expiresAtWallMs } = item
     this.#put(item.key, { value, version, expiresAtWallMs })
   }
 
+  deleteSnapshotItem(key: Key): void {
+    this.#delete(key)
+  }
+
   putSnapshotSession(record: ClientSessionRecord): void {
     this.#sessions.put(record)
+  }
+
+  deleteSessions(): void {
+    this.#sessions.clear()
   }
 
   clear(): void {
@@ -339,6 +356,10 @@ export class SessionTable {
       this.#delete(expired)
       onTouched?.(expired)
     }
+  }
+
+  get ids(): Iterable<SessionId> {
+    return this.#sessions.keys()
   }
 
   clear(): void {

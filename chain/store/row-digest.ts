@@ -12,6 +12,11 @@ export class RowDigest {
     return (this.#a >>> 0) * 2 ** 21 + (this.#b >>> 11)
   }
 
+  /** 32 bits of the hash. */
+  get word(): number {
+    return this.#a
+  }
+
   addNumber(number: number): void {
     float.setFloat64(0, number + 0) // the addition turns -0 into 0
     this.#add(float.getInt32(0))

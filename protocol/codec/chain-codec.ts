@@ -5,7 +5,7 @@
  */
 
 import { chainConfigToJson, parseChainConfigJson } from '../chain-config.ts'
-import type { ChainMessage, SlotMoveKeyValue, SnapshotClientSession } from '../chain-messages.ts'
+import type { ChainMessage, KeptRows, SlotMoveKeyValue, SnapshotClientSession } from '../chain-messages.ts'
 import type { VersionedValue } from '../commands.ts'
 import {
   asChainId,
@@ -92,6 +92,7 @@ const KIND = {
   probe: 30,
   'probe-reply': 31,
   'work-sign': 32,
+  'snapshot-range': 40,
 } as const satisfies Record<PeerMessage['type'], number>
 
 /**
@@ -183,6 +184,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       writeCounts(to, message.incarnation, message.attempt)
       to.integer(message.transfer)
       writeLogPositions(to, message.last, message.commit)
+      if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
       break
     case 'link-accept':
       writeCounts(to, message.incarnation, message.attempt)
@@ -190,6 +192,12 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.count(message.last)
       to.flag(message.lacksCommit === true)
       writeLogPositions(to, message.from)
+      if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
+      break
+    case 'snapshot-range':
+      writeCounts(to, message.attempt, message.range)
+      writeKeyOrNull(to, message.until)
+      to.bytes(message.fingerprints)
       break
     case 'snapshot-page':
       writeSnapshotPage(to, message)
@@ -306,6 +314,42 @@ function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'sna
   writeCounts(to, message.upTo, message.rowCount, message.sessionCount)
   to.list(message.items, writeItem)
   to.list(message.sessions, writeSnapshotSession)
+  if (message.compared !== undefined) writeAddedField(to, PAGE_COMPARED, message.compared)
+}
+
+/** A peer that skips this field answers without it, and then the whole store is copied. */
+const KEPT_ROWS: AddedMessageField<KeptRows> = {
+  tag: 0,
+  isRequired: false,
+  write: (to, { rightUpTo }) => writeKeyOrNull(to, rightUpTo),
+  read: (reader) => ({ rightUpTo: readKeyOrNull(reader) }),
+}
+
+const PAGE_COMPARED: AddedMessageField<{ readonly kept: Uint8Array; readonly endsRange: boolean }> = {
+  tag: 0,
+  isRequired: true,
+  write(to, { kept, endsRange }) {
+    to.bytes(kept)
+    to.flag(endsRange)
+  },
+  read: (reader) => ({ kept: reader.bytes(), endsRange: reader.flag() }),
+}
+
+function writeKeyOrNull(to: FieldWriter, key: Key | null): void {
+  to.flag(key !== null)
+  if (key !== null) to.key(key)
+}
+
+const readKeyOrNull = (reader: FieldReader): Key | null => (reader.flag() ? reader.key() : null)
+
+/** Returns `{ [name]: value }` for an added field that the sender has written, and otherwise nothing. */
+function readIfAdded<Name extends string, Value>(
+  reader: FieldReader,
+  name: Name,
+  field: AddedMessageField<Value>,
+): { [_ in Name]?: Value } {
+  const value = readAddedField(reader, field)
+  return (value === undefined ? {} : { [name]: value }) as { [_ in Name]?: Value }
 }
 
 const PROBE_REPLY_CLOCK: AddedMessageField<WallClockReading> = {
@@ -394,7 +438,16 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
     case KIND['link-request']: {
       const [incarnation, attempt] = [asIncarnation(reader.count()), reader.count()]
       const [transfer, last, commit] = [reader.integer(), readLogPosition(reader), readLogPosition(reader)]
-      return { type: 'link-request', epoch, incarnation, attempt, last, commit, transfer }
+      return {
+        type: 'link-request',
+        epoch,
+        incarnation,
+        attempt,
+        last,
+        commit,
+        transfer,
+        ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
+      }
     }
     case KIND['link-accept']: {
       const [incarnation, attempt] = [asIncarnation(reader.count()), reader.count()]
@@ -409,7 +462,12 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
         transfer,
         last,
         ...(lacksCommit && { lacksCommit }),
+        ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
       }
+    }
+    case KIND['snapshot-range']: {
+      const [attempt, range, until] = [reader.count(), reader.count(), readKeyOrNull(reader)]
+      return { type: 'snapshot-range', epoch, attempt, range, until, fingerprints: reader.bytes() }
     }
     case KIND['snapshot-page']:
       return readSnapshotPage(reader, epoch)
@@ -510,6 +568,7 @@ function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {
     upTo,
     rowCount,
     sessionCount,
+    ...readIfAdded(reader, 'compared', PAGE_COMPARED),
   }
 }
 
@@ -518,14 +577,13 @@ type MovedUpTo = Pick<ChainMessage & { type: 'slots-request' }, 'upTo' | 'after'
 function writeMovedUpTo(to: FieldWriter, { upTo, after, hasAll }: MovedUpTo): void {
   to.flag(upTo !== null)
   if (upTo !== null) writeLogPositions(to, upTo)
-  to.flag(after !== null)
-  if (after !== null) to.key(after)
+  writeKeyOrNull(to, after)
   to.flag(hasAll)
 }
 
 const readMovedUpTo = (reader: FieldReader): MovedUpTo => ({
   upTo: reader.flag() ? readLogPosition(reader) : null,
-  after: reader.flag() ? reader.key() : null,
+  after: readKeyOrNull(reader),
   hasAll: reader.flag(),
 })
 

@@ -7,7 +7,7 @@ import type { ReplicaOutbox } from '../../chain/events.ts'
 import { setOtherSpaceLimits } from '../../chain/extensions/space/space-limits.ts'
 import { onLinkRequest, sendEntriesDownstream, updateLinkFromAck } from '../../chain/link-downstream.ts'
 import { isStoreDistrusted } from '../../chain/recovery/damage.ts'
-import { onSnapshotAck, sendSnapshotPages } from '../../chain/recovery/snapshot-outgoing.ts'
+import { onSnapshotReply, sendSnapshotPages } from '../../chain/recovery/snapshot-outgoing.ts'
 import { neighbourSilenceMs } from '../../chain/round-trip.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -17,7 +17,7 @@ import { configAsChain, type PrimaryBackupState } from './state.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type Ack = Extract<ChainMessage, { type: 'ack' }>
-type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
+type SnapshotReply = Extract<ChainMessage, { type: 'snapshot-ack' | 'snapshot-range' }>
 
 /**
  * Creates a link for each other member, and for the joiner. A link is kept if its server has the same
@@ -100,9 +100,13 @@ export function onBackupAck(
   commitDurableEntries(state, out)
 }
 
-export function onBackupSnapshotAck(state: PrimaryBackupState, from: ServerId, message: SnapshotAck): void {
+export function onBackupSnapshotReply(
+  state: PrimaryBackupState,
+  from: ServerId,
+  message: SnapshotReply,
+): void {
   const link = state.links.get(from)
-  if (link !== undefined) onSnapshotAck(link, from, message)
+  if (link !== undefined) onSnapshotReply(link, from, message)
 }
 
 /** Commits the entries that are durable at every member. */

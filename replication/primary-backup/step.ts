@@ -38,7 +38,7 @@ import {
 import { answerReadsOfCommittedVersions, failAllWaitingReads } from '../../chain/read-path.ts'
 import { runUnlessDamaged } from '../../chain/recovery/damage.ts'
 import { continueRecounts } from '../../chain/recovery/recount.ts'
-import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
+import { askForMorePages, onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { sendReplicaReportIfChanged } from '../../chain/report.ts'
 import { neighbourSilenceMs } from '../../chain/round-trip.ts'
 import { isJoiner, localDurableSeq, ownMemberRecord } from '../../chain/state.ts'
@@ -54,7 +54,7 @@ import {
   forgetBackupAcks,
   onBackupAck,
   onBackupLinkRequest,
-  onBackupSnapshotAck,
+  onBackupSnapshotReply,
   sendEntriesToBackups,
   stalledBackup,
   updateBackupLinks,
@@ -182,8 +182,9 @@ function onMessage(
       return onBackupLinkRequest(state, from, message, out)
     case 'ack':
       return onBackupAck(state, from, message, out)
+    case 'snapshot-range':
     case 'snapshot-ack':
-      return onBackupSnapshotAck(state, from, message)
+      return onBackupSnapshotReply(state, from, message)
     case 'link-accept':
       return onPrimaryAccept(state, from, message, out)
     case 'append':
@@ -262,8 +263,7 @@ function onPrimaryAccept(
   const { serving } = replica
   replica.serving = false
   onLinkAccept(replica, from, message, out)
-  // A backup that receives a snapshot starts from an empty store, and serves again only when the snapshot is
-  // complete.
+  // A backup that receives a snapshot serves again only when the snapshot is complete.
   if (replica.incoming === null) replica.serving = serving
   else failAllWaitingReads(replica, 'receives a snapshot', out)
 }
@@ -297,6 +297,7 @@ function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
     answerReadsOrConfirmPrimary(state, out)
   } else {
     abandonJoinWithoutSpace(replica, out)
+    askForMorePages(replica, out)
     ackDurable(state, out)
     startVersionQueryForReads(replica, out)
   }

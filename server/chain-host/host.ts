@@ -6,7 +6,7 @@ import { countOwnedKeys, newestSlotHandover } from '../../chain/extensions/slots
 import { isReplicaIdle, replicaStatus } from '../../chain/extensions/status/replica-status.ts'
 import { queuedWriteCount } from '../../chain/extensions/waiting-requests.ts'
 import { orIfDamaged } from '../../chain/recovery/damage.ts'
-import { downstreamBytesInFlight } from '../../chain/recovery/snapshot-outgoing.ts'
+import { downstreamBytesInFlight } from '../../chain/recovery/snapshot-pace.ts'
 import type { Replica } from '../../chain/state.ts'
 import { isServingHead } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'

@@ -16,7 +16,15 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import { asEpoch, type ChainId, type Key, NO_SEQ, type RequestId } from '../../protocol/ids.ts'
+import {
+  asEpoch,
+  type ChainId,
+  type Epoch,
+  type Key,
+  type LogPosition,
+  NO_SEQ,
+  type RequestId,
+} from '../../protocol/ids.ts'
 import type { SetAsideCause } from '../../storage/damage-files.ts'
 import { BaseHost, type MessageCodec, type ProtocolEvent } from '../hosting/base-host.ts'
 import type { ReplicaHostOptions } from '../hosting/host-options.ts'
@@ -44,6 +52,7 @@ export abstract class ChainOutboxHost
   #needsLease = false
   #isCaching = false
   #isDiscarding = false
+  #awaitsStore = false
 
   constructor(options: ReplicaHostOptions) {
     super(options, CHAIN_MESSAGES)
@@ -159,6 +168,17 @@ export abstract class ChainOutboxHost
 
   reportRepair(): void {
     this.server.damage.onRepaired(this.chain)
+  }
+
+  /** One batch is being written and the next one is filled, so a second batch that waits shows a slow disk. */
+  isStoreBehind(): boolean {
+    this.#awaitsStore = this.store.waitingBatchCount > 1 || this.server.space.mustPause
+    return this.#awaitsStore
+  }
+
+  override onStoreFlushed(applied: LogPosition, memberEpoch: Epoch): void {
+    super.onStoreFlushed(applied, memberEpoch)
+    if (this.#awaitsStore) this.touch()
   }
 
   isSynced(): boolean {

@@ -53,7 +53,7 @@ export interface DataServerForHost extends ServerContext {
   readonly sendQuotas: Pick<ChainSendQuotas, 'maySend' | 'note'>
   readonly replicas: Pick<HostedReplicas, 'atPresentTime' | 'incarnation' | 'size'>
   readonly damage: DamageTracker
-  readonly space: Pick<SpaceMonitor, 'spend'>
+  readonly space: Pick<SpaceMonitor, 'spend' | 'mustPause'>
   readonly work: Pick<WorkSigns, 'nextStep'>
   readonly health: Pick<HealthMonitor, 'deliveredUntilMs' | 'refuses'>
   readonly peers: Pick<PeerRouter, 'tellChain'>

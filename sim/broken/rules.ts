@@ -17,6 +17,7 @@ import { BREAKABLE_RESEND_RULES } from './resend-rules.ts'
 import { BREAKABLE_RESTORE_RULES } from './restore-rules.ts'
 import { BREAKABLE_SCRUB_RULES } from './scrub-rules.ts'
 import { BREAKABLE_SLOT_MOVE_RULES } from './slot-rules.ts'
+import { BREAKABLE_SNAPSHOT_RULES } from './snapshot-rules.ts'
 import { BREAKABLE_SPACE_RULES } from './space-rules.ts'
 import { BREAKABLE_MACHINE_SUSPEND_RULES } from './suspension-rules.ts'
 import { BREAKABLE_ZNODE_RULES } from './znode-rules.ts'
@@ -37,6 +38,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_HEALTH_RULES,
   ...BREAKABLE_RESTORE_RULES,
   ...BREAKABLE_DAMAGE_RULES,
+  ...BREAKABLE_SNAPSHOT_RULES,
   ...BREAKABLE_SPACE_RULES,
   ...BREAKABLE_PRIMARY_BACKUP_RULES,
   ...BREAKABLE_HERMES_RULES,

@@ -139,6 +139,16 @@ export class CrashableStore extends DamageableStore {
     this.wrote((store) => store.putSnapshotSession(record))
   }
 
+  override deleteSnapshotItem(key: Key): void {
+    super.deleteSnapshotItem(key)
+    this.wrote((store) => store.deleteSnapshotItem(key))
+  }
+
+  override deleteSessions(): void {
+    super.deleteSessions()
+    this.wrote((store) => store.deleteSessions())
+  }
+
   override clear(): void {
     this.#lostRowCount = 0
     this.mend()

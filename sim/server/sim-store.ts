@@ -121,6 +121,10 @@ export class SimStore extends CrashableStore implements DurableStore {
     if (!this.#failed) await this.flush()
   }
 
+  get waitingBatchCount(): number {
+    return this.sealed.length
+  }
+
   get overlayBytes(): number {
     return 0
   }

@@ -12,6 +12,7 @@ import {
   type ClientSessionRecord,
   DamagedRowError,
   type ExpiryIndexEntry,
+  type RowChecksum,
   type ScanOptions,
   type SessionQuotaUsage,
   type SessionWriteResults,
@@ -56,7 +57,12 @@ import { WriteBatchMemoryQuota } from './batch-memory-quota.ts'
 import { PAGE_BYTES } from './file-options.ts'
 import { ItemReadCache } from './item-read-cache.ts'
 import type { LastKey } from './last-keys.ts'
-import { overlaysSinceLastClear, scanOverlaysAndLmdb } from './merged-items.ts'
+import {
+  checksumsOfOverlaysAndLmdb,
+  overlaysSinceLastClear,
+  type RangeReader,
+  scanOverlaysAndLmdb,
+} from './merged-items.ts'
 import { checkCount } from './open-file.ts'
 import { type SealedOverlay, type UnflushedItem, UnflushedWriteOverlay } from './overlay.ts'
 import { StoreFile } from './store-file.ts'
@@ -206,11 +212,19 @@ export class LmdbStore implements DurableStore {
   }
 
   scan(options: ScanOptions): StoredItem[] {
+    return this.#readRange(options, scanOverlaysAndLmdb)
+  }
+
+  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
+    return this.#readRange({ prefix: asKey(''), ...options }, checksumsOfOverlaysAndLmdb)
+  }
+
+  #readRange<Row>(options: ScanOptions, read: RangeReader<Row>): Row[] {
     const layers = this.#layers()
     const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStartKey(options))
-    const items = this.#reporting(() => scanOverlaysAndLmdb(layers, stored, options))
-    this.#file.readAhead.onScanned(items.length)
-    return items
+    const rows = this.#reporting(() => read(layers, stored, options))
+    this.#file.readAhead.onScanned(rows.length)
+    return rows
   }
 
   apply(entry: Entry): void {
@@ -246,8 +260,19 @@ export class LmdbStore implements DurableStore {
   readonly #onSessionTouched = (session: SessionId): void => void this.#active.sessions.add(session)
 
   putSnapshotItem(item: StoredItem): void {
-    this.#write(inPlace(item), item.version)
+    this.#write(inPlace(item), item.version, true)
     this.#schedule()
+  }
+
+  deleteSnapshotItem(key: Key): void {
+    this.#write(inPlace({ key, value: null, expiresAtWallMs: NEVER }), NO_SEQ, true)
+    this.#schedule()
+  }
+
+  deleteSessions(): void {
+    for (const session of this.#sessions.ids) this.#active.sessions.add(session)
+    this.#sessions.clear()
+    this.setMeta({})
   }
 
   putSnapshotSession(record: ClientSessionRecord): void {
@@ -343,6 +368,10 @@ export class LmdbStore implements DurableStore {
     return this.#sealed.reduce((bytes, { overlay }) => bytes + overlay.bytes, this.#active.bytes)
   }
 
+  get waitingBatchCount(): number {
+    return this.#sealed.length
+  }
+
   get file(): CompactableFile {
     return this.#file
   }
@@ -432,13 +461,13 @@ export class LmdbStore implements DurableStore {
     }
   }
 
-  /** Puts or deletes a key, unless the stored version is newer. */
-  #write(write: WriteInPlace, version: Seq): void {
+  /** Puts or deletes a key, unless the stored version is newer and the write comes from an entry. */
+  #write(write: WriteInPlace, version: Seq, isCopy = false): void {
     const { key } = write
     const isDeletion = write.bytes === null
     const own = this.#active.items.get(key)
     const stored = own === undefined ? this.#stampBelow(key) : own.isDeleted ? null : own
-    if (stored === null ? isDeletion : stored.version > version) return
+    if (stored === null ? isDeletion : stored.version > version && !isCopy) return
     const hadRow = stored !== null && stored !== HIDDEN_ROW
     if (hadRow === isDeletion) this.#count(key, hadRow ? -1 : 1)
     if (own === undefined) this.#recent.forget(key)
@@ -630,7 +659,16 @@ export class LmdbStore implements DurableStore {
   #load(sessions: readonly ClientSessionRecord[]): void {
     const { meta } = this.#file
     if (meta === null) return
-    const { keyCount, rowCount, applied, memberEpoch, receivingSnapshot, scrub, countedRows } = meta
+    const {
+      keyCount,
+      rowCount,
+      applied,
+      memberEpoch,
+      receivingSnapshot,
+      snapshotProgress,
+      scrub,
+      countedRows,
+    } = meta
     this.#rowCount = rowCount
     this.#keyCount = keyCount
     this.storedBytes = this.#file.items.bytes
@@ -639,6 +677,7 @@ export class LmdbStore implements DurableStore {
     this.#meta = {
       memberEpoch,
       receivingSnapshot,
+      ...(snapshotProgress && { snapshotProgress }),
       ...(scrub && { scrub }),
       ...(countedRows && { countedRows }),
     }

@@ -1,9 +1,10 @@
-import type { ScanOptions, StoredItem } from '../../chain/store/clean-store.ts'
+import type { RowChecksum, ScanOptions, StoredItem } from '../../chain/store/clean-store.ts'
 import { KEYS_ONLY_EMPTY_VALUE, scanStartKey } from '../../chain/store/memory-store.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import type { StoredRow } from './checked-database.ts'
+import { PAGE_BYTES } from './file-options.ts'
 import type { UnflushedItem, UnflushedWriteOverlay } from './overlay.ts'
-import { decodeItemRow } from './stored-items.ts'
+import { checksumOfItem, checksumOfRow, decodeItemRow } from './stored-items.ts'
 
 /**
  * Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. If
@@ -36,6 +37,23 @@ export function scanOverlaysAndLmdb(
     if (item === null) continue
     found.push(item)
     bytes += key.length + item.value.length
+    if (found.length >= limit || bytes >= bytesMax) break
+  }
+  return found
+}
+
+export type RangeReader<Row> = (...range: Parameters<typeof scanOverlaysAndLmdb>) => Row[]
+
+/** Describes the items of a scan. It reads only the first page of a large row, so the row counts as one page. */
+export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (layers, stored, options) => {
+  const { after, limit, bytesMax = Infinity } = options
+  const found: RowChecksum[] = []
+  let bytes = 0
+  for (const [key, newest] of newestVersions(layers, stored, options)) {
+    const { value } = newest
+    if (key === after || value === null) continue
+    found.push('key' in newest ? checksumOfRow(newest) : checksumOfItem(key, value, newest))
+    bytes += Math.min(key.length + value.length, PAGE_BYTES)
     if (found.length >= limit || bytes >= bytesMax) break
   }
   return found

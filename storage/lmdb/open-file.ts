@@ -2,7 +2,7 @@
 import { open, type RootDatabase } from 'lmdb'
 import * as v from 'valibot'
 import { type ClientSessionRecord, DamagedRowError } from '../../chain/store/clean-store.ts'
-import type { SessionId } from '../../protocol/ids.ts'
+import { asKey, type SessionId } from '../../protocol/ids.ts'
 import {
   epochSchema,
   parseJsonOrThrow,
@@ -42,6 +42,9 @@ const metaSchema: Schema<StoredMeta> = v.object({
   applied: v.object({ epoch: epochSchema, seq: seqSchema }),
   memberEpoch: epochSchema,
   receivingSnapshot: v.boolean(),
+  snapshotProgress: v.exactOptional(
+    v.nullable(v.object({ rightUpTo: v.pipe(v.string(), v.transform(asKey)), isRebuild: v.boolean() })),
+  ),
   keyCount: v.number(),
   rowCount: v.number(),
   sessionCount: v.number(),

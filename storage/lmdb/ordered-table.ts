@@ -7,7 +7,8 @@ import {
   longKeyMarkerRowKey,
   type PhysicalKey,
 } from './physical-keys.ts'
-import type { EncodedWriteBatch, LongKeyMarkerRow } from './prepared-writes.ts'
+import { type EncodedWriteBatch, type LongKeyMarkerRow, SUB_DATABASE_NAMES } from './prepared-writes.ts'
+import { checksumOfKey } from './row-checksums.ts'
 
 type TableName = 'items' | 'expiries'
 
@@ -84,6 +85,12 @@ export class OrderedTable {
       const below = { before: before + segment, branch: hashKeyThroughSegment(branch || this.#name, segment) }
       yield* this.#rows(below, start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '', transaction)
     }
+  }
+
+  /** Returns the checksum of the key under which LMDB has this key's row. */
+  static checksumOfKey(name: TableName, key: string): number {
+    const [database, row] = isLongKey(key) ? (['tails', pathOf(name, key).row] as const) : [name, key]
+    return checksumOfKey(SUB_DATABASE_NAMES.indexOf(database), row)
   }
 
   /** Prepares a put. @returns the bytes that the caller must fill with the value. */

@@ -56,13 +56,19 @@ export const isLargeRow = (row: Buffer): boolean => row.length >= ROW_LAYOUT.lar
 
 const restOffset = (row: Buffer): number => PAYLOAD_OFFSET + (isLargeRow(row) ? ROW_LAYOUT.headBytes : 0)
 
-/** Whether a row matches its key checksum. */
-export function hasSoundKey(database: number, key: PhysicalKey, row: Buffer): boolean {
-  if (row.length < PAYLOAD_OFFSET) return false
+/** Returns the checksum of a key alone, with which both checksums of its row begin. */
+export function checksumOfKey(database: number, key: PhysicalKey): number {
   let state = nextState(~database, FIRST_KEY_BYTE)
   for (let i = 0; i < key.length; i++) state = nextState(state, key.charCodeAt(i))
-  return crcOfRange(row, PAYLOAD_OFFSET, restOffset(row), ~state) === wordAt(row, 0)
+  return ~state
 }
+
+/** Whether a row matches its key checksum. */
+export const hasSoundKey = (database: number, key: PhysicalKey, row: Buffer): boolean =>
+  row.length >= PAYLOAD_OFFSET &&
+  crcOfRange(row, PAYLOAD_OFFSET, restOffset(row), checksumOfKey(database, key)) === wordAt(row, 0)
+
+export const storedRowChecksum = (row: Buffer): number => wordAt(row, 4)
 
 /** Whether a row that has passed `hasSoundKey` matches its row checksum. */
 export const hasSoundPayload = (row: Buffer): boolean =>

@@ -1,4 +1,5 @@
-import type { ExpiryIndexEntry, StoredItem } from '../../chain/store/clean-store.ts'
+import { crc32 } from 'node:zlib'
+import type { ExpiryIndexEntry, RowChecksum, StoredItem } from '../../chain/store/clean-store.ts'
 import { KEYS_ONLY_EMPTY_VALUE } from '../../chain/store/memory-store.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
@@ -7,7 +8,13 @@ import { checkPayload, type LmdbTransaction, type StoredRow } from './checked-da
 import { OrderedTable } from './ordered-table.ts'
 import { decodeOrderedNumber, encodeOrderedNumber, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
 import type { EncodedWriteBatch } from './prepared-writes.ts'
-import { isLargeRow, PAYLOAD_OFFSET, type ROW_LAYOUT } from './row-checksums.ts'
+import {
+  hasSoundPayload,
+  isLargeRow,
+  PAYLOAD_OFFSET,
+  type ROW_LAYOUT,
+  storedRowChecksum,
+} from './row-checksums.ts'
 
 /** The size of the version and the expiry time, which precede the value in a row. */
 const STAMP_BYTES: typeof ROW_LAYOUT.headBytes = 16
@@ -102,6 +109,26 @@ export function decodeItemRow({ key, value }: StoredRow, keysOnly: boolean): Sto
     version: versionIn(value),
     expiresAtWallMs: expiryIn(value),
   }
+}
+
+/** Returns the checksum that a row has stored. A small row that fails it gets another one, so it is replaced. */
+export function checksumOfRow({ key, value }: StoredRow): RowChecksum {
+  const stored = storedRowChecksum(value)
+  const checksum = isLargeRow(value) || hasSoundPayload(value) ? stored : ~stored
+  return { key: asKey(key), version: versionIn(value), checksum }
+}
+
+/** Returns the checksum that an item's row will have in the file. */
+export function checksumOfItem(
+  key: Key,
+  value: Uint8Array,
+  { version, expiresAtWallMs }: Omit<VersionedValue, 'value'>,
+): RowChecksum {
+  const stamp = Buffer.allocUnsafe(STAMP_BYTES)
+  stamp.writeDoubleLE(version, 0)
+  stamp.writeDoubleLE(expiresAtWallMs, 8)
+  const head = crc32(stamp, OrderedTable.checksumOfKey('items', key) >>> 0)
+  return { key, version, checksum: (value.length === 0 ? head : crc32(value, head)) | 0 }
 }
 
 const versionIn = (bytes: Buffer) => asSeq(bytes.readDoubleLE(PAYLOAD_OFFSET))

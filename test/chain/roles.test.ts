@@ -212,6 +212,15 @@ function eventOf(
       }
       return message(above, { type, epoch, attempt: up, ...page })
     }
+    case 'snapshot-range':
+      return message(below, {
+        type,
+        epoch,
+        attempt: down,
+        range: 0,
+        until: null,
+        fingerprints: new Uint8Array(0),
+      })
     case 'snapshot-ack':
       return message(below, { type, epoch, attempt: down, page: 0 })
     case 'version-query':
@@ -313,6 +322,7 @@ const OUTSIDE: Record<EventType, Expected> = {
   append: '-',
   ack: '-',
   'snapshot-page': '-',
+  'snapshot-range': '-',
   'snapshot-ack': '-',
   'version-query': '-',
   'version-reply': '-',
@@ -358,6 +368,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     append: '-',
     ack: '-',
     'snapshot-page': '-',
+    'snapshot-range': '-',
     'snapshot-ack': '-',
     'version-query': '-',
     'version-reply': '-',
@@ -400,6 +411,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     append: '-',
     ack: '-',
     'snapshot-page': '-',
+    'snapshot-range': '-',
     'snapshot-ack': '-',
     'version-query': 'version-reply:n1',
     'version-reply': '-',
@@ -442,6 +454,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     append: '-',
     ack: '-',
     'snapshot-page': '-',
+    'snapshot-range': '-',
     'snapshot-ack': '-',
     'version-query': '-',
     'version-reply': '-',
@@ -484,6 +497,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     append: '-',
     ack: '-',
     'snapshot-page': '-',
+    'snapshot-range': '-',
     'snapshot-ack': '-',
     'version-query': '-',
     'version-reply': '-',
@@ -526,6 +540,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     append: '-',
     ack: '-',
     'snapshot-page': '-',
+    'snapshot-range': '-',
     'snapshot-ack': '-',
     'version-query': 'version-reply:n1',
     'version-reply': '-',
@@ -568,6 +583,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     append: '-',
     ack: '-',
     'snapshot-page': '-',
+    'snapshot-range': '-',
     'snapshot-ack': '-',
     'version-query': 'version-reply:n1',
     'version-reply': '-',
@@ -606,6 +622,7 @@ test('EpochFence: a message of an older epoch changes nothing, and is answered w
     'append',
     'ack',
     'snapshot-page',
+    'snapshot-range',
     'snapshot-ack',
   ]
   types.push('version-query', 'version-reply', 'barrier', 'barrier-reply', 'config-request')

@@ -265,13 +265,13 @@ describe.each([
     })
   })
 
-  test('a snapshot item never replaces a newer version, and does not move `applied`', async () => {
+  test('a snapshot item replaces even a newer version, and does not move `applied`', async () => {
     const subject = begin()
     subject.store.apply(entry(5, put('a', 'five')))
     subject.store.putSnapshotItem(item('a', 'four', 4))
     subject.store.putSnapshotItem(item('b', 'nine', 9, 77))
     await everywhere(subject, (store) => {
-      expect(text(store.get(key('a'))?.value)).toBe('five')
+      expect(text(store.get(key('a'))?.value)).toBe('four')
       expect(store.get(key('b'))).toEqual({ value: bytes('nine'), version: 9, expiresAtWallMs: 77 })
       expect(store.meta.applied.seq).toBe(5)
       expect(store.keyCount).toBe(2)
@@ -280,35 +280,18 @@ describe.each([
     expect(text(subject.store.get(key('a'))?.value)).toBe('six')
   })
 
-  test('entries over a fuzzy snapshot end in the state at its end, deletes included', async () => {
-    const entries = [
-      entry(1, put('a', '1'), put('b', '1'), put('c', '1', 10)),
-      entry(2, put('d', '2'), del('a')),
-      entry(3, put('a', '3'), put('b', '3', 50)),
-      entry(4, del('c'), del('d'), put('e', '4')),
-      entry(5, del('a'), put('d', '5')),
-      entry(6, put('a', '6'), del('e')),
-    ]
-    const expected = new StoreModel()
-    for (const applied of entries) expected.apply(applied)
-    // Build a fuzzy snapshot: its items are read from the sending store in key order, each at a different
-    // time. So the chain never had exactly the state that the snapshot shows.
-    for (let skew = 0; skew <= 6; skew++) {
-      const subject = begin()
-      subject.store.setMeta({ receivingSnapshot: true, applied: { epoch: asEpoch(1), seq: asSeq(1) } })
-      for (const [i, name] of ['a', 'b', 'c', 'd', 'e'].entries()) {
-        const source = new StoreModel()
-        for (const applied of entries.slice(0, 1 + ((i + skew) % 6))) source.apply(applied)
-        const found = source.get(key(name))
-        if (found !== null) subject.store.putSnapshotItem({ key: key(name), ...found })
-        if (i === 2) await subject.disturb('flush')
-      }
-      for (const applied of entries.slice(1)) subject.store.apply(applied)
-      await everywhere(subject, (store) => {
-        expect(all(store)).toEqual(expected.items())
-        expect(store.keyCount).toBe(expected.items().length)
-        expect(store.meta.applied.seq).toBe(6)
-      })
+  test('the checksum of an item is the same in memory and in the file, and covers its value and expiry', async () => {
+    const subject = begin()
+    const values = ['', 'x', 'y'.repeat(20_000)]
+    const items = NAMES.map((name, i) => item(name, values[i % values.length] ?? '', i + 1, i % 2))
+    const checksums = (store: CleanStore) => store.checksums({ after: null, limit: 100 })
+    for (const one of items) subject.store.putSnapshotItem(one)
+    const before = checksums(subject.store)
+    expect(before.map((row) => row.key)).toEqual(NAMES.toSorted())
+    await everywhere(subject, (store) => expect(checksums(store)).toEqual(before))
+    for (const change of [{ value: bytes('z') }, { expiresAtWallMs: asMillis(7) }]) {
+      for (const one of items) subject.store.putSnapshotItem({ ...one, ...change })
+      expect(checksums(subject.store).filter((row, i) => row.checksum === before[i]?.checksum)).toEqual([])
     }
   })
 
@@ -559,6 +542,8 @@ function step() {
       }),
     },
     { weight: 1, arbitrary: fc.constant({ type: 'clear' as const }) },
+    { weight: 2, arbitrary: fc.record({ type: fc.constant('delete-item' as const), name: name() }) },
+    { weight: 1, arbitrary: fc.constant({ type: 'delete-sessions' as const }) },
     {
       weight: 4,
       arbitrary: fc.record({
@@ -575,10 +560,12 @@ async function run(subject: Subject, model: StoreModel, next: Step): Promise<voi
   compare(subject.store, model)
 }
 
-function replayed<Store extends CleanStore>(store: Store, steps: readonly Step[]): Store {
+function replayed<Store extends Omit<CleanStore, 'checksums'>>(store: Store, steps: readonly Step[]): Store {
   for (const next of steps) {
     if (next.type === 'item') store.putSnapshotItem(next.item)
     if (next.type === 'clear') store.clear()
+    if (next.type === 'delete-item') store.deleteSnapshotItem(key(next.name))
+    if (next.type === 'delete-sessions') store.deleteSessions()
     if (next.type === 'session') {
       const { session, lastSeq } = next
       const origins = [{ seq: asSeq(lastSeq), origin: origin(session, 1, 1) }]

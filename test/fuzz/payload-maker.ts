@@ -58,6 +58,7 @@ const CHAIN_KINDS = [
   'link-request',
   'link-accept',
   'snapshot-page',
+  'snapshot-range',
   'snapshot-ack',
   'config',
   'config-request',
@@ -331,6 +332,15 @@ export class PayloadMaker {
           echo: asMillis(rng.pick([-1, 0, 1e15])),
           belowMs: 0,
           readsPerSecond: 0,
+        }
+      case 'snapshot-range':
+        return {
+          type,
+          epoch,
+          attempt,
+          range: page,
+          until: null,
+          fingerprints: new Uint8Array(rng.between(0, 20)),
         }
       case 'version-query':
       case 'snapshot-ack':

@@ -27,10 +27,13 @@ import { ScenarioWorld } from '../support/scenario-world.ts'
 
 /** A scenario's title begins with the name of its file. */
 const SCENARIOS = Object.fromEntries(
-  scenarioFiles('test/chain/scenarios/extensions').map((file) => [
-    file.title,
-    async () => assert.ok(replayScenario(file, new ScenarioWorld()) === file.text, 'its output has changed'),
-  ]),
+  ['core', 'extensions']
+    .flatMap((folder) => scenarioFiles(`test/chain/scenarios/${folder}`))
+    .map((file) => [
+      file.title,
+      async () =>
+        assert.ok(replayScenario(file, new ScenarioWorld()) === file.text, 'its output has changed'),
+    ]),
 )
 
 const title = process.argv[2] ?? ''

@@ -12,6 +12,7 @@ const DAMAGED = /^-ERR a row that this request needs is damaged on n1/
 
 class Store extends DamageableStore {
   readonly overlayBytes = 0
+  readonly waitingBatchCount = 0
   flush = (): Promise<LogPosition> => Promise.resolve(this.meta.applied)
   close = (): Promise<void> => Promise.resolve()
 }

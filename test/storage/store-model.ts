@@ -13,7 +13,7 @@ import { bytesOfWriteResult, type Entry } from '../../protocol/entry.ts'
 import { asSessionId, type Key, type Millis, NO_EPOCH, NO_SEQ, type SessionId } from '../../protocol/ids.ts'
 
 /** A slow, obvious model of the clean store: plain arrays that are searched and sorted for every query. */
-export class StoreModel implements CleanStore {
+export class StoreModel implements Omit<CleanStore, 'checksums'> {
   #items: StoredItem[] = []
   #sessions: ClientSessionRecord[] = []
   meta: StoreMeta = {
@@ -65,9 +65,16 @@ export class StoreModel implements CleanStore {
   }
 
   putSnapshotItem(item: StoredItem): void {
-    if ((this.get(item.key)?.version ?? 0) > item.version) return
-    this.#items = this.#items.filter(({ key }) => key !== item.key)
+    this.deleteSnapshotItem(item.key)
     this.#items.push(item)
+  }
+
+  deleteSnapshotItem(key: Key): void {
+    this.#items = this.#items.filter((item) => item.key !== key)
+  }
+
+  deleteSessions(): void {
+    this.#sessions = []
   }
 
   putSnapshotSession(record: ClientSessionRecord): void {

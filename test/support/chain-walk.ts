@@ -3,6 +3,8 @@ import type { ChainLimits } from '../../chain/limits.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { asKey, asSessionId, type ServerId } from '../../protocol/ids.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
+import { checkCopiedRows } from '../../sim/rules/copied-rows.ts'
+import { dumpStoreContent } from '../../sim/server/crashable-store.ts'
 import { Clients } from './chain-clients.ts'
 import { allowedChanges } from './chain-manager.ts'
 import { type ChainServer, ChainWorld, type Link, Violation, type WorldOptions } from './chain-world.ts'
@@ -35,7 +37,7 @@ export function walk(options: WalkOptions): WalkResult {
   const faults = new Rng(options.seed ^ 0x5eed)
   const limits: Partial<ChainLimits> = {
     retainedBytesMax: faults.pick([1, 600, 2000, 1_000_000]),
-    snapshotPageBytes: 1,
+    snapshotPageBytes: options.seed % 2 === 0 ? 1 : 12,
     snapshotPagesInFlight: faults.between(1, 2),
     appendBytesMax: faults.pick([1, 300, 100_000]),
     inFlightBytesMax: 100_000 + faults.pick([0, 400]),
@@ -46,7 +48,11 @@ export function walk(options: WalkOptions): WalkResult {
   const members = faults.chance(0.7) ? Math.min(3, servers) : faults.between(1, servers)
   const world = new ChainWorld({ ...options, servers, members, limits })
   const clients = new Clients(world, 3)
-  world.onIteration = options.onIteration ?? null
+  world.onIteration = (server) => {
+    if (server.store.meta.snapshotProgress)
+      checkCopiedRows(dumpStoreContent(server.store), (seq) => clients.committed.order[seq - 1], server.id)
+    options.onIteration?.(server)
+  }
   const actions = actionsOf(world, clients, faults)
   const bag = actions.flatMap(([weight, action]) => Array.from({ length: weight }, () => action))
   try {

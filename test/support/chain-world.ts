@@ -91,6 +91,7 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   readonly synced: Extract<ReplicaEvent, { type: 'durable' }>[] = []
   readonly reports: ReplicaReport[] = []
   readonly requests = new Set<RequestId>()
+  hasSlowDisk = false
   /** The damage mark on the disk. */
   mark: string | null = null
   readonly #world: ChainWorld
@@ -153,6 +154,10 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   report(report: ReplicaReport): void {
     this.reports.push(deepFreeze(report))
     this.#show({ type: 'report', report }, () => `reports ${report.state} in epoch ${report.epoch}`)
+  }
+
+  isStoreBehind(): boolean {
+    return this.hasSlowDisk
   }
 
   reportRepair(): void {

@@ -1,9 +1,10 @@
 import type { CacheDelegationHolder, ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
+import type { SnapshotPage } from '../../chain/recovery/snapshot-state.ts'
 import { localDurableSeq } from '../../chain/state.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
-import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { ChainMessage, KeptRows } from '../../protocol/chain-messages.ts'
 import type {
   Consistency,
   Expiry,
@@ -178,6 +179,10 @@ export class ScenarioWorld {
       }
       case 'disk-fails':
         return this.#iterate(first, { type: 'storage-failed', reason: 'no space left' })
+      case 'store-behind':
+      case 'store-catches-up':
+        this.#server(first).hasSlowDisk = verb === 'store-behind'
+        return this.#server(first).iterate([])
       case 'order-scrub':
         this.#running.scrubOrder = `order at ${this.#running.nowMs}`
         return
@@ -491,20 +496,31 @@ function describeRecord(record: WriteAheadLogRecord): string {
   }
 }
 
+const showKeptRows = (rows?: KeptRows) =>
+  rows === undefined ? '' : rows.rightUpTo === null ? ' keeps-rows' : ` right-up-to=${rows.rightUpTo}`
+
+function showCompared(compared: SnapshotPage['compared']): string {
+  if (compared === undefined) return ''
+  const kept = [...compared.kept].flatMap((byte) => [...byte.toString(2)]).filter((bit) => bit === '1')
+  return ` equal=${kept.length}${compared.endsRange ? ' ends-range' : ''}`
+}
+
 function describeMessage(message: ChainMessage): string {
   const { type, epoch } = message
   const head = `${type} epoch=${epoch}`
   switch (message.type) {
     case 'link-request':
-      return `${head} attempt=${message.attempt} last=${showPosition(message.last)} commit=${showPosition(message.commit)}${message.transfer === 0 ? '' : ` transfer=${message.transfer}`}`
+      return `${head} attempt=${message.attempt} last=${showPosition(message.last)} commit=${showPosition(message.commit)}${message.transfer === 0 ? '' : ` transfer=${message.transfer}${showKeptRows(message.keptRows)}`}`
     case 'link-accept':
-      return `${head} attempt=${message.attempt} from=${showPosition(message.from)} last=${message.last}${message.transfer === 0 ? '' : ` transfer=${message.transfer}`}`
+      return `${head} attempt=${message.attempt} from=${showPosition(message.from)} last=${message.last}${message.transfer === 0 ? '' : ` transfer=${message.transfer}${showKeptRows(message.keptRows)}`}`
     case 'append':
       return `${head} previous=${showPosition(message.previous)} [${[...message.entries].map(showEntry).join(' ')}] upstreamDurable=${message.upstreamDurable} commit=${message.commit}`
     case 'ack':
       return `${head} commit=${message.commit} received=${message.received}`
     case 'snapshot-page':
-      return `${head} page=${message.page} [${message.items.map((item) => `${item.key}=${showVersion(item)}`).join(' ')}] sessions=[${message.sessions.map(({ session }) => session).join(' ')}]${message.done ? ` done upTo=${message.upTo}` : ''}`
+      return `${head} page=${message.page} [${message.items.map((item) => `${item.key}=${showVersion(item)}`).join(' ')}] sessions=[${message.sessions.map(({ session }) => session).join(' ')}]${showCompared(message.compared)}${message.done ? ` done upTo=${message.upTo}` : ''}`
+    case 'snapshot-range':
+      return `${head} range=${message.range} rows=${message.fingerprints.length / 8} until=${message.until ?? 'end'}`
     case 'snapshot-ack':
       return `${head} page=${message.page}`
     case 'version-query':

@@ -95,6 +95,7 @@ export class VolatileStore extends MemoryStore {
     return Promise.resolve()
   }
   readonly overlayBytes = 0
+  readonly waitingBatchCount = 0
 }
 
 /**

@@ -1,7 +1,6 @@
 import { isReservedKey, RESERVED_KEYS_END } from '../../../protocol/collections.ts'
 import type { Key } from '../../../protocol/ids.ts'
-import { scanWithinSizeLimits } from '../../recovery/snapshot-outgoing.ts'
-import type { CleanStore } from '../../store/clean-store.ts'
+import type { CleanStore, StoredItem } from '../../store/clean-store.ts'
 
 export type PageOptions = Parameters<typeof scanWithinSizeLimits>[1]
 type Page = ReturnType<typeof scanWithinSizeLimits>
@@ -53,4 +52,18 @@ function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
   return hidden === 0
     ? pageWithoutParts(store, { ...options, after: RESERVED_KEYS_END })
     : { items: page.items.slice(0, hidden), more: true }
+}
+
+/** Scans up to `limit` items or `bytesMax` bytes, and reports whether more keys follow. */
+export function scanWithinSizeLimits(
+  store: CleanStore,
+  options: { prefix: Key; after: Key | null; limit: number; bytesMax: number },
+): { items: StoredItem[]; more: boolean } {
+  const items = store.scan(options)
+  const last = items.at(-1)
+  if (last === undefined) return { items, more: false }
+  return {
+    items,
+    more: store.scan({ prefix: options.prefix, after: last.key, limit: 1, keysOnly: true }).length > 0,
+  }
 }

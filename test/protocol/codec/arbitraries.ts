@@ -336,16 +336,21 @@ const ackFields = {
 }
 
 const transfer = fc.oneof(fc.constant(-1), count)
+const keptRows = fc.record({ rightUpTo: orNull(key) })
 const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
-  fc.record({
-    type: kind('link-request'),
-    epoch,
-    incarnation,
-    attempt: count,
-    last: position,
-    commit: position,
-    transfer,
-  }),
+  fc.record(
+    {
+      type: kind('link-request'),
+      epoch,
+      incarnation,
+      attempt: count,
+      last: position,
+      commit: position,
+      transfer,
+      keptRows,
+    },
+    { requiredKeys: ['type', 'epoch', 'incarnation', 'attempt', 'last', 'commit', 'transfer'] },
+  ),
   fc.record(
     {
       type: kind('link-accept'),
@@ -356,6 +361,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
       transfer,
       last: seq,
       lacksCommit: fc.constant(true as const),
+      keptRows,
     },
     { requiredKeys: ['type', 'epoch', 'incarnation', 'attempt', 'from', 'transfer', 'last'] },
   ),
@@ -372,19 +378,44 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   }),
   fc.record(ackFields),
   fc.record({ ...ackFields, space: fc.array(spaceLimit, { minLength: 1, maxLength: 3 }) }),
+  fc.record(
+    {
+      type: kind('snapshot-page'),
+      epoch,
+      attempt: count,
+      page: count,
+      items: listOf(fc.tuple(key, versioned).map(([k, value]) => ({ key: k, ...value }))),
+      sessions: listOf(
+        fc.record({ session, owner: text, lastSeq: seq, origins: listOf(fc.record({ seq, origin })) }),
+      ),
+      done: fc.boolean(),
+      upTo: seq,
+      rowCount: count,
+      sessionCount: count,
+      compared: fc.record({ kept: bytes, endsRange: fc.boolean() }),
+    },
+    {
+      requiredKeys: [
+        'type',
+        'epoch',
+        'attempt',
+        'page',
+        'items',
+        'sessions',
+        'done',
+        'upTo',
+        'rowCount',
+        'sessionCount',
+      ],
+    },
+  ),
   fc.record({
-    type: kind('snapshot-page'),
+    type: kind('snapshot-range'),
     epoch,
     attempt: count,
-    page: count,
-    items: listOf(fc.tuple(key, versioned).map(([k, value]) => ({ key: k, ...value }))),
-    sessions: listOf(
-      fc.record({ session, owner: text, lastSeq: seq, origins: listOf(fc.record({ seq, origin })) }),
-    ),
-    done: fc.boolean(),
-    upTo: seq,
-    rowCount: count,
-    sessionCount: count,
+    range: count,
+    until: orNull(key),
+    fingerprints: bytes,
   }),
   fc.record({ type: kind('snapshot-ack'), epoch, attempt: count, page: count }),
   fc.record({ type: kind('version-query'), epoch, query: count }),

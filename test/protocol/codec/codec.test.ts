@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
+import type { PeerMessageWithChainId } from '../../../protocol/codec/chain-codec.ts'
 import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
@@ -205,9 +206,17 @@ describe('garbage', () => {
   })
 
   test('a message that is cut short anywhere', () => {
-    const cut = (payload: Uint8Array) => {
+    /** Without its added field, a message is a whole one of the previous release. */
+    const lengthWithoutAddedField = ({ chain, message }: PeerMessageWithChainId) => {
+      const older = { ...message, keptRows: undefined, compared: undefined } as unknown as typeof message
+      return encodePeerBatch([{ chain, message: older }]).length
+    }
+    const cut = (payload: Uint8Array, wholeAt = payload.length) => {
       for (let length = 2; length < payload.length; length++)
-        if (!isRefused(() => decodeMessageBatch(payload.subarray(0, length)), CodecError))
+        if (
+          length !== wholeAt &&
+          !isRefused(() => decodeMessageBatch(payload.subarray(0, length)), CodecError)
+        )
           expect.fail(`the first ${length} of ${payload.length} bytes were accepted`)
     }
     const few = { numRuns: 150 }
@@ -220,7 +229,7 @@ describe('garbage', () => {
       few,
     )
     fc.assert(
-      fc.property(chainItem, (item) => cut(encodePeerBatch([item]))),
+      fc.property(chainItem, (item) => cut(encodePeerBatch([item]), lengthWithoutAddedField(item))),
       few,
     )
   })

@@ -3,7 +3,7 @@
  * frame size, whatever the keys contain.
  */
 import { describe, expect, test } from 'vitest'
-import { scanWithinSizeLimits } from '../../../chain/recovery/snapshot-outgoing.ts'
+import { scanWithinSizeLimits } from '../../../chain/extensions/scans/visible-keys.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { type Entry, entryBytes } from '../../../protocol/entry.ts'
 import {

@@ -1,0 +1,155 @@
+/**
+ * Finds the rows in which two stores differ, so that a snapshot sends only those
+ * (docs/architecture/repair.md).
+ *
+ * The receiver describes a range of its rows by a *fingerprint* of eight bytes for each. The sender answers
+ * with its own rows in that range whose fingerprints are not among them, and marks the ones that are. The
+ * receiver deletes its unmarked rows, and stores the new ones.
+ *
+ * The two stores are read at different positions, and that is safe. An entry holds the whole row that it
+ * writes, and the receiver applies all entries in between. So a marked row is right at the later position,
+ * and so is a row that such an entry has created. The sender has sent every other row that it has.
+ */
+import { asKey, type Key } from '../../protocol/ids.ts'
+import type { CleanStore, RowChecksum, StoredItem } from '../store/clean-store.ts'
+import { RowDigest } from '../store/row-digest.ts'
+import type { DescribedRanges, SnapshotPage, SnapshotRange } from './snapshot-state.ts'
+
+/** Most rows that are read at once, and their size. */
+export interface RowBounds {
+  readonly limit: number
+  readonly bytesMax: number
+}
+
+/** The sender's part of a page. */
+export interface DifferingRows {
+  readonly items: readonly StoredItem[]
+  /** The last row that was sent or marked, or the end of the range if that was reached. */
+  readonly last: Key | null
+  readonly compared: NonNullable<SnapshotPage['compared']>
+}
+
+const FINGERPRINT_BYTES = 8
+const ALL_KEYS = asKey('')
+
+/**
+ * Returns the half of a fingerprint that stands for the key and the version. The other half is the row's
+ * checksum, because two logs that have diverged may give the same version to different values.
+ */
+function hashOfKeyAndVersion({ key, version }: RowChecksum): number {
+  const digest = new RowDigest()
+  digest.addText(key)
+  digest.addNumber(version)
+  return digest.word
+}
+
+/** Reads the receiver's next range, and notes it as open. */
+export function describeNextRange(
+  store: CleanStore,
+  described: DescribedRanges,
+  bounds: RowBounds,
+): Pick<SnapshotRange, 'range' | 'until' | 'fingerprints'> {
+  const rows: RowChecksum[] = []
+  let until = described.after
+  // The message names the last key. A range with long keys has more rows, so that the key adds little to each.
+  do {
+    const found = store.checksums({ after: until, ...bounds })
+    rows.push(...found)
+    until = found.at(-1)?.key ?? null
+  } while (until !== null && until.length > (rows.length * FINGERPRINT_BYTES) / 2)
+  const fingerprints = new Uint8Array(rows.length * FINGERPRINT_BYTES)
+  const view = new DataView(fingerprints.buffer)
+  rows.forEach((row, index) => {
+    view.setInt32(index * FINGERPRINT_BYTES, hashOfKeyAndVersion(row))
+    view.setInt32(index * FINGERPRINT_BYTES + 4, row.checksum)
+  })
+  described.open.push({ until, keys: rows.map(({ key }) => key), settled: 0 })
+  described.after = until
+  described.hasLast = until === null
+  return { range: described.count++, until, fingerprints }
+}
+
+/** Compares the sender's rows after the key `after` with a range of the receiver, until a page is full. */
+export function findDifferingRows(
+  store: CleanStore,
+  after: Key | null,
+  { until, fingerprints }: Pick<SnapshotRange, 'until' | 'fingerprints'>,
+  bounds: RowBounds,
+): DifferingRows {
+  const indexOf = indexFingerprints(fingerprints)
+  const kept = new Uint8Array(Math.ceil(fingerprints.length / FINGERPRINT_BYTES / 8))
+  const own = fingerprints.length === 0 && until === null ? null : store.checksums({ after, ...bounds })
+  const inRange = own?.filter(({ key }) => until === null || key <= until)
+  const indexes = inRange?.map(indexOf) ?? new Array<number>(bounds.limit).fill(-1)
+  const items: StoredItem[] = []
+  let [last, bytes, at] = [after, 0, 0]
+  let isAtEnd = indexes.length === 0
+  while (at < indexes.length && bytes < bounds.bytesMax && !isAtEnd) {
+    const index = indexes[at] as number
+    if (index >= 0) {
+      kept[index >> 3] = (kept[index >> 3] as number) | (1 << (index & 7))
+      last = inRange?.[at++]?.key ?? last
+      continue
+    }
+    let limit = 1
+    while (indexes[at + limit] === -1) limit++
+    const run = store.scan({ prefix: ALL_KEYS, after: last, limit, bytesMax: bounds.bytesMax - bytes })
+    for (const { key, value } of run) bytes += key.length + value.length
+    items.push(...run)
+    at += run.length
+    last = run.at(-1)?.key ?? last
+    isAtEnd = run.length === 0
+  }
+  const endsRange = isAtEnd || (until !== null && last === until) || !hasRowUpTo(store, last, until)
+  return { items, last: endsRange ? (until ?? last) : last, compared: { kept, endsRange } }
+}
+
+function hasRowUpTo(store: CleanStore, after: Key | null, until: Key | null): boolean {
+  const [next] = store.scan({ prefix: ALL_KEYS, after, limit: 1, keysOnly: true })
+  return next !== undefined && (until === null || next.key <= until)
+}
+
+/** @returns a function that gives the index of a row's fingerprint, or -1 if it is not among these. */
+function indexFingerprints(fingerprints: Uint8Array): (row: RowChecksum) => number {
+  const view = new DataView(fingerprints.buffer, fingerprints.byteOffset, fingerprints.length)
+  // If two rows have the same hash, one of them is not found, and is sent although the receiver has it.
+  const indexes = new Map<number, number>()
+  for (let at = 0; at + FINGERPRINT_BYTES <= fingerprints.length; at += FINGERPRINT_BYTES)
+    indexes.set(view.getInt32(at), at / FINGERPRINT_BYTES)
+  return (row) => {
+    const index = indexes.get(hashOfKeyAndVersion(row)) ?? -1
+    if (index === -1) return index
+    // Mutant: versions-alone-compared
+    const isEqual = view.getInt32(index * FINGERPRINT_BYTES + 4) === (row.checksum | 0)
+    return isEqual ? index : -1
+  }
+}
+
+/**
+ * Deletes the receiver's rows that a page has passed without marking or replacing them.
+ *
+ * @returns the key up to which the page reaches, or null if it has passed no row.
+ */
+export function deleteUnmarkedRows(
+  store: CleanStore,
+  { open }: DescribedRanges,
+  { items, compared }: SnapshotPage,
+): Key | null {
+  const [range] = open
+  if (range === undefined || compared === undefined) return null
+  const { keys, until } = range
+  const isKept = (index: number) => ((compared.kept[index >> 3] ?? 0) & (1 << (index & 7))) !== 0
+  const [lastKept, lastSent] = [keys.findLast((_, index) => isKept(index)), items.at(-1)?.key]
+  const last =
+    (lastSent === undefined || (lastKept !== undefined && lastKept > lastSent) ? lastKept : lastSent) ?? null
+  const sent = new Set(items.map(({ key }) => key))
+  for (; range.settled < keys.length; range.settled++) {
+    const key = keys[range.settled] as Key
+    if (!compared.endsRange && (last === null || key > last)) break
+    // Mutant: missed-deletions-stay
+    if (!isKept(range.settled) && !sent.has(key)) store.deleteSnapshotItem(key)
+  }
+  if (!compared.endsRange) return last
+  open.shift()
+  return until ?? last
+}

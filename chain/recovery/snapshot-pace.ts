@@ -1,0 +1,95 @@
+/** Decides when the next page of a snapshot is sent, so that a snapshot takes the time that clients leave. */
+import { asMillis, type Millis } from '../../protocol/ids.ts'
+import type { DownstreamLink, Replica } from '../state.ts'
+import type { OutgoingSnapshot, SentSnapshotPage } from './snapshot-state.ts'
+
+/**
+ * Whether another page may be sent. While clients use this replica, few pages are in flight, and a pause
+ * follows each page. Bytes are limited too, because one large value can make a page very large.
+ */
+export function mayCopy(
+  { nowMs, limits }: Replica,
+  downstream: DownstreamLink,
+  snapshot: OutgoingSnapshot,
+): boolean {
+  const { sentLast, isBusy, unconfirmed } = snapshot
+  if (sentLast || (isBusy && (nowMs < snapshot.pausedUntil || unconfirmed.length >= snapshot.busyPagesMax)))
+    return false
+  if (nowMs < snapshot.blockedUntil) return false
+  const pagesMax = limits.snapshotPagesInFlight * joinerSendWindowFactor(downstream)
+  return unconfirmed.length < pagesMax && pagesBytes(unconfirmed) < limits.inFlightBytesMax
+}
+
+/** A shorter round trip than this cannot be told from the time that a message waits in a busy server. */
+const FAR_MS = 10
+
+/**
+ * Returns the factor by which the limits on the data in flight to a joiner grow with its distance. With fixed
+ * limits, the sender would spend most of each round trip waiting.
+ */
+export const joinerSendWindowFactor = ({ leastHopMs }: DownstreamLink): number =>
+  1 + Math.floor((leastHopMs ?? 0) / (2 * FAR_MS))
+
+/**
+ * Notes the round trip of an append that was sent at `sentAt`. It counts as the distance only if no page was
+ * in flight then, because the append would have waited behind that page.
+ */
+export function recordJoinerRoundTrip(snapshot: OutgoingSnapshot, sentAt: Millis, hopMs: number): void {
+  if (sentAt <= snapshot.confirmedAt || sentAt >= (snapshot.unconfirmed[0]?.sentAt ?? Infinity)) return
+  snapshot.distanceMs = Math.min(snapshot.distanceMs ?? hopMs, hopMs)
+}
+
+/**
+ * A counter of the reads and writes that this replica has handled. If it changes, clients are using the
+ * replica.
+ */
+export const requestsOf = ({ counters, log }: Replica): number =>
+  counters.localReads + counters.versionQueryReads + counters.barrierReads + log.last
+
+/** The longest pause between two pages of a snapshot. With a longer pause, the link would look stalled. */
+const PAUSE_MS_MAX = 500
+/** So many requests of clients earn a pause that is as long as the work on a page. */
+const REQUESTS_PER_PAUSE = 4
+
+/**
+ * Computes the pause after a page, which leaves time for clients. The page's round trip measures its cost at
+ * this server, on the network, and at the joiner, which may run on the same machine. The distance is not
+ * work. So a far joiner has several pages in flight, and gets as many in a second as a near one.
+ *
+ * Each request since the previous page makes the pause longer. Clients that could use more time fill a longer
+ * pause with more requests, so it grows until the snapshot has only `copyShare`. Few requests keep it short.
+ */
+export function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentSnapshotPage): void {
+  const { nowMs, limits } = replica
+  const flightMs = nowMs - page.sentAt
+  const distanceMs = Math.min(snapshot.distanceMs ?? 0, flightMs)
+  const served = requestsOf(replica) - snapshot.requestsAtConfirmation
+  const share = Math.max(limits.copyShare, REQUESTS_PER_PAUSE / (REQUESTS_PER_PAUSE + served))
+  let periodMs = flightMs / share
+  let requests = requestsOf(replica) - page.requests
+  snapshot.busyPagesMax = 1
+  if (distanceMs >= FAR_MS) {
+    // The time that this page has waited behind the previous one is the previous page's work.
+    const workMs = Math.max(WORK_MS_MIN, nowMs - Math.max(page.sentAt + distanceMs, snapshot.confirmedAt))
+    snapshot.workMs = snapshot.workMs === 0 ? workMs : snapshot.workMs * 0.75 + workMs * 0.25
+    periodMs = snapshot.workMs / share
+    snapshot.busyPagesMax = Math.ceil(distanceMs / periodMs)
+    // Only the requests that arrive during the work are delayed by it.
+    requests *= Math.min(1, snapshot.workMs / flightMs)
+  }
+  snapshot.isBusy = requests >= 1
+  snapshot.confirmedAt = nowMs
+  snapshot.requestsAtConfirmation += served
+  const nextAt = page.sentAt + periodMs * snapshot.busyPagesMax
+  snapshot.pausedUntil = asMillis(Math.min(nextAt, nowMs + PAUSE_MS_MAX))
+}
+
+/** The least cost of a page. A smaller measurement is an error in the distance. */
+const WORK_MS_MIN = 0.5
+
+const pagesBytes = (pages: OutgoingSnapshot['unconfirmed']): number =>
+  pages.reduce((sum, { bytes }) => sum + bytes, 0)
+
+/** Size of the entries and pages that were sent to the successor or joiner and are not confirmed. */
+export const downstreamBytesInFlight = ({ unconfirmedBytes, snapshot }: DownstreamLink): number =>
+  unconfirmedBytes + (snapshot === null ? 0 : pagesBytes(snapshot.unconfirmed))
