@@ -23,18 +23,16 @@ export interface DurableStore extends CleanStore {
 export interface StoreSnapshot {
   readonly applied: LogPosition
   readonly keyCount: number
-  /** Number of all items, also the parts of collections. Pages that hold another number show damage. */
-  readonly rowCount: number
+  /** @throws as `items` does. */
+  get(key: Key): StoredItem | null
   /**
-   * Returns the items after `after` in byte order, until they have `bytesMax` bytes; none at the end. A page
-   * of very small items ends earlier.
+   * Yields the items in byte order. It yields null for a key that was created later, so that the caller can
+   * pause among many such keys.
    *
-   * @param prefix - only keys that begin with it are returned. Default: all keys.
-   * @throws if the store was closed, or a `DamagedRowError`.
+   * @param prefix - only keys that begin with it are yielded. Default: all keys, whose number is then checked.
+   * @throws if the store was closed or emptied, if the disk has no room for the snapshot, or a `DamagedRowError`.
    */
-  page(after: Key | null, bytesMax: number, prefix?: Key): StoredItem[]
-  /** Yields all items in byte order. @throws as `page` does, also at the end if they are not `rowCount`. */
-  items(): Generator<StoredItem, void>
+  items(prefix?: Key): Generator<StoredItem | null, void>
   close(): void
 }
 
@@ -52,7 +50,7 @@ export interface CompactableFile {
   }
   /**
    * Replaces the file by one without free pages. The store serves reads and writes meanwhile, and a crash at
-   * any point loses nothing. An open snapshot keeps the space of the old file until it is closed.
+   * any point loses nothing.
    *
    * @param beforeStep - called before each step of the copy. It may throw to abandon the compaction.
    * @param stepBytes - the size of a step. Default: 2 MiB.

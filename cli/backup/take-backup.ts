@@ -7,6 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { countSlots, mergeRanges, SLOT_COUNT } from '../../protocol/slots.ts'
 import {
+  BACKUP_ERROR_TRAILER,
   BACKUP_FORMAT_VERSION,
   type BackupChainHeader,
   BackupDamagedError,
@@ -213,7 +214,8 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
     writer.addItems(items)
     return head
   }
-  throw new BackupDamagedError('the connection broke')
+  const why = response.trailers[BACKUP_ERROR_TRAILER]
+  throw new BackupDamagedError(why === undefined ? 'the connection broke' : decodeURIComponent(why))
 }
 
 /** @throws if the server refuses. The message is the server's reason. */

@@ -10,6 +10,7 @@ import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
 import { GREATEST_KEY } from '../../protocol/limits.ts'
 import { supportsFeature, unsupportedFeatureMessage } from '../../protocol/replication.ts'
 import { sumOverSlots } from '../../protocol/slots.ts'
+import { asError } from '../../runtime/as-error.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { StoreSnapshot } from '../../storage/durable-store.ts'
@@ -17,6 +18,7 @@ import type { DataServer } from '../data-server.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { createHttpProcessingHeartbeat, measureSlotSizes } from '../status/slot-usage.ts'
 import {
+  BACKUP_ERROR_TRAILER,
   BACKUP_FORMAT_VERSION,
   type BackupChainHeader,
   encodeItemBlock,
@@ -25,10 +27,7 @@ import {
 } from './format.ts'
 import { itemsToBackUp } from './saved-items.ts'
 
-/**
- * Most backups that may run at the same time. They are limited because the store's file cannot reuse freed
- * space while a backup reads it.
- */
+/** Most backups that may run at the same time. Each keeps the old values of the keys that change meanwhile. */
 const BACKUPS_MAX = 2
 /** A client that reads nothing for this long is disconnected. */
 const STALLED_MS = 30_000
@@ -85,7 +84,14 @@ export function backupRoute(options: {
           `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/OPERATIONS.md`,
         )
       logger.warn({ event: 'backup', ...head, err: error }, `the copy of ${name} was aborted`)
-      response.destroy()
+      const why = asError(error).message
+      // A reader that has stalled would never take the end of the answer.
+      if (response.destroyed || response.writableNeedDrain) response.destroy()
+      else if (!response.headersSent) refuse(503, why)
+      else {
+        response.addTrailers({ [BACKUP_ERROR_TRAILER]: encodeURIComponent(why) })
+        response.end()
+      }
     } finally {
       running--
       snapshot.close()
@@ -200,8 +206,8 @@ async function stream(
 }
 
 /**
- * Reads all that a backup would hold. A damaged store needs this first, because a stream that breaks off cannot
- * tell the client why.
+ * Reads all that a backup would hold. A damaged store does this first, so that the client gets nothing of a
+ * backup that cannot end.
  */
 async function readWithoutSending(
   response: ServerResponse,

@@ -36,6 +36,8 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 
 export const BACKUP_MAGIC_BYTES = Buffer.from('CTNRYBK1', 'latin1')
 export const BACKUP_FORMAT_VERSION = 3
+/** The HTTP trailer in which a server says why it has ended a chain early. Its text is URL-encoded. */
+export const BACKUP_ERROR_TRAILER = 'catenary-error'
 
 const BLOCK_TYPES = ['head', 'chain', 'items', 'chain-end', 'end', 'znodes'] as const
 type BlockType = (typeof BLOCK_TYPES)[number]

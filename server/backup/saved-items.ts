@@ -18,7 +18,7 @@ import { PackedCollectionMembers } from '../../protocol/packed-members.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 import { iterateSortedSetMembers } from '../../protocol/sorted-set-layout.ts'
 import type { StoreSnapshot } from '../../storage/durable-store.ts'
-import { buildCollectionHeaderItem, buildCollectionMemberItem, ITEM_BLOCK_TARGET_BYTES } from './format.ts'
+import { buildCollectionHeaderItem, buildCollectionMemberItem } from './format.ts'
 
 type Member = readonly [name: string, value: Uint8Array]
 
@@ -34,7 +34,7 @@ export function* itemsToBackUp(
   slots: readonly SlotRange[],
 ): Generator<StoredItem | null, void> {
   for (const item of snapshot.items()) {
-    if (isReservedKey(item.key) || !rangesContainSlot(slots, slotOfKey(item.key))) {
+    if (item === null || isReservedKey(item.key) || !rangesContainSlot(slots, slotOfKey(item.key))) {
       yield null
       continue
     }
@@ -42,30 +42,16 @@ export function* itemsToBackUp(
     if (root === null) yield item
     else {
       yield buildCollectionHeaderItem(item, root)
-      for (const [name, value] of membersOf(snapshot, item.key, root))
-        yield buildCollectionMemberItem(name, value)
+      for (const member of membersOf(snapshot, item.key, root))
+        yield member && buildCollectionMemberItem(...member)
     }
   }
 }
 
-function* itemsIn(snapshot: StoreSnapshot, prefix: Key): Generator<StoredItem, void> {
-  for (let after: Key | null = null; ; ) {
-    const page = snapshot.page(after, ITEM_BLOCK_TARGET_BYTES, prefix)
-    const last = page.at(-1)
-    if (last === undefined) return
-    after = last.key
-    yield* page
-  }
-}
-
-function* membersOf(snapshot: StoreSnapshot, key: Key, root: CollectionRoot): Generator<Member, void> {
+function* membersOf(snapshot: StoreSnapshot, key: Key, root: CollectionRoot): Generator<Member | null, void> {
   const { type, body, counts } = root
   const parts = collectionPartKeyPrefix(key, root.born)
-  const part = (suffix: string) => {
-    const wanted = asKey(parts + suffix)
-    const [first] = snapshot.page(null, 1, wanted)
-    return first?.key === wanted ? first.value : null
-  }
+  const part = (suffix: string) => snapshot.get(asKey(parts + suffix))?.value ?? null
   if (type === 'list') for (const item of iterateListItems(root, part)) yield ['', item]
   else if (type === 'zset')
     for (const { name, score } of iterateSortedSetMembers(root, part))
@@ -78,7 +64,7 @@ function* membersOf(snapshot: StoreSnapshot, key: Key, root: CollectionRoot): Ge
     }
   } else {
     const prefix = asKey(parts + MEMBER_KEY_TYPE_TAGS[type])
-    for (const item of itemsIn(snapshot, prefix))
-      yield [item.key.slice(prefix.length + MEMBER_NAME_HASH_BYTES), item.value]
+    for (const item of snapshot.items(prefix))
+      yield item && [item.key.slice(prefix.length + MEMBER_NAME_HASH_BYTES), item.value]
   }
 }

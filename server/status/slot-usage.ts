@@ -22,6 +22,8 @@ export const slotSizesSchema = v.object({ keys: countPerSlotSchema, bytes: count
 /** Requests are counted for this long. */
 export const LOAD_SAMPLE_SECONDS = 3
 const PAGE_BYTES = 128 * 1024
+/** A smaller item counts as this large, so that a page has a limited number of items. */
+const ITEM_BYTES_MIN = 64
 const COUNTS_AT_ONCE_MAX = 4
 
 export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fill(0)
@@ -33,20 +35,22 @@ export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fil
  */
 export async function measureSlotSizes(snapshot: StoreSnapshot, onPage: () => void): Promise<SlotSizes> {
   const [keys, bytes] = [zeroForEachSlot(), zeroForEachSlot()]
-  for (let after: Key | null = null; ; ) {
-    const begunMs = performance.now()
-    const page = snapshot.page(after, PAGE_BYTES)
-    if (page.length === 0) return { keys, bytes }
-    for (const { key, value } of page) {
-      after = key
-      const slot = slotOfStoredKey(key)
-      if (slot === null) continue
-      if (!isReservedKey(key)) keys[slot] = (keys[slot] ?? 0) + 1
-      bytes[slot] = (bytes[slot] ?? 0) + key.length + value.length
+  let [begunMs, readBytes] = [performance.now(), 0]
+  for (const item of snapshot.items()) {
+    const itemBytes = item === null ? 0 : item.key.length + item.value.length
+    const slot = item === null ? null : slotOfStoredKey(item.key)
+    if (item !== null && slot !== null) {
+      if (!isReservedKey(item.key)) keys[slot] = (keys[slot] ?? 0) + 1
+      bytes[slot] = (bytes[slot] ?? 0) + itemBytes
     }
+    readBytes += Math.max(itemBytes, ITEM_BYTES_MIN)
+    if (readBytes < PAGE_BYTES) continue
     await sleep(performance.now() - begunMs)
     onPage()
+    begunMs = performance.now()
+    readBytes = 0
   }
+  return { keys, bytes }
 }
 
 /**

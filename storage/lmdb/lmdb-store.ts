@@ -55,6 +55,7 @@ import type { CompactableFile, DurableStore, StoreSnapshot } from '../durable-st
 import { isDiskFull } from '../files/disk-space.ts'
 import { WriteBatchMemoryQuota } from './batch-memory-quota.ts'
 import { PAGE_BYTES } from './file-options.ts'
+import { isAbsentItem } from './file-snapshot.ts'
 import { ItemReadCache } from './item-read-cache.ts'
 import type { LastKey } from './last-keys.ts'
 import {
@@ -483,9 +484,8 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Opens a snapshot of the current state. The changes in memory are frozen as a batch, and a read
-   * transaction preserves the state in LMDB. Until the snapshot is closed, the file cannot reuse freed pages,
-   * so it grows with every write.
+   * Opens a snapshot of the current state. The changes in memory are frozen as a batch, and a `FileSnapshot`
+   * preserves the state in LMDB.
    */
   snapshot(): StoreSnapshot {
     const applied = this.#applied
@@ -493,20 +493,21 @@ export class LmdbStore implements DurableStore {
     this.#seal()
     void this.#writeSealed()
     const layers = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))
-    const reading = layers.at(-1)?.cleared === true ? null : this.#file.beginReading()
+    const file = this.#file
+    const reading = layers.at(-1)?.cleared === true ? null : file.openSnapshot()
     let open = true
     const close = () => {
       if (!open) return
       open = false
       this.#snapshots.delete(close)
-      reading?.done()
+      if (reading !== null) file.closeSnapshot(reading)
     }
     this.#snapshots.add(close)
     const read = <Result>(work: () => Result): Result => {
       if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
       return this.#reporting(work)
     }
-    const page: StoreSnapshot['page'] = (after, bytesMax, prefix = asKey('')) => {
+    const page = (prefix: Key, after: Key | null, bytesMax: number) => {
       const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
       const found = read(() =>
         scanOverlaysAndLmdb(layers, reading?.from(scanStartKey(options)) ?? null, options),
@@ -514,18 +515,23 @@ export class LmdbStore implements DurableStore {
       this.#file.readAhead.onScanned(found.length)
       return found
     }
-    function* items(): Generator<StoredItem, void> {
+    function* items(prefix = asKey('')): Generator<StoredItem | null, void> {
       let count = 0
       for (let after: Key | null = null; ; ) {
-        const found = page(after, SNAPSHOT_PAGE_BYTES)
+        const found = page(prefix, after, SNAPSHOT_PAGE_BYTES)
         const last = found.at(-1)
-        if (last === undefined) return read(() => checkCount('items', count, rowCount))
+        if (last === undefined) break
         after = last.key
-        count += found.length
-        yield* found
+        for (const item of found) {
+          if (!isAbsentItem(item)) count++
+          yield isAbsentItem(item) ? null : item
+        }
       }
+      if (prefix === '') read(() => checkCount('items', count, rowCount))
     }
-    return { applied, keyCount, rowCount, page, items, close }
+    const get = (key: Key) =>
+      page(key, null, 1).find((item) => item.key === key && !isAbsentItem(item)) ?? null
+    return { applied, keyCount, get, items, close }
   }
 
   /**

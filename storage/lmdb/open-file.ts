@@ -61,8 +61,6 @@ export class OpenFile {
   readonly root: RootDatabase
   readonly items: LmdbItemTable
   readonly expiries: LmdbExpiryIndex
-  /** A promise for each open read transaction, which resolves at its end. */
-  readonly readings = new Set<Promise<void>>()
   readonly inode: bigint | null
   readonly #path: string
   readonly #lastKeys: LastKeys | null

@@ -1,4 +1,4 @@
-import type { CheckedDatabase, LmdbTransaction, StoredRow } from './checked-database.ts'
+import type { CheckedDatabase, StoredRow } from './checked-database.ts'
 import { PAGE_BYTES } from './file-options.ts'
 import {
   hashKeyThroughSegment,
@@ -11,6 +11,11 @@ import { type EncodedWriteBatch, type LongKeyMarkerRow, SUB_DATABASE_NAMES } fro
 import { checksumOfKey } from './row-checksums.ts'
 
 type TableName = 'items' | 'expiries'
+
+/** Yields the rows of a sub-database from a key on, as they are now or as a snapshot sees them. */
+export type RowSource = (database: CheckedDatabase, start: PhysicalKey) => Generator<StoredRow, void>
+
+const presentRows: RowSource = (database, start) => database.from(start)
 
 /**
  * A key that is too long for LMDB is split into segments, which form a tree like the directories of a path
@@ -63,18 +68,14 @@ export class OrderedTable {
     return bytesOf(this.#own) + bytesOf(this.#tails)
   }
 
-  /** Yields everything from `start` in byte order, as it is now or as a transaction sees it. */
-  from(start: string, transaction?: LmdbTransaction): Generator<StoredRow, void> {
-    return this.#rows({ before: '', branch: '' }, start, transaction)
+  /** Yields everything from `start` in byte order. */
+  from(start: string, source = presentRows): Generator<StoredRow, void> {
+    return this.#rows({ before: '', branch: '' }, start, source)
   }
 
-  *#rows(
-    { before, branch }: Level,
-    start: string,
-    transaction?: LmdbTransaction,
-  ): Generator<StoredRow, void> {
+  *#rows({ before, branch }: Level, start: string, source: RowSource): Generator<StoredRow, void> {
     const first = branch + (isLongKey(start) ? longKeyMarkerRowKey(start) : start)
-    for (const { key: row, value } of (branch === '' ? this.#own : this.#tails).from(first, transaction)) {
+    for (const { key: row, value } of source(branch === '' ? this.#own : this.#tails, first)) {
       if (!row.startsWith(branch)) return
       const rest = row.slice(branch.length)
       if (!isLongKey(rest)) {
@@ -83,7 +84,7 @@ export class OrderedTable {
       }
       const segment = rest.slice(0, KEY_SEGMENT_BYTES)
       const below = { before: before + segment, branch: hashKeyThroughSegment(branch || this.#name, segment) }
-      yield* this.#rows(below, start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '', transaction)
+      yield* this.#rows(below, start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '', source)
     }
   }
 

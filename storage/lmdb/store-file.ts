@@ -4,7 +4,6 @@ import { EXPIRY_INDEX_START } from '../../chain/store/memory-store.ts'
 import { asMillis, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
-import type { StoredRow } from './checked-database.ts'
 import { closeReplacedFile, compactFile, deleteUnfinishedCompactionCopy } from './compaction.ts'
 import { padToLastPage } from './file-length.ts'
 import {
@@ -15,6 +14,7 @@ import {
   storeFileInode,
 } from './file-options.ts'
 import { replaceFileIfOrdered } from './file-replacement.ts'
+import { deleteSnapshotFiles, FileSnapshot } from './file-snapshot.ts'
 import type { LastKey } from './last-keys.ts'
 import { OpenFile, putMeta, type StoredMeta } from './open-file.ts'
 import type { SealedOverlay, UnflushedItem } from './overlay.ts'
@@ -31,22 +31,17 @@ const NEVER = asMillis(0)
 /** One step of a compaction copies this many bytes. The batches of all stores wait for it. */
 const STEP_BYTES = 2 * 1024 * 1024
 
-/** A view of the items that later batches and compactions do not change. The caller ends it with `done`. */
-interface Reading {
-  from(start: Key): Generator<StoredRow, void>
-  done(): void
-}
-
 /** The LMDB file of one store: items, expiries, client sessions, and the log position of this state. */
 export class StoreFile implements CompactableFile {
   readonly #path: string
   readonly #onDamage: (error: DamagedRowError) => void
   readonly readAhead: FileReadAhead
+  readonly #snapshots = new Set<FileSnapshot>()
   #opened: OpenFile | null = null
   #meta: StoredMeta | null = null
   size: StoreFileUsage = { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0 }
   compactions: CompactableFile['compactions'] = { count: 0, share: null, problem: null }
-  /** The running compaction, and the replaced files that are not closed yet. These promises never reject. */
+  /** The running compaction, and the files that are being closed. These promises never reject. */
   readonly #background = new Set<Promise<unknown>>()
   /** Set if a compaction has failed after its rename, so that nothing more may be written. */
   #broken: Error | null = null
@@ -65,6 +60,7 @@ export class StoreFile implements CompactableFile {
     this.#onDamage = onDamage
     createStoreDirectory(path)
     deleteUnfinishedCompactionCopy(path)
+    deleteSnapshotFiles(path)
     replaceFileIfOrdered(path)
     prepareStoreDirectory(path)
     const fileBytes = storeFileBytes(path)
@@ -121,24 +117,15 @@ export class StoreFile implements CompactableFile {
     return near === null ? this.#opened.checkRows() : this.#opened.readAround(near)
   }
 
-  /** Begins a read transaction, which sees the items as they are now. */
-  beginReading(): Reading {
-    const file = this.#file
-    const { root, items, readings } = file
-    const transaction = root.useReadTransaction()
-    let onEnded = () => {}
-    const ended = new Promise<void>((resolve) => {
-      onEnded = resolve
-    })
-    readings.add(ended)
-    return {
-      from: (start) => items.from(start, transaction),
-      done: () => {
-        transaction.done()
-        readings.delete(ended)
-        onEnded()
-      },
-    }
+  /** Keeps the items as they are once the batches that are sealed now have been written, or earlier. */
+  openSnapshot(): FileSnapshot {
+    const snapshot = new FileSnapshot(this.#path, () => this.#file)
+    this.#snapshots.add(snapshot)
+    return snapshot
+  }
+
+  closeSnapshot(snapshot: FileSnapshot): void {
+    if (this.#snapshots.delete(snapshot)) void this.#inBackground(snapshot.close())
   }
 
   /**
@@ -164,6 +151,8 @@ export class StoreFile implements CompactableFile {
       return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
     })
     padToLastPage(this.#path)
+    // A snapshot that has run out of room gives its space back, also if its reader is slow.
+    for (const snapshot of this.#snapshots) if (snapshot.problem !== null) this.closeSnapshot(snapshot)
     this.#opened ??= new OpenFile(this.#path)
     this.#opened.onWritten()
     this.#meta = meta
@@ -234,7 +223,7 @@ export class StoreFile implements CompactableFile {
     if (share !== null) throw new Error('the store is being compacted already')
     if (!this.exists) return
     this.readAhead.begin()
-    /** The release of the replaced file, unless it has to wait for a reader. */
+    /** The release of the replaced file. */
     let released: Promise<unknown> | null = null
     const compaction = compactFile({
       path: this.#path,
@@ -248,10 +237,7 @@ export class StoreFile implements CompactableFile {
       adopt: (copy, fd) => {
         const old = this.#file
         this.#opened = copy
-        const retired = this.#inBackground(
-          Promise.all(old.readings).then(() => closeReplacedFile(old, fd, () => !this.#isClosed)),
-        )
-        if (old.readings.size === 0) released = retired
+        released = this.#inBackground(closeReplacedFile(old, fd, () => !this.#isClosed))
         this.#measure(0)
       },
       onBroken: (error) => {
@@ -278,7 +264,7 @@ export class StoreFile implements CompactableFile {
     return ended
   }
 
-  /** Abandons a running compaction, and closes the file. Every `Reading` must have ended. */
+  /** Abandons a running compaction, and closes the file. Every snapshot must have been closed. */
   async close(): Promise<void> {
     this.#isClosed = true
     await this.readAhead.close()

@@ -4,8 +4,8 @@ import { KEYS_ONLY_EMPTY_VALUE } from '../../chain/store/memory-store.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
 import { SlabAllocator } from '../../protocol/slab.ts'
-import { checkPayload, type LmdbTransaction, type StoredRow } from './checked-database.ts'
-import { OrderedTable } from './ordered-table.ts'
+import { checkPayload, type StoredRow } from './checked-database.ts'
+import { OrderedTable, type RowSource } from './ordered-table.ts'
 import { decodeOrderedNumber, encodeOrderedNumber, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
 import type { EncodedWriteBatch } from './prepared-writes.ts'
 import {
@@ -57,8 +57,8 @@ export class LmdbItemTable {
   }
 
   /** Yields all rows in byte order, beginning at the key `start`. `decodeItemRow` decodes a row. */
-  from(start: Key, transaction?: LmdbTransaction): Generator<StoredRow, void> {
-    return this.#table.from(start, transaction)
+  from(start: Key, source?: RowSource): Generator<StoredRow, void> {
+    return this.#table.from(start, source)
   }
 
   static put(key: Key, item: VersionedValue, writes: EncodedWriteBatch): void {

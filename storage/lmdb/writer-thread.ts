@@ -24,6 +24,7 @@ import {
 } from './file-copy.ts'
 import { isDamageErrorCode } from './file-options.ts'
 import { createKeyWriter, LAST_KEYS } from './last-keys.ts'
+import { createOldRowsWriter, type OldRowsOptions, type OldRowsWriter } from './old-rows.ts'
 import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
 import { createRawRowChecksums, type RawRowChecksums, ROW_LAYOUT } from './row-checksums.ts'
 
@@ -48,6 +49,14 @@ type Job =
       readonly stepBytes: number
     }
   | { readonly type: 'copy' | 'adopt-copy' | 'drop-copy'; readonly file: FileOptions }
+  // The jobs of a snapshot: keep the old rows of `file` in `target` from now on, and close that second file.
+  | {
+      readonly type: 'begin-snapshot'
+      readonly file: FileOptions
+      readonly target: FileOptions
+      readonly options: OldRowsOptions
+    }
+  | { readonly type: 'drop-snapshot'; readonly file: FileOptions }
 
 /**
  * Runs a job in the thread. Only the job `copy` has a result.
@@ -113,7 +122,7 @@ async function handOver(job: Job): Promise<CopyProgress | null> {
 function startWorker(): Worker {
   const lmdb = JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))
   const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os'), require('node:zlib')`
-  const functions = [writeChunks, beginFileCopy, createRawRowChecksums, createKeyWriter]
+  const functions = [writeChunks, beginFileCopy, createRawRowChecksums, createKeyWriter, createOldRowsWriter]
   // Start the thread from a function's source text, so that a bundle needs no separate worker file.
   const source = `(${serveJobs})(${parts}, require('node:fs'), ${functions})`
   const workerData: WorkerData = { layout: ROW_LAYOUT, names: SUB_DATABASE_NAMES, lastKeys: LAST_KEYS, busy }
@@ -185,6 +194,7 @@ function serveJobs(
   copy: typeof beginFileCopy,
   createChecksums: typeof createRawRowChecksums,
   createNoter: typeof createKeyWriter,
+  keepOldRows: typeof createOldRowsWriter,
 ): void {
   const port = threads.parentPort as Threads.MessagePort
   const { layout, names, lastKeys, busy }: WorkerData = threads.workerData
@@ -192,6 +202,8 @@ function serveJobs(
   const files = new Map<string, RawLmdbFile>()
   /** The copies of running compactions, by the path of their source. */
   const copies = new Map<string, IncrementalFileCopy>()
+  /** The open snapshots, by the path of their own file. */
+  const snapshots = new Map<string, OldRowsWriter & { readonly source: string }>()
   try {
     // On other systems this would change the priority of the whole process. A nice value of +5 still leaves
     // the thread a quarter of a busy core.
@@ -227,11 +239,19 @@ function serveJobs(
     const { path } = job.file
     switch (job.type) {
       case 'write': {
-        const { root, databases } = opened(job.file)
+        const file = opened(job.file)
+        const { root, databases } = file
+        const kept = [...snapshots.values()].filter(({ source }) => source === path)
+        const beforeChange = (database: number, key: Buffer) => {
+          noteKey(database, key)
+          for (const snapshot of kept) snapshot.beforeChange(file, database, key)
+        }
+        if (job.clears) for (const snapshot of kept) snapshot.onCleared()
         const changes: RowChange[] | undefined = copies.has(path) ? [] : undefined
         root.transactionSync(() => {
           if (job.clears) for (const database of databases) database.clearSync()
-          write(databases, job.chunks, checksums, noteKey, changes)
+          write(databases, job.chunks, checksums, beforeChange, changes)
+          for (const snapshot of kept) snapshot.commit()
         })
         if (changes !== undefined) copyOf(job.file).follow(changes, job.clears)
         return null
@@ -255,6 +275,16 @@ function serveJobs(
       case 'drop-copy':
         void copies.get(path)?.target.root.close()
         copies.delete(path)
+        return null
+      case 'begin-snapshot':
+        snapshots.set(job.target.path, {
+          ...keepOldRows(open(job.target), job.options, checksums, fs),
+          source: path,
+        })
+        return null
+      case 'drop-snapshot':
+        void snapshots.get(path)?.target.root.close()
+        snapshots.delete(path)
         return null
     }
   }

@@ -52,8 +52,7 @@ test('a backup has the write', async () => {
     return {
       applied: store.meta.applied,
       keyCount: items.length,
-      rowCount: items.length,
-      page: () => [],
+      get: () => null,
       items: function* () {
         yield* items
       },

@@ -104,7 +104,7 @@ test('a snapshot keeps its state through two compactions', async () => {
     await store.flush()
     await store.file.compact(() => {})
   }
-  expect(rowsOf(snapshot.page(null, 1e9))).toEqual(expected)
+  expect(rowsOf([...snapshot.items()].filter((item) => item !== null))).toEqual(expected)
   expect(contentOf(store)).toEqual(contentOf(model))
 })
 

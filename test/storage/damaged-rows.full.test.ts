@@ -32,7 +32,7 @@ const READS: readonly ((store: LmdbStore) => unknown)[] = [
   (store) => store.scan({ prefix: asKey(''), after: null, limit: 100 }).map(asText),
   (store) => store.scan({ prefix: asKey('key 3'), after: null, limit: 100, keysOnly: true }).map(asText),
   (store) => store.expired(asMillis(5000), 100),
-  (store) => Array.from(store.snapshot().items(), asText),
+  (store) => [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : [])),
   (store) => [store.meta, store.rowCount, store.sessionsAfter(asSessionId(0), 100)],
 ]
 const asText = (item: { value: Uint8Array } | null) =>
@@ -109,7 +109,7 @@ test('100 random damaged rows are all found, and none is served or copied', {
     // test flips keys where they are.
     if (how.kind === 'remove') expect(reports, name).not.toEqual([])
     else if (how.kind !== 'flip-key') expectRightOrRefused(store, name)
-    const backup = orDamage(() => Array.from(store.snapshot().items(), asText))
+    const backup = orDamage(() => [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : [])))
     if (!(backup instanceof DamagedRowError)) expect(backup, name).toEqual(expected.at(-2))
     expect(() => [...store.checkRows(null)], name).toThrow(DamagedRowError)
     await expect(

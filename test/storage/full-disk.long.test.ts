@@ -1,6 +1,6 @@
 /** Tests the store on file systems that are really full. Mounting them needs root. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -122,4 +122,21 @@ test('without free inodes, a process neither starts nor says that the disk has r
     if (starts === 0) failures[0]?.(new Error('ENOSPC'))
   }
   await restarts.stop()
+})
+
+test('a snapshot ends before the disk is full, gives its space back, and the store goes on', async (context) => {
+  const path = join(mountSmallDisk('40m', context), 'c0')
+  const store = openLmdbStore({ path })
+  const writeAll = async (first: number) => {
+    for (let i = 0; i < 2000; i++) {
+      store.apply({ ...entry(i), seq: asSeq(first + i) })
+      if (i % 50 === 49) await store.flush()
+    }
+  }
+  await writeAll(1)
+  const snapshot = store.snapshot()
+  await writeAll(2001)
+  expect(() => [...snapshot.items()]).toThrow('the disk has no room for the old values')
+  expect([store.failure, readdirSync(path).sort()]).toEqual([null, ['data.mdb', 'lock.mdb']])
+  await store.close()
 })

@@ -129,7 +129,7 @@ describe('reaching the disk', () => {
     expect(fs.readdirSync(join(path, 'store'))).not.toContain('data.mdb')
     const snapshot = store.snapshot()
     await store.flush()
-    expect(snapshot.page(null, 1000)).toHaveLength(1)
+    expect([...snapshot.items()]).toHaveLength(1)
     expect(fs.readdirSync(join(path, 'store'))).toContain('data.mdb')
     expect(seen()).toEqual([null, 1, []])
   })

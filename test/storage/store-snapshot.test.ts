@@ -1,10 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import type { StoredItem } from '../../chain/store/clean-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import { asEpoch, asKey, asMillis, asSeq, type Key } from '../../protocol/ids.ts'
+import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { StoreSnapshot } from '../../storage/durable-store.ts'
 import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
@@ -24,17 +23,10 @@ const entry = (seq: number, ...writes: Entry['writes'][number][]): Entry => ({
   sessions: null,
 })
 
-function textOf(snapshot: StoreSnapshot, bytesMax: number): string[] {
-  const all: StoredItem[] = []
-  for (let after: Key | null = null; ; ) {
-    const page = snapshot.page(after, bytesMax)
-    all.push(...page)
-    const last = page.at(-1)
-    if (last === undefined) break
-    after = last.key
-  }
-  return all.map(({ key, value, version }) => `${key}=${Buffer.from(value)}@${version}`)
-}
+const textOf = (snapshot: StoreSnapshot): string[] =>
+  [...snapshot.items()].flatMap((item) =>
+    item ? `${item.key}=${Buffer.from(item.value)}@${item.version}` : [],
+  )
 
 test('a snapshot stays as it was: what was on the disk, on its way there, or still in memory, is changed, deleted and written out meanwhile', async () => {
   const store = openLmdbStore({ path: join(path, 'store'), batchDelayMs: 1 })
@@ -49,26 +41,53 @@ test('a snapshot stays as it was: what was on the disk, on its way there, or sti
   const wanted = ['a=disk@1', 'b=sealed@2', 'd=sealed@2', 'e=active@3', `${long}=long@1`]
   expect(snapshot.applied).toEqual({ epoch: 2, seq: 3 })
   expect(snapshot.keyCount).toBe(5)
-  expect(textOf(snapshot, 1)).toEqual(wanted)
+  expect(textOf(snapshot)).toEqual(wanted)
 
   for (let seq = 4; seq < 40; seq++) {
     store.apply(
       entry(seq, write('a', null), write('b', `${seq}`), write('c', `${seq}`), write(`n${seq}`, '')),
     )
     if (seq % 5 === 0) await store.flush()
-    if (seq === 20) store.clear()
-    expect(textOf(snapshot, 9)).toEqual(wanted)
+    if (seq === 20) store.apply(entry(++seq, write(long, null), write('m'.repeat(3000), 'new')))
+    expect(textOf(snapshot)).toEqual(wanted)
     await new Promise((resolve) => setImmediate(resolve))
   }
   await flushing
   await store.flush()
   const later = store.snapshot()
-  expect(textOf(later, 1e6)).not.toEqual(wanted)
-  expect(textOf(snapshot, 1e6)).toEqual(wanted)
+  expect(textOf(later)).not.toEqual(wanted)
+  expect(textOf(snapshot)).toEqual(wanted)
   snapshot.close()
   snapshot.close()
-  expect(() => snapshot.page(null, 1)).toThrow(/was closed/)
+  expect(() => textOf(snapshot)).toThrow(/was closed/)
+
+  expect([later.get(asKey('a')), later.get(asKey('d'))?.version]).toEqual([null, 2])
+  store.clear()
+  await store.flush()
+  expect(() => textOf(later)).toThrow('the store was emptied')
 
   await store.close() // while a snapshot is still open
-  expect(() => later.page(null, 1)).toThrow(/was closed/)
+  expect(() => textOf(later)).toThrow(/was closed/)
+})
+
+test('a snapshot pins no pages, and lets its reader pause among the keys that were created later', async () => {
+  const folder = join(path, 'busy')
+  const store = openLmdbStore({ path: folder })
+  const keys = Array.from({ length: 2000 }, (_, i) => `k${1000 + i}`)
+  let seq = 0
+  const writeAll = async (suffix: string) => {
+    store.apply(entry(++seq, ...keys.map((key) => write(key + suffix, `${seq}`.padEnd(100)))))
+    await store.flush()
+  }
+  for (let i = 0; i < 4; i++) await writeAll('')
+  const [snapshot, { fileBytes }] = [store.snapshot(), store.file.size]
+  const wanted = textOf(snapshot)
+  for (let i = 0; i < 20; i++) await writeAll('')
+  expect(store.file.size.fileBytes).toBeLessThan(1.5 * fileBytes)
+  await writeAll('+')
+  expect(textOf(snapshot)).toEqual(wanted)
+  expect([...snapshot.items()].filter((item) => item === null)).toHaveLength(keys.length)
+  expect(snapshot.get(asKey('k1000+'))).toBeNull()
+  await store.close()
+  expect(readdirSync(folder).sort()).toEqual(['data.mdb', 'lock.mdb'])
 })

@@ -1,0 +1,157 @@
+/**
+ * Keeps the items of a store's file as they were at one moment, for as long as a backup takes.
+ *
+ * A read transaction would do that, too. But LMDB reuses no page while one is open, so the file would grow by
+ * about a page for every write. Here the writer thread saves the old row of each changed key in a second file,
+ * once (`old-rows.ts`). A reader lays those rows over the present ones. So a snapshot pins no page, and needs
+ * about as much space as the old values of the keys that have changed.
+ */
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { open, type RootDatabase } from 'lmdb'
+import type { StoredItem } from '../../chain/store/clean-store.ts'
+import type { Key } from '../../protocol/ids.ts'
+import { asError } from '../../runtime/as-error.ts'
+import { diskSpaceAt } from '../files/disk-space.ts'
+import { removePath } from '../files/large-files.ts'
+import { CheckedDatabase, type StoredRow } from './checked-database.ts'
+import { buildLmdbOpenOptions, prepareStoreDirectory } from './file-options.ts'
+import { SNAPSHOT_PROBLEMS } from './old-rows.ts'
+import type { OpenFile } from './open-file.ts'
+import { PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
+import { SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
+import { PAYLOAD_OFFSET, ROW_LAYOUT } from './row-checksums.ts'
+import { runInWriterThread, withExclusiveWriter } from './writer-thread.ts'
+
+const FOLDER_PREFIX = 'snapshot-'
+const KEPT_TABLES: readonly SubDatabaseName[] = ['items', 'tails']
+const ABSENT_VERSION = -1
+/**
+ * The limits on the second file, in reserves of the disk. A small one may use the reserve, so that a full disk
+ * can be backed up. A larger one is given up before the room of the stores is low.
+ */
+const RESERVES = { freelyUsed: 1 / 16, spare: 3 / 2 }
+
+let count = 0
+
+/** Whether an item of a snapshot only stands for a key that was created later. */
+export const isAbsentItem = ({ version }: StoredItem): boolean => version === ABSENT_VERSION
+
+/** Deletes the files of the snapshots that a crash has left in a store's directory. */
+export function deleteSnapshotFiles(path: string): void {
+  for (const name of fs.readdirSync(path)) if (name.startsWith(FOLDER_PREFIX)) removePath(join(path, name))
+}
+
+export class FileSnapshot {
+  readonly #storePath: string
+  readonly #file: () => OpenFile
+  readonly #options
+  readonly #state = new Int32Array(new SharedArrayBuffer(4))
+  /** Null until the second file is open. No later batch is written before that. */
+  #root: RootDatabase | null = null
+  readonly #tables = new Map<SubDatabaseName, CheckedDatabase>()
+  #failure: string | null = null
+  /** These promises never reject. */
+  readonly #opening: Promise<void>
+  #closing: Promise<void> | null = null
+
+  /**
+   * Takes the snapshot after the jobs that already wait for the writer thread.
+   *
+   * @param file - returns the store's file, which a compaction may replace.
+   */
+  constructor(storePath: string, file: () => OpenFile) {
+    const path = join(storePath, `${FOLDER_PREFIX}${++count}`)
+    this.#storePath = storePath
+    this.#file = file
+    this.#options = { ...buildLmdbOpenOptions(path), noSync: true }
+    this.#opening = this.#open().catch((error: unknown) => {
+      this.#failure = `the old values of changed keys cannot be kept: ${asError(error).message}`
+    })
+  }
+
+  #open(): Promise<void> {
+    const target = this.#options
+    return withExclusiveWriter(async (run) => {
+      if (this.#closing !== null) return
+      prepareStoreDirectory(target.path)
+      const { reserveBytes } = diskSpaceAt(target.path)
+      const absentRow = Buffer.alloc(PAYLOAD_OFFSET + ROW_LAYOUT.headBytes)
+      absentRow.writeDoubleLE(ABSENT_VERSION, PAYLOAD_OFFSET)
+      const options = {
+        path: target.path,
+        databases: KEPT_TABLES.map((name) => SUB_DATABASE_NAMES.indexOf(name)),
+        absentRow,
+        freelyUsedBytes: RESERVES.freelyUsed * reserveBytes,
+        spareBytes: RESERVES.spare * reserveBytes,
+        state: this.#state,
+      }
+      await run({ type: 'begin-snapshot', file: buildLmdbOpenOptions(this.#storePath), target, options })
+      this.#root = open({ ...target, keyEncoder: PHYSICAL_KEY_ENCODER })
+      for (const name of KEPT_TABLES) this.#tables.set(name, new CheckedDatabase(this.#root, name, false))
+    })
+  }
+
+  /** Why the snapshot can no longer be read, or null. */
+  get problem(): string | null {
+    return this.#failure ?? SNAPSHOT_PROBLEMS[Atomics.load(this.#state, 0) - 1] ?? null
+  }
+
+  /**
+   * Yields the rows from `start` on, also those of `isAbsentItem`. So a reader can pause among any number of
+   * new keys. The caller must end the iteration before it returns to the event loop.
+   */
+  *from(start: Key): Generator<StoredRow, void> {
+    const { root, items } = this.#file()
+    const transaction = root.useReadTransaction()
+    try {
+      // The order matters. What follows is at least as new as the transaction, so it covers all its changes.
+      const { problem } = this
+      if (problem !== null) throw new Error(problem)
+      this.#root?.resetReadTxn()
+      yield* items.from(start, (database, first) => {
+        const [present, old] = [database.from(first, transaction), this.#tables.get(database.name)]
+        return old === undefined ? present : withOldRows(present, old.from(first))
+      })
+    } finally {
+      transaction.done()
+    }
+  }
+
+  /** Deletes the second file. It may be called more than once, and never rejects. */
+  close(): Promise<void> {
+    this.#closing ??= this.#opening
+      .then(async () => {
+        await runInWriterThread(async () => ({ type: 'drop-snapshot', file: this.#options }))
+        await this.#root?.close()
+        removePath(this.#options.path)
+      })
+      .catch(() => {}) // the next start deletes what is left
+    return this.#closing
+  }
+}
+
+/** Merges two ranges. Both use the same memory for their values, so a row that has to wait is copied. */
+function* withOldRows(
+  present: Generator<StoredRow, void>,
+  old: Generator<StoredRow, void>,
+): Generator<StoredRow, void> {
+  const copy = ({ key, value }: StoredRow) => ({ key, value: Buffer.from(value.subarray(0, value.length)) })
+  const nextOld = () => {
+    const next = old.next()
+    return next.done === true ? null : copy(next.value)
+  }
+  try {
+    let head = nextOld()
+    for (const found of present) {
+      const row = head !== null && head.key < found.key ? copy(found) : found
+      for (; head !== null && head.key < row.key; head = nextOld()) yield head
+      const isChanged = head?.key === row.key
+      yield isChanged && head !== null ? head : row
+      if (isChanged) head = nextOld()
+    }
+    for (; head !== null; head = nextOld()) yield head
+  } finally {
+    old.return()
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * The writer thread's part of a snapshot (see `file-snapshot.ts`): before a batch changes a row for the first
+ * time, the row is copied into the snapshot's own file.
+ */
+import type * as Fs from 'node:fs'
+import type { RawLmdbDatabase, RawLmdbFile, RowChange } from './file-copy.ts'
+import type { RawRowChecksums } from './row-checksums.ts'
+
+/** Why a snapshot has ended. Its state is the index in this list plus one, or 0 while it is whole. */
+export const SNAPSHOT_PROBLEMS = [
+  'the disk has no room for the old values of the keys that are being changed. Make room',
+  'the old values of the keys that are being changed cannot be written',
+  'the store was emptied',
+] as const
+
+export interface OldRowsOptions {
+  /** The directory of the snapshot's file. */
+  readonly path: string
+  /** The sub-databases whose rows are kept, as indexes in `SUB_DATABASE_NAMES`. */
+  readonly databases: readonly number[]
+  /** The row that stands for a key which did not exist, still to be sealed. */
+  readonly absentRow: Uint8Array
+  /** Once the file would be larger than `freelyUsedBytes`, it must leave `spareBytes` of the disk free. */
+  readonly freelyUsedBytes: number
+  readonly spareBytes: number
+  /** The state of the snapshot. It is set before the batch commits, so no reader can miss it. */
+  readonly state: Int32Array<SharedArrayBuffer>
+}
+
+/** No method throws, because the store must go on if its snapshot fails. */
+export interface OldRowsWriter {
+  readonly target: RawLmdbFile
+  beforeChange(source: RawLmdbFile, database: number, key: Buffer): void
+  /** Must be called before the batch commits. */
+  commit(): void
+  onCleared(): void
+}
+
+/** The writer thread is started from this function's source text, so it must use nothing else of this file. */
+export function createOldRowsWriter(
+  target: RawLmdbFile,
+  { path, databases, absentRow, freelyUsedBytes, spareBytes, state }: OldRowsOptions,
+  checksums: RawRowChecksums,
+  fs: typeof Fs,
+): OldRowsWriter {
+  const [NO_ROOM, FAILED, CLEARED] = [1, 2, 3]
+  /** One batch may delete gigabytes, so its old rows are written in transactions of this size. */
+  const PENDING_BYTES_MAX = 4 * 1024 * 1024
+  let pending: (RowChange & { readonly value: Buffer })[] = []
+  let pendingBytes = 0
+  const end = (problem: number) => void Atomics.compareExchange(state, 0, 0, problem)
+
+  function beforeChange(source: RawLmdbFile, database: number, key: Buffer): void {
+    if (state[0] !== 0 || !databases.includes(database)) return
+    try {
+      let value = (source.databases[database] as RawLmdbDatabase).getBinary(key)
+      if (value === undefined) {
+        value = Buffer.from(absentRow)
+        checksums.seal(database, key, value)
+      }
+      pending.push({ database, key, value })
+      pendingBytes += key.length + value.length
+    } catch {
+      end(FAILED)
+    }
+    if (pendingBytes >= PENDING_BYTES_MAX) commit()
+  }
+
+  function hasRoom(): boolean {
+    if (fs.statSync(`${path}/data.mdb`).size + pendingBytes <= freelyUsedBytes) return true
+    const { bavail, blocks, bsize } = fs.statfsSync(path)
+    return blocks === 0 || bavail * bsize - pendingBytes >= spareBytes
+  }
+
+  function commit(): void {
+    try {
+      if (pending.length === 0 || state[0] !== 0) return
+      if (!hasRoom()) return end(NO_ROOM)
+      target.root.transactionSync(() => {
+        for (const { database, key, value } of pending) {
+          const kept = target.databases[database] as RawLmdbDatabase
+          if (!kept.doesExist(key)) kept.putSync(key, value)
+        }
+      })
+    } catch {
+      end(FAILED)
+    } finally {
+      pending = []
+      pendingBytes = 0
+    }
+  }
+
+  return { target, beforeChange, commit, onCleared: () => end(CLEARED) }
+}
