@@ -129,6 +129,8 @@ const scrubStatusSchema = v.object({
   /** The number of rows that the scrub has read, and about how much of it is done, from 0 to 1. */
   rows: number,
   share: number,
+  /** How much of the store's file it has read from the device. Release 0.3.0 reads none. */
+  deviceBytes: optional(number),
   beganAtWallMs: number,
   /** When the last whole scrub ended, or 0 if none has. */
   endedAtWallMs: number,

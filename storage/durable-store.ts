@@ -1,5 +1,7 @@
+import type { ScrubConditions } from '../chain/extensions/scrub/scrub-state.ts'
 import type { CleanStore, StoredItem } from '../chain/store/clean-store.ts'
 import type { Epoch, Key, LogPosition } from '../protocol/ids.ts'
+import type { ScrubProgress } from '../protocol/scrub.ts'
 
 /** A store of clean versions that is written to the disk in the background. */
 export interface DurableStore extends CleanStore {
@@ -40,6 +42,7 @@ export interface StoreSnapshot {
 export interface CompactableFile {
   /** The size after the last batch. */
   readonly size: StoreFileUsage
+  readonly deviceScrub: DeviceScrub
   readonly compactions: {
     /** Number of compactions since the store was opened. */
     readonly count: number
@@ -58,6 +61,26 @@ export interface CompactableFile {
    * A damaged row or a wrong number of rows gives a `DamagedRowError`.
    */
   compact(beforeStep: (step: CompactionProgress) => void, stepBytes?: number): Promise<void>
+}
+
+/** Reads a file from its device once for each scrub of its rows, and compares that with the page cache. */
+export interface DeviceScrub {
+  /**
+   * Begins a pass if `scrub` is a new one, and takes the steps that are due in the background. Call it at each
+   * tick. Damage that it cannot repair goes to the store's `onDamage`.
+   *
+   * @param onRewritten - is called when pages on the device were repaired.
+   */
+  follow(scrub: ScrubProgress, conditions: ScrubConditions, onRewritten: (reason: string) => void): void
+  progressIn(scrub: ScrubProgress): DeviceScrubProgress
+}
+
+export interface DeviceScrubProgress {
+  /** It is also true before the pass has begun. */
+  readonly isRunning: boolean
+  readonly readBytes: number
+  /** When the last pass ended, or 0 if none has. */
+  readonly endedAtWallMs: number
 }
 
 export interface StoreFileUsage {

@@ -15,8 +15,8 @@ interface ScrubFollowerOptions {
 interface ChainScrub {
   rows: number
   share: number
-  /** The rows that all replicas together have read, and when that number last changed. */
-  allRows: number
+  /** The sum of the rows and bytes that the replicas have read, and when that number last changed. */
+  work: number
   progressAtMs: number | null
   /** Null while the scrub runs. Then what it has found, apart from damaged members. */
   findings: string[] | null
@@ -37,7 +37,7 @@ export class ScrubFollower {
     this.#chains = new Map(
       options.chains.map((chain) => [
         chain,
-        { rows: 0, share: 0, allRows: 0, progressAtMs: null, findings: null },
+        { rows: 0, share: 0, work: 0, progressAtMs: null, findings: null },
       ]),
     )
   }
@@ -88,9 +88,10 @@ export class ScrubFollower {
       scrub.rows = Math.min(...begun.map((state) => state.rows))
       scrub.share = Math.min(...begun.map((state) => state.share))
     }
-    const allRows = outsiders.reduce((sum, server) => sum + (stateAt(server)?.rows ?? 0), scrub.rows)
-    if (allRows !== scrub.allRows || scrub.progressAtMs === null) scrub.progressAtMs = nowMs
-    scrub.allRows = allRows
+    let work = outsiders.reduce((sum, server) => sum + (stateAt(server)?.rows ?? 0), scrub.rows)
+    for (const server of [...members, ...outsiders]) work += stateAt(server)?.deviceBytes ?? 0
+    if (work !== scrub.work || scrub.progressAtMs === null) scrub.progressAtMs = nowMs
+    scrub.work = work
     const running = members.filter(isRunningAt)
     const hasEnded = reportedChain !== undefined && serving.length > 0 && running.length === 0
     const isPatient = nowMs - scrub.progressAtMs < patienceMs

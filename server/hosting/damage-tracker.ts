@@ -135,6 +135,18 @@ export class DamageTracker {
     logger.info({ event: 'repaired', chain }, `${chain} was rebuilt from another server`)
   }
 
+  /** Counts damage on the device that was repaired from the page cache, so that no row was affected. */
+  onRewritten(chain: ChainId, reason: string): void {
+    const { logger, clock } = this.#server.environment
+    this.#foundCount++
+    this.#repairCount++
+    this.#lastRepair = { chain, reason, atWallMs: clock.wallMs }
+    logger.error(
+      { event: 'rewritten', chain },
+      `${chain}: ${reason}. They were written again. Check the disk`,
+    )
+  }
+
   /** Clears the mark of a chain, and deletes the files that lie aside because of its damage. */
   forget(chain: ChainId): void {
     if (!this.#marks.delete(chain)) return

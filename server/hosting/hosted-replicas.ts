@@ -203,16 +203,25 @@ function fileStatusOf({ size: { fileBytes, usedBytes }, compactions }: Compactab
 }
 
 /** Describes the running or last scrub of a store. Returns null if the store knows of none. */
-function scrubStatus({ scrubProgress, rowCount }: DeferredApplyStore): ScrubStatus | null {
+function scrubStatus({ scrubProgress, rowCount, file }: DeferredApplyStore): ScrubStatus | null {
   if (scrubProgress === undefined) return null
   const { cursor, differences, order, isRunning, rows, beganAtWallMs, endedAtWallMs } = scrubProgress
+  const device = file?.deviceScrub.progressIn(scrubProgress)
+  const share = cursor?.table === 'items' ? rows / Math.max(rowCount, 1) : 1
+  // A scrub has ended here only when the file has been read from the device, too.
+  const unread = device?.isRunning ? device : null
   return {
     order,
-    isRunning,
+    isRunning: isRunning || unread !== null,
+    ...(device && { deviceBytes: device.readBytes }),
     rows,
     beganAtWallMs,
-    endedAtWallMs,
-    share: cursor?.table === 'items' ? Math.min(1, rows / Math.max(rowCount, 1)) : 1,
+    endedAtWallMs: Math.min(endedAtWallMs, unread?.endedAtWallMs ?? Infinity),
+    share: Math.min(
+      1,
+      share,
+      unread === null ? 1 : unread.readBytes / Math.max(file?.size.fileBytes ?? 0, 1),
+    ),
     differences: differences.map(({ text }) => text),
   }
 }

@@ -55,10 +55,21 @@ export class ScrubDriver implements ScrubConditions {
     this.#answerCount = answerCount
     this.runningCount = 0
     for (const { store } of replicas.values()) if (store.scrubProgress?.isRunning) this.runningCount++
+    this.#scrubDevices()
     for (const [, member] of this.#uncomparedMembers()) planScrubSteps(member, this, [member.self])
     const { clock } = this.#server.environment
     const endMs = clock.nowMs() + TICK_WORK_MS
     this.#takeSteps(() => clock.nowMs() < endMs)
+  }
+
+  #scrubDevices(): void {
+    const { replicas, damage, hasStorageFailed } = this.#server
+    if (hasStorageFailed()) return
+    for (const { chain, store } of replicas.values())
+      if (store.scrubProgress !== undefined)
+        store.file?.deviceScrub.follow(store.scrubProgress, this, (reason) =>
+          damage.onRewritten(chain, reason),
+        )
   }
 
   #takeSteps(mayWork: () => boolean): void {

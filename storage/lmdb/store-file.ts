@@ -5,6 +5,7 @@ import { asMillis, type Key, type Millis, type SessionId } from '../../protocol/
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
 import { closeReplacedFile, compactFile, deleteUnfinishedCompactionCopy } from './compaction.ts'
+import { FileDeviceScrub } from './device-scrub.ts'
 import { padToLastPage } from './file-length.ts'
 import {
   buildLmdbOpenOptions,
@@ -36,6 +37,7 @@ export class StoreFile implements CompactableFile {
   readonly #path: string
   readonly #onDamage: (error: DamagedRowError) => void
   readonly readAhead: FileReadAhead
+  readonly deviceScrub: FileDeviceScrub
   readonly #snapshots = new Set<FileSnapshot>()
   #opened: OpenFile | null = null
   #meta: StoredMeta | null = null
@@ -63,6 +65,7 @@ export class StoreFile implements CompactableFile {
     deleteSnapshotFiles(path)
     replaceFileIfOrdered(path)
     prepareStoreDirectory(path)
+    this.deviceScrub = new FileDeviceScrub(path, onDamage)
     const fileBytes = storeFileBytes(path)
     if (fileBytes > 0) {
       this.#opened = new OpenFile(path)
@@ -268,6 +271,7 @@ export class StoreFile implements CompactableFile {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.readAhead.close()
+    await this.deviceScrub.close()
     while (this.#background.size > 0) await Promise.all(this.#background)
     await runInWriterThread(async () => ({ type: 'close', file: buildLmdbOpenOptions(this.#path) }))
     await this.#opened?.close()
