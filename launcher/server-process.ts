@@ -94,7 +94,7 @@ interface ServerProcessOptions {
   readonly clusterName: string
   readonly transport: string
   /**
-   * The fraction of its time that a busy replica may spend on sending a snapshot to a joining replica.
+   * The least fraction of its time that a busy replica spends on sending a snapshot to a joining replica.
    * Default: `copyShare` of the chain's limits.
    */
   readonly joinRate?: number

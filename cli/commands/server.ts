@@ -68,7 +68,7 @@ export const serverCommand = defineCommand({
       ),
       'join-rate': numberOptionWithDefault(
         10,
-        'Percent of its time that this server uses to copy data to a new member while it also serves clients',
+        'Percent of its time that this server uses to copy data to a new member even if its clients could use all of it',
       ),
     }),
     ...inHelpGroup(EXPERIMENT_OPTION_GROUP, {

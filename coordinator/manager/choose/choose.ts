@@ -93,6 +93,7 @@ function bestSpares(chain: AssessedChain): Lineup {
       rankSiteForTail(view, members, siteOfServer(view, server)),
       countInZoneOf(view, server, members),
       Number(!view.servers.get(server)?.holds[config.chain]), // it would copy only the missing entries
+      Number(!view.servers.get(server)?.bytes?.[config.chain]), // it would continue its snapshot
       replicas,
       stored,
       tails,
