@@ -12,6 +12,8 @@ import { emptyEntry } from '../../protocol/entry.ts'
 import { asEpoch, asIncarnation, asKey, asSeq, asServerId } from '../../protocol/ids.ts'
 import { describeStoredData } from '../../server/chain-host/outbox-host.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
+import { checkCopiedRows } from '../../sim/rules/copied-rows.ts'
+import { dumpStoreContent } from '../../sim/server/crashable-store.ts'
 import type { Clients } from '../support/chain-clients.ts'
 import { walk } from '../support/chain-walk.ts'
 import { CHAIN, type ChainServer } from '../support/chain-world.ts'
@@ -55,7 +57,7 @@ describe('recovery', () => {
     expect(compared).toBeGreaterThan(10_000)
   })
 
-  test('any torn log with any state of the store gives a state that was committed once, or nothing', () => {
+  test('any torn log with any state of the store gives a state that was committed once, or no copy', () => {
     let empty = 0
     let whole = 0
     for (let seed = 4001; seed <= 4200; seed++) {
@@ -190,9 +192,14 @@ function entryRecord(seq: number): WriteAheadLogRecord {
   return { type: 'entries', entries: EntryBatch.of([entry]) }
 }
 
-function expectCommittedState({ log, store }: Replica, { committed }: Clients): void {
+function expectCommittedState(replica: Replica, { committed }: Clients): void {
+  const { log, store, incoming } = replica
   const { seq, epoch } = log.commit
   if (seq > 0) expect(committed.order[seq - 1]?.epoch).toBe(epoch)
+  if (incoming !== null) {
+    expect(describeStoredData(replica)).toBeNull()
+    return checkCopiedRows(dumpStoreContent(store), (at) => committed.order[at - 1], replica.self)
+  }
   const items = store.scan({ prefix: asKey(''), after: null, limit: 1000 })
   expect(items.map(({ key, version }) => [key, version])).toEqual(
     committed.keysAt(seq).map((key) => [key, committed.stateAt(key, seq)?.version]),
