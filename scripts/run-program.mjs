@@ -9,6 +9,10 @@ const PROGRAMS = {
   bench: {
     cache: ['cached-reads.js', 'a client with a cache against one without'],
     failover: ['failover/main.js', 'the failover of builds, etcd and ZooKeeper'],
+    large: [
+      'large/main.js',
+      'starts, repairs, scrubs and backups of a large store, on nodes with little memory',
+    ],
     memory: ['million-keys.js', 'import, memory and restart with many keys'],
     mirrors: ['mirrors.js', 'the reads of a mirror, and what mirrors and idle watches cost a write'],
     page: ['page-times.js', 'the size and the speed of the teaching page'],

@@ -1,0 +1,152 @@
+/** Makes Linux control groups (cgroups, version 1 or 2), which limit the CPU time or the memory of processes. */
+
+import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { readFileOrEmpty } from './process-cpu.ts'
+
+type Controller = 'cpu' | 'memory'
+
+/** Replacements for the kernel's lists of mounts and of control groups, for tests. */
+export interface ControlGroupLists {
+  readonly mounts?: string
+  readonly ownGroups?: string
+}
+
+/** The longest wait for a process in a group to finish its exit. */
+const EXIT_MS = 5000
+
+/**
+ * @param tryLimit - sets a limit in the group named `trial`, to see whether that is allowed.
+ * @throws if nothing can be limited. The error gives the reason.
+ */
+export function openControlGroups(
+  controller: Controller,
+  tryLimit: (groups: ControlGroups, name: string) => void,
+  lists: ControlGroupLists = {},
+): ControlGroups {
+  const mounts = readFileOrEmpty(lists.mounts ?? '/proc/self/mounts')
+  const ownGroups = readFileOrEmpty(lists.ownGroups ?? '/proc/self/cgroup')
+  const reasons: string[] = []
+  for (const version of [1, 2] as const) {
+    const folder = findParentGroup({ mounts, ownGroups }, controller, version)
+    if (folder === null) continue
+    const groups = new ControlGroups(version, folder)
+    try {
+      groups.create(controller)
+      tryLimit(groups, 'trial')
+      rmdirSync(groups.pathOf('trial'))
+      return groups
+    } catch (error) {
+      groups.close()
+      reasons.push(`version ${version} at ${folder}: ${(error as Error).message}`)
+    }
+  }
+  const why =
+    reasons.length === 0
+      ? `no control group with a ${controller} controller is mounted`
+      : `no control group can be made here: ${reasons.join('; ')}`
+  throw new Error(`${controller === 'cpu' ? 'CPU' : controller} cannot be limited: ${why}`)
+}
+
+/** Finds the folder in which new groups are made. That is usually the group of this process. */
+function findParentGroup(
+  { mounts, ownGroups }: Required<ControlGroupLists>,
+  controller: Controller,
+  version: 1 | 2,
+): string | null {
+  const isIn = (controllers: string) => controllers.split(',').includes(controller)
+  const mount = mounts
+    .split('\n')
+    .map((line) => line.split(' '))
+    .find(([, , type, flags = '']) => (version === 1 ? type === 'cgroup' && isIn(flags) : type === 'cgroup2'))
+  const root = mount?.[1]
+  if (root === undefined) return null
+  const own = ownGroups
+    .split('\n')
+    .map((line) => line.split(':'))
+    .find(([number, controllers = '']) => (version === 1 ? isIn(controllers) : number === '0'))
+  const folder = join(root, own?.[2] ?? '')
+  if (version === 2 && !isListed(join(root, 'cgroup.controllers'), controller)) return null
+  // Inside a container, the kernel may report our control group's path on the host, which does not exist
+  // here. The container's own group is then the root of the mount.
+  if (!existsSync(folder) || own?.[2] === '/') return root
+  // In version 2, a group that has processes cannot limit the memory of its children.
+  return version === 2 && controller === 'memory' ? dirname(folder) : folder
+}
+
+let opened = 0
+
+/** A set of control groups, each with a name. */
+export class ControlGroups {
+  readonly version: 1 | 2
+  readonly #parent: string
+  readonly #folder: string
+
+  constructor(version: 1 | 2, parent: string) {
+    this.version = version
+    this.#parent = parent
+    this.#folder = join(parent, `catenary-${process.pid}-${Date.now().toString(36)}-${++opened}`)
+  }
+
+  /** Makes the folder of the set. @throws if that is denied. */
+  create(controller: Controller): void {
+    if (this.version === 2) enableForChildren(this.#parent, controller)
+    mkdirSync(this.#folder)
+    if (this.version === 2) enableForChildren(this.#folder, controller)
+  }
+
+  pathOf(name: string, file = ''): string {
+    return join(this.#folder, name, file)
+  }
+
+  /** Writes a control file of a group, and first makes the group if it is new. */
+  write(name: string, file: string, value: string | number): void {
+    mkdirSync(this.pathOf(name), { recursive: true })
+    writeFileSync(this.pathOf(name, file), String(value))
+  }
+
+  /** Moves all remaining processes back to the parent group and removes our groups. Never throws. */
+  close(): void {
+    // The folder also holds the kernel's control files. They are not control groups, so the attempt to remove
+    // them fails harmlessly.
+    for (const name of unless(() => readdirSync(this.#folder), [])) {
+      const group = join(this.#folder, name)
+      const processes = readFileOrEmpty(join(group, 'cgroup.procs')).split('\n').filter(Boolean)
+      for (const pid of processes) unless(() => writeFileSync(join(this.#parent, 'cgroup.procs'), pid), null)
+      removeGroup(group)
+    }
+    unless(() => rmdirSync(this.#folder), null)
+  }
+}
+
+/**
+ * A process that is exiting can no longer be moved, and keeps its group busy. The wait for it is synchronous,
+ * because groups are also removed while this program exits.
+ */
+function removeGroup(group: string): void {
+  for (const endMs = performance.now() + EXIT_MS; performance.now() < endMs; )
+    try {
+      return rmdirSync(group)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EBUSY') return
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+    }
+}
+
+/** In version 2, a parent group must enable a controller for its children. @throws if that is denied. */
+function enableForChildren(folder: string, controller: Controller): void {
+  const file = join(folder, 'cgroup.subtree_control')
+  if (!isListed(file, controller)) writeFileSync(file, `+${controller}`)
+}
+
+const isListed = (file: string, controller: Controller) =>
+  readFileOrEmpty(file).split(/\s+/).includes(controller)
+
+/** Returns `otherwise` if `act` throws. Files of control groups disappear when their processes exit. */
+function unless<Value>(act: () => Value, otherwise: Value): Value {
+  try {
+    return act()
+  } catch {
+    return otherwise
+  }
+}
