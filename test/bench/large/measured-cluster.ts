@@ -124,9 +124,10 @@ export class MeasuredCluster {
   async removeThird(): Promise<void> {
     const { third } = this
     for (const node of this.#firstTwo) node.start()
-    await third.end('kill')
+    await third.end('stop')
     await this.untilServing(this.#firstTwo)
-    if (third.directory.hasNode) await this.command(['node', 'remove', third.name, '--timeout', '60s'])
+    if (third.directory.hasNode)
+      await this.command(['node', 'remove', third.name, '--yes', '--timeout', '60s'])
     await rm(third.path, { recursive: true, force: true })
   }
 
