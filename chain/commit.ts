@@ -11,6 +11,7 @@ import type { EntryBatch } from '../protocol/codec/entry-batch.ts'
 import { bytesOfWriteResult } from '../protocol/entry.ts'
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
+import { commitBoundForCatchUp } from './catch-up.ts'
 import type { ReplicaEvent, ReplicaOutbox } from './events.ts'
 import { takeWhile } from './log.ts'
 import { applyDuringRecounts } from './recovery/recount.ts'
@@ -44,7 +45,9 @@ export function recordDurablePosition(
  */
 export function commitAtTail(replica: Replica, out: ReplicaOutbox): void {
   if (!replica.serving || !isTail(replica)) return
-  const commit = asSeq(Math.min(durableSeqFromHeadToHere(replica), replica.log.last))
+  const durable = asSeq(Math.min(durableSeqFromHeadToHere(replica), replica.log.last))
+  const commit = commitBoundForCatchUp(replica, durable)
+  replica.isCommitHeld = commit < durable
   if (commit > replica.log.commit.seq) advanceCommitPoint(replica, commit, out)
 }
 
@@ -117,10 +120,9 @@ function forgetEntries(replica: Replica): void {
 
 /**
  * Drops more old entries than the replica's own limit asks for, because the server's other chains need the
- * memory. Entries that a slot move needs are kept. A chain with a joiner keeps all: a joiner that falls
- * behind them must begin its snapshot again.
+ * memory. It keeps the entries that a slot move needs, and those that are not durable yet.
  */
 export function trimLogToBytes(replica: Replica, bytesMax: number): void {
-  const { log, hooks, config } = replica
-  if (!config?.joining) log.trim(bytesMax + log.dirtyBytes, hooks.neededAfter(replica) ?? log.commit.seq)
+  const { log, hooks, walDurable } = replica
+  log.trim(bytesMax + log.dirtyBytes, asSeq(Math.min(hooks.neededAfter(replica) ?? Infinity, walDurable)))
 }

@@ -60,6 +60,7 @@ export type ReplicaEvent =
    * before the truncation also reports 8, but does not cover the new copy.
    */
   | { readonly type: 'durable'; readonly position: LogPosition; readonly rewrites: number }
+  | LogReadEvent
   /** The store has flushed everything that it held when `flushStore` was called. */
   | { readonly type: 'store-flushed' }
   | { readonly type: 'config'; readonly config: ChainConfig }
@@ -85,6 +86,12 @@ export type ReplicaEvent =
   | { readonly type: 'flush' }
   | ExtensionEventsByType[keyof ExtensionEventsByType]
 
+/** The answer to `readLog`. It has no entries if the disk has lost the first one. */
+export interface LogReadEvent {
+  readonly type: 'log-read'
+  readonly batches: readonly EntryBatch[]
+}
+
 /** The events that extensions add. Each extension declares its own with `declare module`. */
 // biome-ignore lint/suspicious/noEmptyInterface: the extensions add the members
 export interface ExtensionEventsByType {}
@@ -92,7 +99,7 @@ export interface ExtensionEventsByType {}
 /** The events that go to the extensions: their own, and some that the core handles first. */
 export type ReplicaExtensionEvent = Extract<
   ReplicaEvent,
-  { type: keyof ExtensionEventsByType | 'lease' | 'peer-down' | 'store-flushed' }
+  { type: keyof ExtensionEventsByType | 'lease' | 'peer-down' | 'store-flushed' | 'log-read' }
 >
 
 const CORE_MESSAGES = [
@@ -224,6 +231,8 @@ export interface ReplicaOutbox {
    * `truncate`, `reset` or `encoded` record.
    */
   persist(record: WriteAheadLogRecord): void
+  /** Starts to read the first entries of a range from the log on the disk. One `log-read` event follows. */
+  readLog?(range: { readonly after: Seq; readonly upTo: Seq }): void
   send(to: ServerId, message: ChainMessage): void
   /**
    * Whether one more `append` with entries, or one more snapshot page, may be sent to the server `to` now.

@@ -8,6 +8,7 @@ import { type EntryBatch, NO_ENTRIES } from '../protocol/codec/entry-batch.ts'
 import { asMillis, asSeq, type LogPosition, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { BATCH_PART_BYTES } from '../protocol/message-bytes.ts'
+import { creditCatchUp, trackCatchUp } from './catch-up.ts'
 import { learnCommitPoint } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
@@ -43,8 +44,8 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
 export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last = replica.log.last): void {
   const { downstream, log, limits } = replica
   if (downstream === null || replica.config === null || gathers(replica, downstream)) return
-  if (downstream.sent < log.base.seq) {
-    // The successor is so far behind that its next entry is no longer in memory. Drop the link, so that a new
+  if (!log.reaches(downstream.sent)) {
+    // The successor is so far behind that the log has lost its next entry. Drop the link, so that a new
     // handshake starts a snapshot.
     out.note(
       `no longer keeps what ${downstream.server} lacks (from ${downstream.sent + 1}); it must link again`,
@@ -67,6 +68,9 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
     downstream.unconfirmed.push({ last: downstream.sent, bytes })
     downstream.unconfirmedBytes += bytes
   }
+  // The link goes before the watches, and reads ahead while its last entries are on their way.
+  if (log.mustRead(downstream.sent)) log.wantedAfter = downstream.sent
+  trackCatchUp(replica, downstream)
   const durableNews = Math.min(durableSeqFromHeadToHere(replica), last) > downstream.sentDurable
   const commitNews =
     (isTail(replica) || downstream.snapshot !== null) && log.commit.seq > downstream.sentCommit
@@ -143,6 +147,7 @@ export function updateLinkFromAck(replica: Replica, downstream: DownstreamLink, 
   for (const { last, bytes } of downstream.unconfirmed) {
     if (last > downstream.received) break
     downstream.unconfirmedBytes -= bytes
+    creditCatchUp(replica, downstream, bytes)
     confirmed++
   }
   if (confirmed > 0) downstream.unconfirmed.splice(0, confirmed)
@@ -152,8 +157,8 @@ export function updateLinkFromAck(replica: Replica, downstream: DownstreamLink, 
 
 /**
  * A new, empty replica can get the data as a replay of all entries, or as a snapshot. If the log has more
- * entries than this, it gets a snapshot, even if all entries are still in memory. A replay runs at full speed
- * and would slow down clients, but a snapshot is throttled.
+ * entries than this, or some have left memory, it gets a snapshot. A replay runs at full speed and would slow
+ * down clients, but a snapshot is throttled.
  */
 const REPLAYED_ENTRIES_MAX = 50_000
 
@@ -176,7 +181,9 @@ export function onLinkRequest(
   }
   const { log } = replica
   const isLongReplay =
-    message.last.seq === 0 && message.transfer === 0 && log.commit.seq > REPLAYED_ENTRIES_MAX
+    message.last.seq === 0 &&
+    message.transfer === 0 &&
+    (log.commit.seq > REPLAYED_ENTRIES_MAX || log.base.seq > 0)
   const common = isLongReplay ? null : commonPosition(replica, message)
   const needsRows = common === null || message.transfer !== 0
   // The receiver's store cannot go back, so an interrupted snapshot goes on only with pages of a later position.
@@ -214,11 +221,13 @@ export function onLinkRequest(
     leastHopMs: null,
     belowMs: 0,
     readsPerSecond: 0,
+    catchUp: null,
     snapshot: needsRows ? beginOutgoingSnapshot(replica, accept) : null,
   }
   out.send(from, accept)
   const held = `${message.last.epoch}/${message.last.seq}`
-  out.note(`links ${from} (it holds ${held}): ${describeTransfer(accept)}, epoch ${replica.config.epoch}`)
+  const how = `${describeTransfer(accept)}${start.seq < log.base.seq ? ', with the log from its disk' : ''}`
+  out.note(`links ${from} (it holds ${held}): ${how}, epoch ${replica.config.epoch}`)
 }
 
 function describeTransfer({ transfer, keptRows, from }: LinkAccept): string {

@@ -8,6 +8,7 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { answerHeldReadBarriers } from './barrier.ts'
+import { isFarAheadOfDisk } from './catch-up.ts'
 import { advanceCommitPoint, commitAtTail, persistNewEntries } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
 import { needsRebuild } from './recovery/damage.ts'
@@ -73,6 +74,10 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   if (message.upstreamDurable > replica.upstreamDurable) {
     replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
   }
+  if ((upstream.isBehind || replica.incoming !== null) && isJoiner(replica)) {
+    upstream.isBehind = message.commit > log.last
+    if (upstream.isBehind) upstream.target = asSeq(Math.max(upstream.target ?? 0, message.commit))
+  }
   // A replica that does not serve yet takes the commit point from the append, because it cannot commit
   // entries itself.
   const mayLearn = isJoiner(replica) || (!replica.serving && ownMemberRecord(replica) !== null)
@@ -105,24 +110,28 @@ export function sendAck(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, config, log, limits } = replica
   if (upstream === null || !upstream.linked || config === null) return
   const news = log.commit.seq > upstream.ackedCommit
+  const confirms = !isFarAheadOfDisk(replica)
   const window =
-    log.last - upstream.ackedReceived >= ACK_EVERY ||
-    log.addedBytes - upstream.ackedBytes >= limits.appendBytesMax
+    confirms &&
+    (log.last - upstream.ackedReceived >= ACK_EVERY ||
+      log.addedBytes - upstream.ackedBytes >= limits.appendBytesMax)
   if (!news && !window && !upstream.ackWanted) return
+  if (confirms) {
+    upstream.ackedReceived = log.last
+    upstream.ackedBytes = log.addedBytes
+  }
   const ack = replica.hooks.extendAck(replica, {
     type: 'ack',
     epoch: config.epoch,
     attempt: upstream.attempt,
     commit: log.commit.seq,
-    received: log.last,
+    received: upstream.ackedReceived,
     echo: upstream.echo,
     belowMs: Math.floor(roundTripToTailMs(replica)),
     readsPerSecond: 0,
   })
   out.send(upstream.server, ack)
   upstream.ackedCommit = log.commit.seq
-  upstream.ackedReceived = log.last
-  upstream.ackedBytes = log.addedBytes
   upstream.ackWanted = false
   upstream.ackedAt = replica.nowMs
 }
@@ -147,6 +156,7 @@ export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
     requestedAt: replica.nowMs,
     heardAt: replica.upstream?.server === source.server ? replica.upstream.heardAt : replica.nowMs,
     target: null,
+    isBehind: true,
     hasReceivedAppend: false,
     echo: asMillis(-1),
     aboveMs: replica.upstream?.server === source.server ? replica.upstream.aboveMs : 0,

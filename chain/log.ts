@@ -3,7 +3,9 @@ import { isChangefeedHintKey } from '../protocol/collections.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
 import { type Entry, type EntryHeader, entryBytes, type KeyWrite } from '../protocol/entry.ts'
 import {
+  asMillis,
   asSeq,
+  type Epoch,
   isSameLogPosition,
   type Key,
   type LogPosition,
@@ -27,14 +29,28 @@ export interface DirtyVersion {
 export const dirtyVersionToValue = ({ version, write }: DirtyVersion): VersionedValue | null =>
   write.value === null ? null : { value: write.value, version, expiresAtWallMs: write.expiresAtWallMs }
 
+/** Describes the entries that the server's log has on the disk. No call waits for the disk. */
+export interface LogOnDisk {
+  /** The position before the oldest entry, or null if it is not known. */
+  readonly start: LogPosition | null
+  /** Returns the epoch of an entry or of `start`, or null if the disk does not have that seq. */
+  epochAt(seq: number): Epoch | null
+  shiftAt(seq: number): number | null
+}
+
 const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
 /** Decoded entries are cached up to this size, because all watches read the same ones. */
 const DECODED_BYTES_MAX = 1024 * 1024
+/** A log keeps the entries of this many reads of the disk, until they were not used for this many ticks. */
+const PIECES = { countMax: 4, idleTicksMax: 10 } as const
 
 /**
  * The part of a chain's log that a replica keeps in memory: all dirty entries, which are those above
  * `commit`, and recent clean entries that a successor or joiner may still lack. The entries stay encoded.
  * Dirty entries are indexed by key lazily, because many entries commit before any lookup.
+ *
+ * The committed entries from `start` to `base` are only on the disk. Their positions are known at once, but the
+ * entries must be read first (`log-reads.ts`).
  */
 export class InMemoryChainLog {
   /** The entries from `#base` to `#last`. No batch is empty. */
@@ -62,7 +78,25 @@ export class InMemoryChainLog {
   readonly #dirtyKeys = new ShortLivedEntryMap<Key, DirtyVersion | DirtyVersion[]>()
   /** Lists the versions of `#dirtyKeys` in the order of the log. */
   #indexed: DirtyVersion[] = []
+  readonly #disk: LogOnDisk | null
+  /** The entries that were read from the disk, the oldest read first. */
+  #pieces: InMemoryChainLog[] = []
+  #idleTicks = 0
+  /** The entries after this seq are to be read from the disk at the end of the iteration. */
+  wantedAfter: Seq | null = null
+  /** The entries after this position are being read. */
+  readingAfter: LogPosition | null = null
 
+  constructor(disk: LogOnDisk | null = null) {
+    this.#disk = disk
+  }
+
+  /** The position before the oldest entry, in memory or on the disk. */
+  get start(): LogPosition {
+    const { epoch, seq } = this.#base
+    // The entries on the disk belong to this log only if they lead to those in memory.
+    return (this.#disk?.epochAt(seq) === epoch ? this.#disk.start : null) ?? this.#base
+  }
   get base(): LogPosition {
     return this.#base
   }
@@ -85,8 +119,36 @@ export class InMemoryChainLog {
     return this.#bytes
   }
 
+  /** Whether the log has all entries after a seq, in memory or on the disk. */
+  reaches(after: number): boolean {
+    return after >= this.#base.seq || after >= this.start.seq
+  }
+
+  /** Whether the entry after a seq, which the log reaches, must be read from the disk first. */
+  mustRead(after: number): boolean {
+    if (after >= this.#base.seq) return false
+    this.#idleTicks = 0
+    return this.#batchAt(after + 1) === null
+  }
+
+  /** Keeps committed entries that were read from the disk. */
+  addPiece(after: LogPosition, batches: readonly EntryBatch[]): void {
+    const piece = new InMemoryChainLog()
+    piece.reset(after)
+    for (const entries of batches) piece.pushBatch(entries, asMillis(0))
+    if (this.#pieces.push(piece) > PIECES.countMax) this.#pieces.shift()
+  }
+
+  onTick(): void {
+    if (this.#pieces.length > 0 && ++this.#idleTicks > PIECES.idleTicksMax) this.#pieces = []
+  }
+
   #batchAt(seq: number): EntryBatch | null {
-    if (seq <= this.#base.seq || seq > this.#last) return null
+    if (seq > this.#last) return null
+    if (seq <= this.#base.seq) {
+      const piece = this.#pieces.find(({ base, last }) => seq > base.seq && seq <= last)
+      return piece === undefined ? null : piece.#batchAt(seq)
+    }
     const batches = this.#batches
     let [low, high] = [0, batches.length - 1]
     if ((batches[high] as EntryBatch).firstSeq <= seq) low = high // the usual case
@@ -133,7 +195,16 @@ export class InMemoryChainLog {
 
   /** Returns the position of the entry at `seq`, or null if the log does not hold it. */
   positionAt(seq: Seq): LogPosition | null {
-    return seq === this.#base.seq ? this.#base : (this.#batchAt(seq)?.positionAt(seq) ?? null)
+    if (seq > this.#base.seq) return this.#batchAt(seq)?.positionAt(seq) ?? null
+    if (seq === this.#base.seq) return this.#base
+    const epoch = this.reaches(seq) ? (this.#disk?.epochAt(seq) ?? null) : null
+    return epoch === null ? null : { epoch, seq }
+  }
+
+  /** Returns the offset between the seq and the version of an entry, or null if the log does not hold it. */
+  shiftAt(seq: Seq): number | null {
+    if (seq <= this.#base.seq) return this.reaches(seq - 1) ? (this.#disk?.shiftAt(seq) ?? null) : null
+    return seq > this.#last ? null : (this.headerAt(seq)?.shift ?? 0)
   }
 
   /**
@@ -147,17 +218,20 @@ export class InMemoryChainLog {
 
   /**
    * Returns the newest position of this log that may also be in another log, which ends at `last`. Returns null
-   * if there is none among the entries in memory.
+   * if the log has none.
    *
    * The two ends of a link use this in turns to find the first entry that differs (Raft §5.3 backs up by terms
    * in the same way). A few rounds are enough, because for each epoch a log holds a prefix of that epoch's entries.
    */
   newestPossiblyShared(last: LogPosition): LogPosition | null {
-    for (let seq = Math.min(last.seq, this.last); seq >= this.#base.seq; seq--) {
-      const mine = this.positionAt(asSeq(seq))
-      if (mine !== null && mine.epoch <= last.epoch) return mine
+    let found: LogPosition | null = null
+    for (let low: number = this.start.seq, high = Math.min(last.seq, this.last); low <= high; ) {
+      const middle = Math.floor((low + high) / 2)
+      const mine = this.positionAt(asSeq(middle))
+      if (mine !== null && mine.epoch <= last.epoch) [found, low] = [mine, middle + 1]
+      else high = middle - 1
     }
-    return null
+    return found
   }
 
   /** Appends an entry that this replica has made. @returns it encoded. */
@@ -253,6 +327,7 @@ export class InMemoryChainLog {
   /** Drops all entries. The log continues after `base`, which counts as committed. */
   reset(base: LogPosition): void {
     this.#batches = []
+    this.#pieces = []
     this.#arrivals = []
     this.#bytes = this.#dirtyBytes = 0
     this.#base = this.#commit = base

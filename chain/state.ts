@@ -26,7 +26,7 @@ import {
 import type { DecodeFailure, WaitingRead } from './events.ts'
 import type { ReplicaExtensionHooks } from './hooks.ts'
 import type { ChainLimits } from './limits.ts'
-import { InMemoryChainLog } from './log.ts'
+import { InMemoryChainLog, type LogOnDisk } from './log.ts'
 import type { IncomingSnapshot, OutgoingSnapshot, RowRecount } from './recovery/snapshot-state.ts'
 import type { CleanStore } from './store/clean-store.ts'
 
@@ -44,6 +44,11 @@ interface UpstreamLink {
    * that entry is durable here. A new member then starts to serve, which is called the handoff.
    */
   target: Seq | null
+  /**
+   * Whether every append so far has ended before the sender's commit point. The `target` of a joiner follows
+   * that point meanwhile, because writes would wait for a new member that is still far behind.
+   */
+  isBehind: boolean
   /**
    * Whether an append has arrived since the handshake, so that the predecessor's `upstreamDurable` is known.
    */
@@ -95,6 +100,8 @@ export interface DownstreamLink {
   belowMs: number
   /** The rate of reads at the successor and at all members after it, as the successor has reported it. */
   readsPerSecond: number
+  /** Set while the successor has not been sent all committed entries (`catch-up.ts`). */
+  catchUp: { committedBytesMax: number; confirmedAt: Millis } | null
   snapshot: OutgoingSnapshot | null
 }
 
@@ -161,6 +168,8 @@ export interface Replica extends ReplicaExtensionState {
    * replaced.
    */
   upstreamDurable: Seq
+  /** Whether the tail has not committed all that it could, so that a joiner can catch up. */
+  isCommitHeld: boolean
 
   // Writes.
   /** The writes that wait at the head for their commit, in the order of their seqs. */
@@ -259,6 +268,8 @@ export interface ReplicaCoreOptions {
   readonly self: ServerId
   readonly incarnation: Incarnation
   readonly store: CleanStore
+  /** Default: the log has only the entries in memory. */
+  readonly logOnDisk?: LogOnDisk | undefined
   readonly limits: ChainLimits
   /** Default: false. */
   readonly tailReadsOnly?: boolean
@@ -285,9 +296,10 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
       barrierReads: 0,
     },
     store: options.store,
-    log: new InMemoryChainLog(),
+    log: new InMemoryChainLog(options.logOnDisk),
     walDurable: NO_SEQ,
     upstreamDurable: NO_SEQ,
+    isCommitHeld: false,
     writesAwaitingCommit: [],
     awaitedResultBytes: 0,
     leaseUntil: asMillis(0),

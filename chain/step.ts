@@ -37,6 +37,7 @@ import {
   retryUpstreamHandshake,
   sendAck,
 } from './link-upstream.ts'
+import { beginLogRead, onLogRead } from './log-reads.ts'
 import {
   forgetUnwantedReads,
   onLeaseRenewed,
@@ -72,6 +73,9 @@ export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox):
     case 'durable':
       if (recordDurablePosition(replica, event)) advanceCommitAndRecovery(replica, out)
       return
+    case 'log-read':
+      onLogRead(replica, event)
+      return replica.hooks.onEvent(replica, event, out)
     case 'flush':
       return flush(replica, out)
 
@@ -156,8 +160,13 @@ function dispatch(
  * iteration together.
  */
 function flush(replica: Replica, out: ReplicaOutbox): void {
+  if (replica.isCommitHeld) {
+    replica.isCommitHeld = false
+    advanceCommitAndRecovery(replica, out)
+  }
   const lastToSend = replica.hooks.onFlush(replica, out)
   sendEntriesDownstream(replica, out, lastToSend)
+  beginLogRead(replica, out)
   forwardReadBarriers(replica, out)
   sendSnapshotPages(replica, out)
   if (needsReadBarrier(replica)) sendReadBarrier(replica, out)
@@ -176,6 +185,7 @@ function onTick(replica: Replica, out: ReplicaOutbox): void {
     forgetUnwantedReads(replica, out)
     resendVersionQueryOrBarrier(replica, out)
   }
+  replica.log.onTick()
   expireDecodeFailure(replica)
   runUnlessDamaged(replica, out, continueRecounts)
   suspectSilentNeighbours(replica, out)

@@ -593,8 +593,8 @@ export class Client extends EventEmitter<ClientEvents> {
    *
    * Each change is delivered at least once, even if the replica dies, and the watch continues after a
    * reconfiguration. To resume in another process, keep `watch.positions` and pass them as `fromSeq`, to a
-   * client with this one's `clusterId`. `chain` and `seq` tell which changes you have seen. Chains keep 64
-   * MiB of changes; a watcher that falls further behind ends with `POSITION_LOST`.
+   * client with this one's `clusterId`. `chain` and `seq` tell which changes you have seen. Chains keep
+   * their newest changes; a watcher that falls further behind ends with `POSITION_LOST`.
    *
    * @throws {StoreError} while it is iterated. `POSITION_LOST`: no replica keeps the changes since that
    * position; forget what you know and begin again with `snapshot: true`. `ABORTED`: `signal` has aborted.

@@ -44,6 +44,8 @@ export interface ServerSettings {
    * Default: 64 MiB.
    */
   readonly logLagBytes?: number | undefined
+  /** Most bytes of old log segments to keep. Default: only the disk and the stores set the limit. */
+  readonly retainedLogBytesMax?: number | undefined
   /** Whether clean reads may take the fast path. The simulator also runs without it. Default: true. */
   readonly hasFastPath?: boolean
   /** Whether an idle server ticks less often. Default: true. */

@@ -321,6 +321,7 @@ export class DataServer {
     if (this.#storageError !== null || this.#isClosed) return
     this.#storageError = error
     this.configs.close()
+    if (isOutOfSpaceError(error)) this.environment.retainedLog?.limitTo(0)
     this.environment.logger.error({ err: error }, 'the disk failed: leaving every chain')
     this.replicas.stepAll({ type: 'storage-failed', reason: error.message })
     this.options.onStorageFailed(error)

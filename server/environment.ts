@@ -15,6 +15,7 @@ import type { Address } from '../protocol/transport.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { ServerWal } from '../storage/chain-log/chain-log.ts'
 import type { ChainRecordWriter, ChainWalRecord } from '../storage/chain-log/chain-records.ts'
+import type { RetainedLog } from '../storage/chain-log/retained-log.ts'
 import type { DamageStorage } from '../storage/damage-files.ts'
 import type { DurableStore, DurableStoreCallbacks } from '../storage/durable-store.ts'
 import type { DiskSpace } from '../storage/files/disk-space.ts'
@@ -38,6 +39,8 @@ export interface DataServerEnvironment {
     readonly writer: ChainRecordWriter
     readonly records: Iterable<ChainWalRecord>
   }
+  /** Keeps and reads the entries that have left memory. If absent, they cannot be read. */
+  readonly retainedLog?: RetainedLog
   /** Names the chains that have a store here. */
   storedChains(): Iterable<ChainId>
   openStore(chain: ChainId, events: DurableStoreCallbacks): DurableStore
@@ -45,7 +48,10 @@ export interface DataServerEnvironment {
   deleteStore(chain: ChainId): void
   /** Keeps damage marks and replaced stores. If absent, neither is kept. */
   readonly damage?: DamageStorage
-  /** Describes the disk that holds all data. If absent or undefined, there is always room. */
+  /**
+   * Describes the disk that holds all data. The room of the retained log counts as free. If absent or
+   * undefined, there is always room.
+   */
   disk?(): DiskSpace | undefined
   /** The size of the write-ahead log on the disk. Default: 0. */
   logBytes?(): number

@@ -5,8 +5,10 @@
 import type { ChainId, Incarnation } from '../protocol/ids.ts'
 import type { ChainRecordWriter, ChainWalRecord } from '../storage/chain-log/chain-records.ts'
 import { createChainRecordWriter, decodeWalRecord } from '../storage/chain-log/chain-records.ts'
+import { RetainedLog } from '../storage/chain-log/retained-log.ts'
 import { createAsideFolder, DamageFiles, type StoreFiles } from '../storage/damage-files.ts'
 import type { DataDirectory } from '../storage/directory/directory-identity.ts'
+import { RETAINED_LOG_FOLDER } from '../storage/directory/reserve.ts'
 import { overwriteFileStartAsync } from '../storage/files/atomic-file.ts'
 import { directoryBytes, joinPath } from '../storage/files/directories.ts'
 import type { DiskSpace } from '../storage/files/disk-space.ts'
@@ -31,7 +33,7 @@ export interface WiredServerOptions extends DataServerOptions {
 export interface ServerMachine
   extends Omit<
     DataServerEnvironment,
-    'openWal' | 'damage' | 'logBytes' | 'probeDisk' | 'savedState' | 'resources'
+    'openWal' | 'retainedLog' | 'damage' | 'logBytes' | 'probeDisk' | 'savedState' | 'resources'
   > {
   readonly storeFiles: StoreFiles
   /** @param syncs - the number of syncs of the log so far. */
@@ -56,16 +58,28 @@ export function recoverDataServer(options: WiredServerOptions, machine: ServerMa
   const { data, savedState } = options
   const { path } = data
   const { files } = data.environment
-  const disk = () => machine.disk?.() ?? ENDLESS_DISK
+  const retainedLog = new RetainedLog({
+    ...data.wal,
+    directory: joinPath(path, RETAINED_LOG_FOLDER),
+    onProblem: (err) =>
+      machine.logger.warn({ err }, 'old entries of the log are lost. No data depends on them'),
+  })
+  const usableDisk = () => {
+    const space = machine.disk?.()
+    return space && { ...space, freeBytes: space.freeBytes + retainedLog.bytes }
+  }
+  const disk = () => usableDisk() ?? ENDLESS_DISK
   const damage = new DamageFiles({ environment: data.environment, path, stores: machine.storeFiles, disk })
   let wal: Wal | null = null
   const environment: DataServerEnvironment = {
     ...machine,
     openWal: (events) => {
-      const opened = openServerWal(options, machine, damage, events)
+      const opened = openServerWal(options, machine, { damage, retainedLog }, events)
       wal = opened.wal
       return opened
     },
+    retainedLog,
+    disk: usableDisk,
     damage,
     logBytes: () => directoryBytes(files, data.wal.directory),
     probeDisk: (onEnded) => {
@@ -90,7 +104,7 @@ export function recoverDataServer(options: WiredServerOptions, machine: ServerMa
 function openServerWal(
   { data, fsync, syncTimes, protocol }: WiredServerOptions,
   { storedChains, logger, watchWriter = (writer) => writer }: ServerMachine,
-  damage: DamageFiles,
+  { damage, retainedLog }: { readonly damage: DamageFiles; readonly retainedLog: RetainedLog },
   { onDamage, ...events }: WalCallbacks,
 ) {
   const loggedChains = new Set<ChainId>()
@@ -110,18 +124,28 @@ function openServerWal(
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
     ...(protocol.rebuildsDamagedMembers === true && { onDamage: markAllChains }),
+    onDropped: (segments) => retainedLog.retain(segments),
     ...events,
   })
   function* records(): Generator<ChainWalRecord> {
+    const replayed: ChainWalRecord[] = []
     for (const record of replay())
       for (const decoded of decodeWalRecord(record)) {
         loggedChains.add(decoded.chain)
+        replayed.push(decoded)
         yield decoded
       }
+    retainedLog.open(wal, replayed)
     if (wal.tornTail !== null)
       logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was removed')
   }
-  return { wal, writer: watchWriter(createChainRecordWriter(wal)), records: records() }
+  const writer = createChainRecordWriter(wal)
+  const append: ChainRecordWriter['append'] = (chain, record) => {
+    const walPosition = writer.append(chain, record)
+    retainedLog.note(chain, record, walPosition)
+    return walPosition
+  }
+  return { wal, writer: watchWriter({ ...writer, append }), records: records() }
 }
 
 interface JoinOptions

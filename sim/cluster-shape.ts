@@ -79,6 +79,8 @@ export interface SimClusterAndWorkloadSpec {
    * production.
    */
   readonly segmentBytes?: number
+  /** A server keeps old segments of its log up to this size. Default: 64 KiB. */
+  readonly retainedLogBytesMax?: number
   /** The rate of reads at which a chain counts as busy, so that its head collects writes. */
   readonly busyReadsPerSecond: number
   /**

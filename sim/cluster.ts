@@ -347,6 +347,7 @@ export class SimCluster extends SimWorld {
         tickMs: TICK_MS * pace,
         rests: this.shape.rests,
         hasFastPath: this.shape.hasFastPath,
+        retainedLogBytesMax: this.shape.retainedLogBytesMax ?? 64 * 1024,
         limits: {
           ...CHAIN_LIMITS,
           delegationMs: this.shape.delegationMs,

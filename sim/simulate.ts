@@ -172,6 +172,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
     segmentBytes: rng.fork('segments').pick([1_024, 4_096, 4_096]),
+    retainedLogBytesMax: rng.fork('retained log').pick([0, 8_192, 32_768, 262_144]),
     busyReadsPerSecond: rng.fork('group commit').pick([1, SMALL_CLUSTER_SPEC.busyReadsPerSecond]),
     ...drawZnodeClients(rng.fork('znode clients')),
     iterationUs: rng.pick([0, 0, 0, 20, 200]),

@@ -360,6 +360,9 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'store-flushed':
         refreshCleanSeqToVersionOffset(replica) // a snapshot may have replaced the row that has the offset
         return markSlotMoveDurableIfFlushed(replica)
+      case 'log-read':
+        replica.changefeed.waiting.isDue = true
+        return
       case 'space':
         return setOwnSpaceLimit(replica, event.limit)
       default:

@@ -14,7 +14,7 @@ type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 
 /** Whether a log certainly lacks the entry that another replica has committed. It forgets its oldest entries. */
 export const lacksCommittedEntry = (log: InMemoryChainLog, commit: LogPosition): boolean =>
-  commit.seq >= log.base.seq ? !log.has(commit) : commit.epoch > log.base.epoch
+  log.reaches(commit.seq) ? !log.has(commit) : commit.epoch > log.start.epoch
 
 /**
  * Whether this log would have won against that of the member that went on alone. Its newer entries may have been

@@ -2,6 +2,7 @@
  * The primary's side of replication: it keeps a link to each backup, and decides which entries have
  * committed.
  */
+import { commitBoundForCatchUp } from '../../chain/catch-up.ts'
 import { advanceCommitPoint } from '../../chain/commit.ts'
 import type { ReplicaOutbox } from '../../chain/events.ts'
 import { setOtherSpaceLimits } from '../../chain/extensions/space/space-limits.ts'
@@ -113,8 +114,9 @@ export function onBackupSnapshotReply(
 export function commitDurableEntries(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
   if (!replica.serving) return
-  const commit = Math.min(leastDurable(state, null), replica.log.last)
-  if (commit > replica.log.commit.seq) advanceCommitPoint(replica, asSeq(commit), out)
+  let commit = asSeq(Math.min(leastDurable(state, null), replica.log.last))
+  for (const link of state.links.values()) commit = commitBoundForCatchUp(link, commit)
+  if (commit > replica.log.commit.seq) advanceCommitPoint(replica, commit, out)
 }
 
 /**

@@ -35,6 +35,7 @@ import {
   reconnectIfUpstreamPeerDown,
   retryUpstreamHandshake,
 } from '../../chain/link-upstream.ts'
+import { beginLogRead, onLogRead } from '../../chain/log-reads.ts'
 import { answerReadsOfCommittedVersions, failAllWaitingReads } from '../../chain/read-path.ts'
 import { runUnlessDamaged } from '../../chain/recovery/damage.ts'
 import { continueRecounts } from '../../chain/recovery/recount.ts'
@@ -103,6 +104,8 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
     case 'durable':
       if (recordDurablePosition(replica, event)) advanceByRole(state, out)
       return
+    case 'log-read':
+      return onLogRead(replica, event)
     case 'store-flushed':
       onStoreFlushed(replica, out)
       return advanceByRole(state, out)
@@ -271,6 +274,7 @@ function onPrimaryAccept(
 function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
   retryUpstreamHandshake(replica, out)
+  replica.log.onTick()
   timeOutWeakReads(replica, out)
   retryOrTimeOutParkedRequests(replica, out)
   resendBarrier(state, out)
@@ -293,6 +297,7 @@ function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
   if (isPrimary(state)) {
     runBackgroundWork(replica, out)
     sendEntriesToBackups(state, out)
+    beginLogRead(replica, out)
     commitDurableEntries(state, out)
     answerReadsOrConfirmPrimary(state, out)
   } else {

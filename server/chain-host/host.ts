@@ -1,4 +1,4 @@
-import type { ReplicaEvent, ResumedRequestEvent } from '../../chain/events.ts'
+import type { ReplicaEvent } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import type { ListenEvent } from '../../chain/extensions/early-answers/listeners.ts'
 import { isHeadWithKeyExpiringSoon } from '../../chain/extensions/expiry/expiry.ts'
@@ -12,16 +12,14 @@ import { isServingHead } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { newestVersionOfKey } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { EarlyAnswer } from '../../protocol/client-messages.ts'
 import type { Key, Millis, Seq, ServerId } from '../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
-import type { ProtocolEvent } from '../hosting/base-host.ts'
 import type { ReplicaHostOptions } from '../hosting/host-options.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { ChainFastPath } from './fast-path.ts'
-import { ChainOutboxHost } from './outbox-host.ts'
+import { type ChainHostEvent, ChainOutboxHost } from './outbox-host.ts'
 import { ReconfigurationLogger } from './reconfigurations.ts'
 
 /** Runs a replica of a chain in a data server (`--replication craq`, `chain`). The protocol is in chain/. */
@@ -47,7 +45,7 @@ export class ChainHost extends ChainOutboxHost {
     this.#reconfigurations = new ReconfigurationLogger(options.self, options.server.environment.logger)
   }
 
-  protected run(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): void {
+  protected run(event: ChainHostEvent): void {
     if (event.type === 'tick') {
       this.#wasIdle = this.#isUnchanged && !isHeadWithKeyExpiringSoon(this.replica)
       this.#ticked = { last: this.replica.log.last, config: this.replica.config }

@@ -1,6 +1,7 @@
 import { trimLogToBytes } from '../../chain/commit.ts'
 import type {
   CacheDelegationHolder,
+  LogReadEvent,
   ReplicaOutbox,
   ResumedRequestEvent,
   WriteAheadLogRecord,
@@ -24,11 +25,14 @@ import {
   type LogPosition,
   NO_SEQ,
   type RequestId,
+  type Seq,
 } from '../../protocol/ids.ts'
 import type { SetAsideCause } from '../../storage/damage-files.ts'
 import { BaseHost, type MessageCodec, type ProtocolEvent } from '../hosting/base-host.ts'
 import type { ReplicaHostOptions } from '../hosting/host-options.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
+
+export type ChainHostEvent = ProtocolEvent<ChainMessage> | ResumedRequestEvent | LogReadEvent
 
 /** The servers' codec already knows the chain's messages, so they need no wrapping. */
 const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
@@ -44,7 +48,7 @@ const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
  * server that performs it. Primary/backup uses it too, because it is built from the same code.
  */
 export abstract class ChainOutboxHost
-  extends BaseHost<ChainMessage, ResumedRequestEvent>
+  extends BaseHost<ChainMessage, ResumedRequestEvent | LogReadEvent>
   implements ReplicaOutbox
 {
   abstract readonly replica: Replica
@@ -58,7 +62,7 @@ export abstract class ChainOutboxHost
     super(options, CHAIN_MESSAGES)
   }
 
-  override step(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): void {
+  override step(event: ChainHostEvent): void {
     if (needsLease(event, this.replica)) this.noteReader()
     if (event.type === 'message' && event.message.type === 'snapshot-page')
       for (const { key, value } of event.message.items) this.server.space.spend(key.length + value.length)
@@ -135,6 +139,17 @@ export abstract class ChainOutboxHost
 
   restore(records: readonly WriteAheadLogRecord[]): void {
     restoreReplica(this.replica, records, this)
+    this.server.environment.retainedLog?.onRestored(this.chain, this.replica.log.lastPosition)
+  }
+
+  readLog(range: { readonly after: Seq; readonly upTo: Seq }): void {
+    const { environment, replicas } = this.server
+    environment.retainedLog
+      ?.read(this.chain, range)
+      .then((batches) => {
+        if (replicas.atPresentTime(this.chain) === this) this.step({ type: 'log-read', batches })
+      })
+      .catch(environment.onBug)
   }
 
   restate(): readonly WriteAheadLogRecord[] | null {
@@ -206,13 +221,13 @@ export abstract class ChainOutboxHost
   }
 }
 
-const asksForDelegation = (event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): boolean =>
+const asksForDelegation = (event: ChainHostEvent): boolean =>
   event.type === 'read'
     ? event.holder !== undefined
     : event.type === 'changes' && event.sender?.mayDelegate === true
 
 /** Whether an event shows that the replica has a reader, for whom the server must keep its lease. */
-function needsLease(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent, replica: Replica): boolean {
+function needsLease(event: ChainHostEvent, replica: Replica): boolean {
   if (event.type === 'read') return event.options.consistency.type !== 'eventual'
   if (event.type === 'message')
     return event.message.type === 'version-query' || event.message.type === 'slots-query'

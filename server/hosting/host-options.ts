@@ -3,6 +3,7 @@
 import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
 import type { ScrubConditions } from '../../chain/extensions/scrub/scrub-state.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
+import type { LogOnDisk } from '../../chain/log.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import type { ReplicationProtocolTraits } from '../../protocol/replication.ts'
 import type { ChainWalManager, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
@@ -39,6 +40,8 @@ export interface ReplicaHostOptions {
   readonly self: ServerId
   readonly incarnation: Incarnation
   readonly store: DeferredApplyStore
+  /** Describes the chain's entries in the server's log. If absent, the log cannot be read. */
+  readonly logOnDisk?: LogOnDisk | undefined
   readonly limits: Partial<ChainLimits>
   readonly programRunner: ProgramRunner
   readonly server: DataServerForHost

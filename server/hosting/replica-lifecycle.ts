@@ -139,6 +139,7 @@ export class ReplicaLifecycle {
     const closed = this.#replicas.get(chain)?.store.close()
     this.#replicas.delete(chain)
     log.forget(chain)
+    environment.retainedLog?.forget(chain)
     this.#server.damage.forget(chain)
     if (closed === undefined) return environment.deleteStore(chain)
     closed
@@ -196,6 +197,7 @@ export class ReplicaLifecycle {
       self: server.id,
       incarnation: this.#replicas.incarnation,
       store: new DeferredApplyStore(store, server.work.advance),
+      logOnDisk: server.environment.retainedLog?.indexOf(chain),
       limits,
       programRunner,
       server: server.forHosts,

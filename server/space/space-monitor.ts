@@ -5,10 +5,11 @@
 
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import type { ChainId } from '../../protocol/ids.ts'
+import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { isSpaceAtOrBelow, type RegisteredSpace, type SpaceLevel } from '../../protocol/space.ts'
 import type { SpaceStatus } from '../../protocol/status.ts'
 import { asError } from '../../runtime/as-error.ts'
-import { RESERVE_BYTES_MAX, reserveShares } from '../../storage/directory/reserve.ts'
+import { RESERVE_BYTES_MAX, reserveShares, retainedLogBytesMax } from '../../storage/directory/reserve.ts'
 import type { DiskSpace } from '../../storage/files/disk-space.ts'
 import type { ServerContext } from '../context.ts'
 import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
@@ -86,7 +87,9 @@ export class SpaceMonitor {
   look(): void {
     const { environment, replicas, hasStorageFailed } = this.#server
     this.#bytesUntilLook = Number.POSITIVE_INFINITY
-    const disk = !hasStorageFailed() ? this.measureDisk() : null
+    if (hasStorageFailed()) return
+    const disk = this.measureDisk()
+    this.#limitRetainedLog(disk)
     if (disk === null) return
     const isPlenty = disk.freeBytes >= PLENTY_RESERVES * disk.reserveBytes
     const usages = new Map(Array.from(replicas.values(), (hosted) => [hosted, this.#measure(hosted)]))
@@ -105,6 +108,22 @@ export class SpaceMonitor {
       isSpaceAtOrBelow(level, 'low') && environment.clock.nowMs() - this.#flushedAtMs >= LOW_FLUSH_EVERY_MS
     if (room.needsFlush || isDue) this.#flushStores()
     this.#logChange(isSpaceAtOrBelow(level, 'full'), disk)
+  }
+
+  #limitRetainedLog(disk: DiskSpace | null): void {
+    const { environment, options } = this.#server
+    const cluster = environment.savedState?.options
+    // Release 0.3.0 would never delete the files. So none are kept while it may still come back.
+    if (cluster === null || (cluster !== undefined && mayGoBackToRelease03(cluster)))
+      return environment.retainedLog?.limitTo(0)
+    const bytesMax = disk === null ? Infinity : retainedLogBytesMax(disk, this.#storedBytes)
+    environment.retainedLog?.limitTo(Math.min(bytesMax, options.retainedLogBytesMax ?? Infinity))
+  }
+
+  get #storedBytes(): number {
+    let bytes = 0
+    for (const { store } of this.#server.replicas.values()) bytes += store.storedBytes
+    return bytes
   }
 
   /** Returns the free space, or null if it is not known. No replica may be in the middle of a step. */
@@ -210,10 +229,8 @@ export class SpaceMonitor {
     const { room, stores } = this.#seen
     const rooms = Array.from(stores.values(), ({ roomBytes }) => roomBytes)
     const roomBytes = Math.max(0, Math.round(rooms.length === 0 ? room.roomBytes : Math.min(...rooms)))
-    let storedBytes = 0
-    for (const { store } of this.#server.replicas.values()) storedBytes += store.storedBytes
     const level = this.#worstLevel
     // The room is compared with our data, not with the disk: a small store on a crowded laptop has plenty.
-    return { level, roomBytes, isShort: level !== 'ample' || roomBytes < storedBytes / 4 }
+    return { level, roomBytes, isShort: level !== 'ample' || roomBytes < this.#storedBytes / 4 }
   }
 }

@@ -74,6 +74,21 @@ export const BREAKABLE_CHAIN_RULES = {
     rule: 'a successor drops what its predecessor does not hold',
     mutant: { change: () => true, noticed: { seed: 9 } },
   },
+  'index-keeps-dropped-entries': {
+    rule: 'the log on the disk never gives out an entry that was dropped',
+    mutant: { change: 'remove', noticed: { story: 'log-on-disk-after-truncation' } },
+  },
+  'index-joins-other-log': {
+    rule: 'the log on the disk does not reach back beyond a copy of the store',
+    mutant: { change: () => false, noticed: { story: 'log-on-disk-after-snapshot' } },
+  },
+  'writes-outrun-joiner': {
+    rule: 'a tail commits less than its lagging joiner confirms',
+    mutant: {
+      change: (_real: unknown, _replica: Replica, durable: number) => durable,
+      noticed: { story: 'joiner-sets-the-pace' },
+    },
+  },
   'no-fence': {
     rule: 'a message of an older epoch changes nothing',
     replica: { step: stepWithoutEpochFence },

@@ -369,6 +369,8 @@ export class NemesisFaultInjector {
       case 'bit-rot':
         return this.#bitRot(name, fault.downMs)
       case 'damaged-row':
+        for (const server of this.#cluster.view.servers)
+          this.#cluster.repairableServer(server.name)?.damageRetainedLog()
         return this.#damageRow(name, fault)
       case 'lost-files':
         return this.#lostFiles(name, fault)

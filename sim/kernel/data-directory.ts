@@ -3,9 +3,9 @@ import {
   type LockedDirectoryOptions,
   openLockedDirectory,
 } from '../../storage/directory/directory-identity.ts'
-import { isOutOfSpaceError } from '../../storage/directory/reserve.ts'
+import { isOutOfSpaceError, RETAINED_LOG_FOLDER } from '../../storage/directory/reserve.ts'
 import { crc32 } from '../../storage/files/crc32.ts'
-import { directoryBytes } from '../../storage/files/directories.ts'
+import { directoryBytes, joinPath, namesIn } from '../../storage/files/directories.ts'
 import type { DiskSpace } from '../../storage/files/disk-space.ts'
 import type { StorageEnvironment } from '../../storage/files/storage-environment.ts'
 import { WalCorruptError } from '../../storage/wal/errors.ts'
@@ -20,6 +20,8 @@ import type { Rng } from './rng.ts'
 const POOL_THREAD_US = 10
 /** The share of crashes that end only the process, if the disk `keeps` some writes. */
 const KILL_SHARE = 0.25
+
+const RETAINED = joinPath('/', RETAINED_LOG_FOLDER)
 
 /** The access of an operator or an observer, which takes no time and needs no room. */
 const FROM_OUTSIDE: DiskAccess = {
@@ -96,7 +98,8 @@ export class SimDataDirectory {
     const { space } = this.#disk
     if (space === null) return undefined
     const { environment, wal } = this.#atRest
-    const logBytes = directoryBytes(environment.files, wal.directory)
+    const logBytes =
+      directoryBytes(environment.files, wal.directory) + directoryBytes(environment.files, RETAINED)
     return { ...space, freeBytes: Math.max(0, space.freeBytes - logBytes) }
   }
 
@@ -193,6 +196,18 @@ export class SimDataDirectory {
     for (const { file } of parts) if (file > cut.file) files.remove(file)
     if (extent === 'lost') files.remove(wal.extentFile)
     for (const path of [cut.file, wal.directory, '/']) files.open(path, 'to-sync').sync()
+  }
+
+  /** Flips a bit in a file of the retained log, or deletes the file. The process may be running. */
+  damageRetainedLog(): void {
+    const { files } = this.#atRest.environment
+    const names = namesIn(files, RETAINED)
+    if (names.length === 0) return
+    const file = joinPath(RETAINED, this.#rng.pick(names))
+    const bytes = files.read(file)
+    if (bytes.length === 0 || this.#rng.chance(0.3)) return files.remove(file)
+    const at = this.#rng.below(bytes.length)
+    files.open(file, 'existing').write([Uint8Array.of((bytes[at] ?? 0) ^ (1 << this.#rng.below(8)))], at)
   }
 
   deleteLog(extent: 'kept' | 'lost'): void {

@@ -131,6 +131,8 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
     return {
       write: (buffers, position) => void buffers.reduce((at, bytes) => at + write(bytes, at), position),
       writeAsync: (bytes, position) => access.inBackground('write', () => write(bytes, position)),
+      readAsync: (length, position) =>
+        access.inBackground('sync', () => file().cached.bytes.slice(position, position + length)),
       truncate: (length) => file().change((content) => content.resize(length)),
       sync: () => opened().beginSync()(),
       syncAsync: () => {

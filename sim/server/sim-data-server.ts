@@ -80,7 +80,10 @@ interface SimDataServerOptions {
    * that loses unsynced writes may lose committed entries.
    */
   readonly durability?: Durability
-  readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests' | 'hasFastPath'> & {
+  readonly settings?: Pick<
+    DataServerOptions,
+    'limits' | 'tickMs' | 'rests' | 'hasFastPath' | 'retainedLogBytesMax'
+  > & {
     readonly replication?: ReplicationProtocolName
   }
   /**
@@ -224,6 +227,11 @@ export class SimDataServer {
   damageLog(damage: (directory: SimDataDirectory) => void): void {
     damage(this.#directory)
     this.#index.reset()
+  }
+
+  /** Damages the old entries that the server keeps, which must do no harm. The process may be running. */
+  damageRetainedLog(): void {
+    this.#directory.damageRetainedLog()
   }
 
   /** Copies the files as they are on the disk now. Each function puts some back, while the process is down. */

@@ -13,7 +13,7 @@ import {
   openLockedDirectory,
 } from './directory-identity.ts'
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts'
-import { reserveShares } from './reserve.ts'
+import { RETAINED_LOG_FOLDER, reserveShares } from './reserve.ts'
 
 /**
  * Opens or creates a data directory and locks it for this process. Other accounts of the machine lose all
@@ -40,13 +40,17 @@ export function openDataDirectory(options: {
   if (fs.existsSync(file)) checkDirectoryFormat({ path, version }, readText(file))
   const lock = takeDirectory(path)
   try {
+    // A start writes files, so the retained log must yield before it.
+    const { freeBytes, reserveBytes } = diskSpaceAt(path)
+    if (freeBytes < reserveBytes && fs.existsSync(file))
+      nodeStorage.files.remove(join(path, RETAINED_LOG_FOLDER))
     const data = openLockedDirectory({
       environment: nodeStorage,
       path,
       kind,
       id,
       version,
-      segmentBytesMax: reserveShares(diskSpaceAt(path).reserveBytes).segmentBytes,
+      segmentBytesMax: reserveShares(reserveBytes).segmentBytes,
       release: () => lock.release(),
     })
     const exposure = restrictToOwner(path)

@@ -3,6 +3,9 @@
 const MIB = 1024 * 1024
 export const RESERVE_BYTES_MAX = 1024 * 1024 * 1024
 
+/** The folder of old log segments in a server's data directory. It is deleted when its room is needed. */
+export const RETAINED_LOG_FOLDER = 'wal-retained'
+
 /** Returns the reserve of a disk: 50 MB of 200 MB, 80 MiB of 1 GiB, and 1 GiB from 60 GiB on. */
 export const reserveBytesForDisk = (totalBytes: number): number =>
   Math.floor(Math.min(totalBytes / 4, 64 * MIB + totalBytes / 64, RESERVE_BYTES_MAX))
@@ -20,6 +23,20 @@ export function reserveShares(reserveBytes: number) {
     /** The changes that wait in memory to be written to the stores, for all chains together. */
     overlayBytes: 3 * sixteenth,
   }
+}
+
+/**
+ * Returns the most bytes of old log segments to keep. A log that is longer than the stores takes longer to send
+ * than they do. And half of the room beyond two reserves stays really free, because a deletion takes time.
+ *
+ * @param disk.freeBytes - includes the segments that are kept now.
+ */
+export function retainedLogBytesMax(
+  { freeBytes, reserveBytes }: { readonly freeBytes: number; readonly reserveBytes: number },
+  storedBytes: number,
+): number {
+  const usefulBytes = Math.min(Math.max(reserveBytes, storedBytes), 16 * reserveBytes)
+  return Math.max(0, Math.min(usefulBytes, freeBytes / 2 - reserveBytes))
 }
 
 /** Whether an error, or one of its causes, says that the disk had no room. */

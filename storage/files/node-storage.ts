@@ -14,6 +14,7 @@ const FLAGS: Readonly<Record<OpenMode, string | number>> = {
   emptied: 'w',
   any: fs.constants.O_WRONLY | fs.constants.O_CREAT,
   existing: 'r+',
+  'to-read': 'r',
   'to-sync': 'r',
 }
 
@@ -72,6 +73,15 @@ class NodeFile implements OpenFile {
     return new Promise((done, fail) =>
       fs.write(this.#fd, bytes, 0, bytes.length, position, (error, written) =>
         error ? fail(error) : done(written),
+      ),
+    )
+  }
+
+  readAsync(length: number, position: number): Promise<Uint8Array> {
+    const bytes = new Uint8Array(length)
+    return new Promise((done, fail) =>
+      fs.read(this.#fd, bytes, 0, length, position, (error, read) =>
+        error ? fail(error) : done(bytes.subarray(0, read)),
       ),
     )
   }

@@ -23,9 +23,10 @@ export interface StorageEnvironment extends EventLoop {
  * - `emptied`: it is created, or its content is deleted.
  * - `any`: it is created, or its content is kept.
  * - `existing`: it must exist.
+ * - `to-read`: it must exist, and cannot be written.
  * - `to-sync`: it must exist, may be a directory, and cannot be written.
  */
-export type OpenMode = 'new' | 'emptied' | 'any' | 'existing' | 'to-sync'
+export type OpenMode = 'new' | 'emptied' | 'any' | 'existing' | 'to-read' | 'to-sync'
 
 /**
  * A POSIX file system. A power cut may undo any change of a file until that file is synced, and any change of
@@ -54,6 +55,8 @@ export interface OpenFile {
   write(buffers: readonly Uint8Array[], position: number): void
   /** @returns the number of bytes that were written, which may be less than all. */
   writeAsync(bytes: Uint8Array, position: number): Promise<number>
+  /** Reads `length` bytes at `position`, or fewer if the file ends there. */
+  readAsync(length: number, position: number): Promise<Uint8Array>
   truncate(bytes: number): void
   sync(): void
   /** @param what - `data` (fdatasync) leaves out the metadata that reading does not need, such as times. */

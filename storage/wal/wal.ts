@@ -75,6 +75,8 @@ export interface WalOptions {
    * If absent, the replay throws the error.
    */
   readonly onDamage?: (error: WalCorruptError) => string
+  /** Called with segments that have left the log. Their files are deleted when the result has resolved. */
+  readonly onDropped?: (segments: readonly Segment[]) => Promise<void>
 }
 
 /** Encoded records that wait to be written. */
@@ -193,6 +195,11 @@ export class Wal {
   /** Position of the newest record appended. */
   get lastPosition(): number {
     return this.#appended
+  }
+
+  /** The segments of the log, the oldest first. */
+  get segments(): readonly Segment[] {
+    return this.#segment === null ? [] : [...this.#closedSegments, this.#segment]
   }
 
   /** Number of fdatasync calls since the log was opened. */
@@ -357,6 +364,7 @@ export class Wal {
       await this.flush()
       const dropped: Segment[] = []
       while (this.#mayDropOldest(position)) dropped.push(...this.#closedSegments.splice(0, 1))
+      await this.#options.onDropped?.(dropped)
       await this.#writeExtent()
       // Delete one at a time, oldest first, so that a power cut leaves no gap.
       for (const { file } of dropped) {

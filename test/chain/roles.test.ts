@@ -127,6 +127,8 @@ function eventOf(
     case 'store-flushed':
     case 'session-lost':
       return { type }
+    case 'log-read':
+      return { type, batches: [] }
     case 'write': {
       const command = { type: 'delete', key: asKey('a'), condition: null } as const
       return { type, request, owner: NON_USER_SESSION_OWNER, identity: null, command }
@@ -282,6 +284,7 @@ function summary(effect: Effect): string {
       return `recall:${effect.key}`
     case 'early-answer':
     case 'flush-store':
+    case 'read-log':
     case 'damage':
       return effect.type
   }
@@ -306,6 +309,7 @@ const OUTSIDE: Record<EventType, Expected> = {
   write: 'answer:NOT_HEAD',
   durable: '-',
   'store-flushed': '-',
+  'log-read': '-',
   returned: '-',
   listen: '-',
   'released-write': '-',
@@ -352,6 +356,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     write: 'answer:NOT_HEAD',
     durable: '-',
     'store-flushed': '-',
+    'log-read': '-',
     returned: '-',
     listen: '-',
     'released-write': '-',
@@ -395,6 +400,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     write: 'answer:NOT_HEAD',
     durable: '-',
     'store-flushed': '-',
+    'log-read': '-',
     returned: '-',
     listen: '-',
     'released-write': '-',
@@ -438,6 +444,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     write: 'persist:entries append:n2',
     durable: 'append:n2',
     'store-flushed': '-',
+    'log-read': '-',
     returned: '-',
     listen: '-',
     'released-write': '-',
@@ -481,6 +488,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     write: 'answer:NOT_HEAD',
     durable: '-',
     'store-flushed': '-',
+    'log-read': '-',
     returned: '-',
     listen: '-',
     'released-write': '-',
@@ -524,6 +532,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     write: 'answer:NOT_HEAD',
     durable: '-',
     'store-flushed': '-',
+    'log-read': '-',
     returned: '-',
     listen: '-',
     'released-write': '-',
@@ -567,6 +576,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     write: 'persist:entries',
     durable: 'answer:written persist:commit',
     'store-flushed': '-',
+    'log-read': '-',
     returned: '-',
     listen: '-',
     'released-write': '-',

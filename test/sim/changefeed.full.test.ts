@@ -138,7 +138,11 @@ test('a snapshot, then what changes: together they are the state at any time', a
 })
 
 test('a position that nobody keeps is lost, and the error says what to do', async () => {
-  const cluster = await begun(25, { retainedBytesMax: 2_000 })
+  const cluster = await begun(25, {
+    retainedBytesMax: 2_000,
+    segmentBytes: 1_024,
+    retainedLogBytesMax: 2_048,
+  })
   await cluster.seconds(5)
   const { shown, state, watch } = watcher(cluster, { fromSeq: 1 })
   await cluster.seconds(1)
@@ -150,17 +154,22 @@ test('a position that nobody keeps is lost, and the error says what to do', asyn
   expect((await watch.next()).done).toBe(true)
 })
 
-test.each([26])(
-  'slots move to and fro: every write once, and those of a key in their order (seed %i)',
-  async (seed) => {
-    const cluster = await begun(seed, { chains: 2, clients: 4 }, false)
-    const all = watcher(cluster, { fromSeq: 1, chains: cluster.chains })
+test.each(['meanwhile', 'afterwards, from the disk'])(
+  'slots move to and fro: every write once, and those of a key in their order (watched %s)',
+  async (when) => {
+    const onDisk = { retainedBytesMax: 20_000, segmentBytes: 4_096, retainedLogBytesMax: 2 ** 24 }
+    const cluster = await begun(26, { chains: 2, clients: 4, ...(when !== 'meanwhile' && onDisk) }, false)
+    const watchAll = () => watcher(cluster, { fromSeq: 1, chains: cluster.chains })
+    const early = when === 'meanwhile' ? watchAll() : null
     for (const to of ['c1', 'c0']) {
       cluster.operator.moveSlots(to, [[0, 16_383]])
       await cluster.seconds(1)
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
     }
     await stopClientsAndRunFinalChecks(cluster)
+    for (const { replicas } of early === null ? cluster.servers : [])
+      for (const { log } of replicas?.values() ?? []) log.trim(0)
+    const all = early ?? watchAll()
     await cluster.seconds(8)
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()

@@ -24,7 +24,7 @@ export interface ProtocolCore {
   step(event: ReplicaEvent, out: ReplicaOutbox): void
 }
 
-interface BareOptions<Store> extends Pick<ReplicaOptions, 'chain' | 'self' | 'limits'> {
+interface BareOptions<Store> extends Pick<ReplicaOptions, 'chain' | 'self' | 'limits' | 'logOnDisk'> {
   readonly store: Store
   /** Creates the replication protocol's state and step function at each start. Default: chain replication. */
   readonly core?: ((options: ReplicaOptions) => ProtocolCore) | undefined

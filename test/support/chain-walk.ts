@@ -47,6 +47,7 @@ export function walk(options: WalkOptions): WalkResult {
   const servers = faults.pick([2, 3, 3, 4, 4])
   const members = faults.chance(0.7) ? Math.min(3, servers) : faults.between(1, servers)
   const world = new ChainWorld({ ...options, servers, members, limits })
+  world.retainsLogs = options.seed % 2 === 1
   const clients = new Clients(world, 3)
   world.onIteration = (server) => {
     if (server.store.meta.snapshotProgress)
@@ -54,6 +55,8 @@ export function walk(options: WalkOptions): WalkResult {
     options.onIteration?.(server)
   }
   const actions = actionsOf(world, clients, faults)
+  if (world.retainsLogs)
+    actions.push([8, () => world.rng.pick(world.servers).endLogRead(world.rng.chance(0.1))])
   const bag = actions.flatMap(([weight, action]) => Array.from({ length: weight }, () => action))
   try {
     if (faults.chance(0.9)) for (const server of world.servers) world.tellConfig(server)
@@ -85,6 +88,7 @@ function settle(world: ChainWorld): void {
     if (server.up && server.log.unsynced > 0) world.sync(server)
     while (server.synced.length > 0) world.tellSynced(server)
     if (server.flushes > 0) world.flushStore(server)
+    server.endLogRead()
   }
 }
 

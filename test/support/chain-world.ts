@@ -5,6 +5,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { EarlyAnswer } from '../../protocol/client-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
+import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { Failure, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import {
@@ -15,11 +16,13 @@ import {
   asServerId,
   type Key,
   type RequestId,
+  type Seq,
   type ServerId,
 } from '../../protocol/ids.ts'
 import { deepFreeze } from '../../sim/deep-freeze.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkAdjacentReplicaInvariants } from '../../sim/rules/neighbours.ts'
+import { ChainLogIndex } from '../../storage/chain-log/log-index.ts'
 import { FAR_FUTURE_MS, type ProtocolCore, StandaloneReplica } from './bare-replica.ts'
 import { IterationStore } from './iteration-store.ts'
 
@@ -59,6 +62,7 @@ export type Effect =
   | { readonly type: 'recall'; readonly holder: CacheDelegationHolder; readonly key: Key }
   | { readonly type: 'early-answer'; readonly client: string; readonly answer: EarlyAnswer }
   | { readonly type: 'flush-store' }
+  | { readonly type: 'read-log'; readonly after: Seq }
   | { readonly type: 'damage'; readonly reason: string }
 
 /** The messages in flight from one server to another, in order. */
@@ -94,10 +98,18 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   hasSlowDisk = false
   /** The damage mark on the disk. */
   mark: string | null = null
+  /** The real index of the log on the disk. It stays empty unless the world `retainsLogs`. */
+  readonly logIndex: ChainLogIndex
+  /** The read of the log that is under way. */
+  logRead: { readonly after: Seq; readonly upTo: Seq } | null = null
+  /** Every entry that was written to the log, by its epoch and seq. */
+  readonly #written = new Map<string, EntryBatch>()
   readonly #world: ChainWorld
 
   constructor(world: ChainWorld, self: ServerId, { limits = {}, core }: WorldOptions) {
-    super({ chain: CHAIN, self, store: new IterationStore(), limits, core })
+    const logOnDisk = new ChainLogIndex()
+    super({ chain: CHAIN, self, store: new IterationStore(), limits, core, logOnDisk })
+    this.logIndex = logOnDisk
     this.#world = world
     this.store.onApply = (entry) => world.watcher?.onCommitted(this, entry)
     this.store.onDamage = (reason) => this.reportDamage(reason)
@@ -133,6 +145,29 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     if (record.type === 'reset' && record.to.seq > 0) this.#world.snapshots++
     super.append(deepFreeze(record))
     this.#show({ type: 'persist', record })
+    if (!this.#world.retainsLogs) return
+    if (record.type === 'reset') this.logIndex.continueAt(record.to)
+    if (record.type !== 'entries') return
+    const { epoch, seq } = record.entries.lastPosition
+    this.#written.set(`${epoch}/${seq}`, record.entries)
+    this.logIndex.add(record.entries, this.log.lastPosition, 0)
+  }
+
+  readLog(range: { readonly after: Seq; readonly upTo: Seq }): void {
+    this.logRead = range
+    this.#show({ type: 'read-log', after: range.after })
+  }
+
+  /** Ends the read of the log, with up to two entries. If it `fails`, the disk has lost all entries. */
+  endLogRead(fails = false): void {
+    if (this.logRead === null) return
+    const { after, upTo } = this.logRead
+    this.logRead = null
+    if (fails) this.logIndex.dropBefore(Infinity)
+    const batches = [after + 1, after + 2]
+      .filter((seq) => seq <= upTo && this.logIndex.spanAt(after + 1) !== null)
+      .flatMap((seq) => this.#written.get(`${this.logIndex.epochAt(seq)}/${seq}`) ?? [])
+    this.iterate([{ type: 'log-read', batches }])
   }
 
   override flushStore(): void {
@@ -211,6 +246,8 @@ export class ChainWorld {
   nowMs = 1000
   /** The id of the operator's order to scrub now. */
   scrubOrder: string | null = null
+  /** Whether the entries that have left memory can be read from the disk. */
+  retainsLogs = false
   /** Number of snapshots that replicas have begun to receive. */
   snapshots = 0
   readonly #queues = new Map<string, Link>()
@@ -349,6 +386,8 @@ export class ChainWorld {
     server.leased = true
     this.note(() => `${server.id} starts, incarnation ${server.incarnation + 1}`)
     server.start()
+    if (this.retainsLogs && server.replica !== null)
+      server.logIndex.continueAt(server.replica.log.lastPosition)
   }
 
   crash(server: ChainServer): void {
@@ -357,6 +396,7 @@ export class ChainWorld {
     server.log.forget(this.rng.below(server.log.unsynced + 1))
     server.store.crash(this.rng)
     server.synced.length = 0
+    server.logRead = null
     server.reports.length = 0
     this.reported.delete(server.id)
     this.note(() => `${server.id} crashes; its log keeps ${server.log.records.length} records`)

@@ -143,6 +143,12 @@ export class ScenarioWorld {
         return this.#running.tellSynced(this.#server(first))
       case 'flush-store':
         return this.#running.flushStore(this.#server(first))
+      case 'retain-logs':
+        this.#running.retainsLogs = true
+        return
+      case 'read-log':
+      case 'fail-log-read':
+        return this.#server(first).endLogRead(verb === 'fail-log-read')
       case 'config':
         return this.#config(words)
       case 'tell':
@@ -282,7 +288,8 @@ export class ScenarioWorld {
     for (let round = 0; round < 100; round++) {
       const busy = world.busyLinks()
       const unsynced = world.servers.filter(
-        ({ up, log, synced, flushes }) => up && log.unsynced + synced.length + flushes > 0,
+        ({ up, log, synced, flushes, logRead }) =>
+          up && (log.unsynced + synced.length + flushes > 0 || logRead !== null),
       )
       if (busy.length === 0 && unsynced.length === 0) break
       for (const link of busy) link.to.iterate(world.take(link, link.messages.length))
@@ -290,6 +297,7 @@ export class ScenarioWorld {
         if (server.log.unsynced > 0) world.sync(server)
         while (server.synced.length > 0) world.tellSynced(server)
         if (server.flushes > 0) world.flushStore(server)
+        server.endLogRead()
       }
     }
     this.#quiet = false
@@ -442,6 +450,8 @@ export class ScenarioWorld {
       }
       case 'flush-store':
         return 'flush-store'
+      case 'read-log':
+        return `read-log after=${effect.after}`
       case 'damage':
         return `is damaged: ${effect.reason}`
     }

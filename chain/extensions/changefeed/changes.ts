@@ -207,11 +207,15 @@ function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: Replic
     out.reply(waiting.request, wrongChainFailure(replica))
     return true
   }
-  if (waiting.after.seq < log.base.seq || isOfOtherLog(replica, waiting)) {
+  if (!log.reaches(waiting.after.seq) || isOfOtherLog(replica, waiting)) {
     out.reply(waiting.request, lost(replica, waiting.after))
     return true
   }
   if (waiting.isBeyondLog) return false
+  if (log.mustRead(waiting.after.seq)) {
+    log.wantedAfter ??= waiting.after.seq
+    return false
+  }
   const page = pageAfter(replica, waiting)
   if (page.changes.length === 0 && page.next.seq >= log.commit.seq && page.move === undefined) {
     waiting.after = page.next
@@ -247,9 +251,9 @@ const isOvertakenByLog = ({ log }: Replica, { after, isBeyondLog }: WaitingChang
   isBeyondLog && after.seq <= log.last && (after.epoch === NO_EPOCH || log.has(after))
 
 const lost = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
-  const isDiscarded = seq < log.base.seq
+  const isDiscarded = !log.reaches(seq)
   const why = isDiscarded
-    ? `${self} keeps the changes of ${chain} from seq ${log.base.seq + 1} on, and no longer from ${seq + 1} on`
+    ? `${self} keeps the changes of ${chain} from seq ${log.start.seq + 1} on, and no longer from ${seq + 1} on`
     : `the log of ${chain} was rolled back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
   return newFailure(
     isDiscarded ? 'POSITION_LOST' : 'LOG_SET_BACK',

@@ -199,7 +199,7 @@ function pageFor(
   const recount = replica.recounts.get(name)
   const movingRows = () => (recount?.isComplete ? (recount.part?.rows ?? null) : null)
   const from = upTo ?? log.commit
-  if (from.seq > log.commit.seq || !log.has(from))
+  if (from.seq > log.commit.seq || from.seq < log.base.seq || !log.has(from))
     return { ...base, items: [], upTo: null, after: null, hasAll: false }
   const isCopied = (key: Key) => hasAll || (after !== null && key <= after)
   const reached = addChanges(replica, from.seq, (key) => isCopied(key) && isOf(key), items)

@@ -1,10 +1,3 @@
-/**
- * Converts between seqs and versions. Usually the version of a write is the seq of its entry. After slots
- * have moved in from a chain with higher versions, it is the seq plus a *shift*, which only grows. So the
- * version of a key never decreases. Clients see only versions, also in session tokens and changefeed
- * positions.
- */
-import { entryVersion } from '../../../protocol/entry.ts'
 import { asSeq, type LogPosition, type Seq } from '../../../protocol/ids.ts'
 import type { Replica } from '../../state.ts'
 import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
@@ -45,7 +38,7 @@ export const versionOfLastEntry = (replica: Replica): Seq =>
 /**
  * Converts a client's position, which is a version, to a position in the log, which is a seq. The result is
  * the newest entry whose version is not higher than the client's. If the log has already dropped entries that
- * follow that one, the returned seq is below `log.base`.
+ * follow that one, the returned seq is below `log.start`.
  */
 export function clientPositionToLogPosition(
   replica: Replica,
@@ -54,15 +47,14 @@ export function clientPositionToLogPosition(
   const { log } = replica
   const shift = newestSeqToVersionOffset(replica)
   const direct = asSeq(version - shift)
-  if (shift === 0 || direct >= log.last || log.headerAt(direct)?.shift === shift)
-    return { epoch, seq: direct }
-  let [low, high] = [log.base.seq as number, log.last as number]
+  if (shift === 0 || direct >= log.last || log.shiftAt(direct) === shift) return { epoch, seq: direct }
+  let [low, high] = [log.start.seq as number, log.last as number]
   while (low < high) {
     const middle = Math.ceil((low + high) / 2)
     if (versionAt(replica, middle) <= version) low = middle
     else high = middle - 1
   }
-  const isKept = low > log.base.seq || low === 0 || versionAt(replica, low + 1) === version + 1
+  const isKept = low > log.start.seq || low === 0 || versionAt(replica, low + 1) === version + 1
   return { epoch, seq: asSeq(isKept ? low : low - 1) }
 }
 
@@ -71,12 +63,10 @@ export function logPositionToClientPosition(replica: Replica, { epoch, seq }: Lo
   const { log } = replica
   const shift = newestSeqToVersionOffset(replica)
   if (shift === 0 || seq >= log.last) return { epoch, seq: asSeq(seq + shift) }
-  const entry = log.headerAt(seq)
-  const version = entry === null ? versionAt(replica, seq + 1) - 1 : entryVersion(entry)
+  const version = Math.min(versionAt(replica, seq), versionAt(replica, seq + 1) - 1)
   return { epoch, seq: asSeq(Number.isFinite(version) ? version : seq) }
 }
 
 function versionAt({ log }: Replica, seq: number): number {
-  const entry = log.headerAt(asSeq(seq))
-  return entry === null ? Number.POSITIVE_INFINITY : entryVersion(entry)
+  return seq + (log.shiftAt(asSeq(seq)) ?? Number.POSITIVE_INFINITY)
 }

@@ -1,0 +1,81 @@
+import { decodeEntries, type EntryBatch } from '../../protocol/codec/entry-batch.ts'
+import { FieldReader } from '../../protocol/codec/fields.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import { type RecordCursor, readRecords, type SegmentSource } from '../wal/read-records.ts'
+import { encodeChainNamePrefix, WAL_RECORD_TYPE } from './chain-records.ts'
+import type { EntrySpan } from './log-index.ts'
+
+/** A read ends when it has found entries of this size. */
+const READ_BYTES = 256 * 1024
+const BOOKMARKS_MAX = 256
+
+/** Says that the entries of a span after `seq` come after `cursor`. */
+interface Bookmark {
+  readonly span: EntrySpan
+  readonly seq: number
+  readonly cursor: RecordCursor
+}
+
+/** Finds the entries of one chain among the records of all chains. */
+export class EntryReader {
+  readonly #source: SegmentSource
+  /** Where the newest reads have ended, so that the next ones need not search a segment from its beginning. */
+  readonly #bookmarks: Bookmark[] = []
+
+  constructor(source: SegmentSource) {
+    this.#source = source
+  }
+
+  /**
+   * Reads the first entries of a span that follow `after`, but none after `upTo`.
+   *
+   * @returns at least one entry.
+   * @throws if the first entry is damaged or missing.
+   */
+  async read(chain: ChainId, span: EntrySpan, range: { after: number; upTo: number }): Promise<EntryBatch[]> {
+    const prefix = encodeChainNamePrefix(chain)
+    const upTo = Math.min(range.upTo, span.lastSeq)
+    const batches: EntryBatch[] = []
+    let reached = range.after
+    let bytes = 0
+    let best: Bookmark | null = null
+    for (const one of this.#bookmarks)
+      if (one.span === span && one.seq <= reached && one.seq >= (best?.seq ?? 0)) best = one
+    for await (const records of readRecords(this.#source, best?.cursor ?? span.walPosition)) {
+      const own = records.filter(
+        ({ type, payload }) =>
+          type === WAL_RECORD_TYPE.entries && prefix.every((byte, i) => payload[i] === byte),
+      )
+      for (const [i, { payload, next }] of own.entries()) {
+        // Decoding takes most of the time, so skip a record if the next one begins early enough.
+        const following = own[i + 1]?.payload.subarray(prefix.length)
+        if (following !== undefined && batches.length === 0 && firstSeqIn(following) <= reached + 1) continue
+        const { entries: all, unreadable } = decodeEntries(payload.subarray(prefix.length))
+        const entries = all.between(reached, upTo)
+        if (unreadable !== null) throw new Error(`entry ${unreadable.seq}: ${unreadable.reason}`)
+        if (entries.length === 0) continue
+        const isInSpan = [entries.positionAt(entries.firstSeq), entries.lastPosition].every(
+          ({ epoch }) => epoch === span.epoch,
+        )
+        if (!isInSpan || !entries.isInOrder || entries.firstSeq !== reached + 1)
+          throw new Error(`entry ${reached + 1} is not where the index says`)
+        batches.push(entries)
+        bytes += entries.size
+        reached = entries.lastSeq
+        if (reached === all.lastSeq) best = { span, seq: reached, cursor: next }
+        if (reached === upTo) break
+      }
+      if (reached === upTo || bytes >= READ_BYTES) break
+    }
+    if (batches.length === 0) throw new Error(`entry ${reached + 1} is damaged or missing`)
+    if (best !== null && this.#bookmarks.push(best) > BOOKMARKS_MAX) this.#bookmarks.shift()
+    return batches
+  }
+}
+
+/** An entry begins with its epoch and its seq. */
+function firstSeqIn(entries: Uint8Array): number {
+  const reader = new FieldReader(entries)
+  reader.count()
+  return reader.count()
+}

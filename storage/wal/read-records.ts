@@ -1,0 +1,73 @@
+/** Reads records from the middle of a log, in the background, while the log is written. */
+import type { StorageEnvironment } from '../files/storage-environment.ts'
+import {
+  claimedRecordBytes,
+  decodeSegmentHeader,
+  findValidRecordEnd,
+  isSyncMark,
+  RECORD_HEADER_BYTES,
+} from './format.ts'
+import type { WalRecord } from './replay.ts'
+import type { Segment } from './segments.ts'
+
+const CHUNK_BYTES = 512 * 1024
+
+export interface SegmentSource {
+  readonly environment: StorageEnvironment
+  readonly owner: string
+  /** Returns the newest segment that begins at this position or before it. Its path may change at any time. */
+  segmentAt(position: number): Pick<Segment, 'file' | 'firstPosition'> | undefined
+}
+
+/** The place of the record with this position: an offset in the segment that begins at `segmentStart`. */
+export interface RecordCursor {
+  readonly position: number
+  readonly segmentStart: number
+  readonly offset: number
+  readonly salt: number
+}
+
+/**
+ * Yields the records from a cursor or a position on, those of one read at a time. It ends at the first record
+ * that is damaged, missing or not written yet. The payloads are views of a larger buffer.
+ *
+ * @throws if a file cannot be read, or has a wrong header.
+ */
+export async function* readRecords(
+  { environment: { files, crc32 }, owner, segmentAt }: SegmentSource,
+  from: RecordCursor | number,
+): AsyncGenerator<(WalRecord & { readonly next: RecordCursor })[], void> {
+  const firstWanted = typeof from === 'number' ? from : from.position
+  const begin = (position: number) => ({ position, segmentStart: position, offset: 0, salt: 0 })
+  let cursor = typeof from === 'number' ? begin(segmentAt(from)?.firstPosition ?? from) : from
+  for (let length = CHUNK_BYTES; ; ) {
+    let { position, segmentStart, offset, salt } = cursor
+    const segment = segmentAt(segmentStart)
+    if (segment?.firstPosition !== segmentStart) return
+    const file = files.open(segment.file, 'to-read')
+    const bytes = await file.readAsync(length, offset).finally(() => file.close())
+    let at = 0
+    if (offset === 0) {
+      const { header, headerBytes } = decodeSegmentHeader(segment.file, bytes, owner)
+      if (header.firstPosition !== segmentStart) return
+      salt = header.salt
+      at = headerBytes
+    }
+    const records = []
+    for (let end = 0; ; at = end) {
+      cursor = { position, segmentStart, offset: offset + at, salt }
+      end = findValidRecordEnd(bytes, at, { salt, crc32 })
+      if (end === -1) break
+      if (isSyncMark(bytes, at) || position++ < firstWanted) continue
+      const payload = bytes.subarray(at + RECORD_HEADER_BYTES, end)
+      const next = { position, segmentStart, offset: offset + end, salt }
+      records.push({ type: bytes[at + 12] ?? 0, payload, position: position - 1, next })
+    }
+    yield records
+    const claimed = claimedRecordBytes(bytes, at, salt)
+    if (bytes.length === length && at + claimed > length) length = Math.max(CHUNK_BYTES, claimed)
+    else if (position > segmentStart && segmentAt(position)?.firstPosition === position)
+      cursor = begin(position)
+    else return
+  }
+}

@@ -1,0 +1,35 @@
+/** Real nodes: a member and a watch get more than the log in memory from a neighbour that has restarted. */
+import { expect, test } from 'vitest'
+import { clientOf, command, found, node, REDUNDANT, tokenOf, useNodes } from '../support/nodes.ts'
+
+useNodes()
+
+const VALUE = new Uint8Array(512 * 1024).fill(7)
+/** This many values fill the log in memory, and more than two segments of the log on the disk. */
+const COUNT = 300
+
+test('a returning member and a watch catch up from the disk of a node that has restarted', async () => {
+  const a = await found('a')
+  const b = node('b', { join: await tokenOf('a') })
+  await b.says('is ready')
+  const c = node('c', { join: await tokenOf('a') })
+  await c.says(REDUNDANT)
+  const client = await clientOf(['a', 'b'])
+  await client.put('deleted', 'soon')
+  const fromSeq = (await client.get('deleted'))?.version ?? 0
+  await c.end('SIGKILL')
+  await client.delete('deleted')
+  for (let i = 0; i < COUNT; i++) await client.put(`k${i % 10}`, VALUE)
+  await Promise.all([a.end('SIGTERM'), b.end('SIGKILL')])
+
+  const runs = ['a', 'b', 'c'].map((name) => node(name, { 'log-level': 'info' }))
+  await runs[2]?.says(REDUNDANT)
+  const said = runs.map(({ output }) => output).join('\n')
+  expect(said).toMatch(/links n3 .*from its disk/)
+  expect(said).not.toContain('snapshot,')
+  expect(await command('scrub', ['a'])).toMatchObject({ status: 0 })
+
+  const keys: string[] = []
+  for await (const { key } of client.watch('', { fromSeq })) if (keys.push(key) === COUNT + 2) break
+  expect(keys).toEqual(['deleted', 'deleted', ...Array.from({ length: COUNT }, (_, i) => `k${i % 10}`)])
+})
