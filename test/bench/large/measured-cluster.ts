@@ -15,7 +15,7 @@ import { Rows, type RowsSpec } from './rows.ts'
 
 /** All nodes and their clients share one machine. With these settings, that costs no member its place. */
 export const SETTINGS = ['--silence-timeout', '3000', '--session-timeout', '6000', '--demote-slow', 'off']
-const POLL_MS = 100
+const POLL_MS = 200
 const CLIENT_TIMEOUT_MS = 120_000
 /** A step is given up if it takes longer than this, plus a second for each MB. */
 const PATIENCE_MS = 120_000

@@ -3,7 +3,7 @@ import { open, stat } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readFileOrEmpty } from '../../../compare/process-cpu.ts'
 import { formatDecimalBytes } from '../../../runtime/number-text.ts'
-import { type Figures, measure } from './measure.ts'
+import { measure } from './measure.ts'
 import type { MeasuredCluster } from './measured-cluster.ts'
 import type { MeasuredNode } from './measured-node.ts'
 import { formatSeconds } from './report.ts'
@@ -29,14 +29,8 @@ async function restart(cluster: MeasuredCluster, how: 'stop' | 'kill'): Promise<
   return seconds
 }
 
-/** Requires that no node has read half of its store, apart from `expectedBytes`. */
-function requireFewReads(
-  { cluster, report }: StepContext,
-  text: string,
-  figures: Figures,
-  expectedBytes = 0,
-) {
-  const bytes = Math.max(...figures.nodes.map(({ readBytes }) => readBytes))
+/** Requires that a node has read less than half of its store, apart from `expectedBytes`. */
+function requireFewReads({ cluster, report }: StepContext, text: string, bytes: number, expectedBytes = 0) {
   const holds = bytes - expectedBytes < cluster.rows.bytes / 2
   const measured = `a node read ${formatDecimalBytes(bytes)}`
   report.require({ text, holds, measured, unless: unlessSmall(cluster) })
@@ -47,9 +41,14 @@ const starts =
   async (context) => {
     const { cluster, report } = context
     await cluster.makeWhole()
-    let seconds = 0
+    let [seconds, readBytes] = [0, 0]
     const figures = await measure(cluster, 'steady', async () => {
-      for (let i = 0; i < count; i++) seconds = Math.max(seconds, await restart(cluster, how))
+      for (let i = 0; i < count; i++) {
+        const before = cluster.third.counters.readBytes
+        seconds = Math.max(seconds, await restart(cluster, how))
+        cluster.third.sample()
+        readBytes = Math.max(readBytes, cluster.third.counters.readBytes - before)
+      }
     })
     report.add(title, figures)
     const holds = seconds <= HEALTHY_WITHIN_SECONDS
@@ -58,7 +57,7 @@ const starts =
       holds,
       measured: formatSeconds(seconds),
     })
-    requireFewReads(context, `${title}: the store is not read whole`, figures)
+    requireFewReads(context, `${title}: the store is not read whole`, readBytes)
   }
 
 export const cleanStart = starts('a stop and a start', 'stop', 1)
@@ -94,7 +93,8 @@ export const shortAbsence: Step = async (context) => {
     holds: isFromLog,
     measured: `${formatDecimalBytes(figures.sentBytes)} moved for ${formatDecimalBytes(missed)}`,
   })
-  requireFewReads(context, 'a short absence: no store is read whole', figures, missed)
+  const readBytes = Math.max(...figures.nodes.map((node) => node.readBytes))
+  requireFewReads(context, 'a short absence: no store is read whole', readBytes, missed)
 }
 
 export const longAbsence: Step = async (context) => {
