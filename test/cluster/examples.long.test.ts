@@ -158,7 +158,7 @@ const SCENES: Readonly<Record<string, Scene>> = {
       await reader.type(
         'until [ "$(catenary znode ls /catenary/servers | grep -c n)" = 1 ]; do sleep 1; done',
       )
-      await reader.type('until curl -fs http://10.0.0.2:8001/healthz; do sleep 1; done')
+      await reader.type('until curl -s http://10.0.0.2:8001/readyz | grep -qv starting; do sleep 1; done')
       reader.answer = 'c0'
     },
     async after(reader) {
