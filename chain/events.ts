@@ -13,7 +13,16 @@ import type {
   WriteResult,
 } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
-import type { Epoch, Incarnation, LogPosition, Millis, RequestId, Seq, ServerId } from '../protocol/ids.ts'
+import type {
+  Epoch,
+  Incarnation,
+  LogPosition,
+  Millis,
+  RequestId,
+  RowId,
+  Seq,
+  ServerId,
+} from '../protocol/ids.ts'
 
 /**
  * The holder of a delegation, which is the right to answer reads of a key from a client's cache. It names the
@@ -79,6 +88,8 @@ export type ReplicaEvent =
   | { readonly type: 'storage-failed'; readonly reason: string }
   /** The server has found this replica's store or log damaged. */
   | { readonly type: 'damaged'; readonly reason: string }
+  /** The store has met a row whose key is sound, and whose value is damaged. */
+  | { readonly type: 'damaged-row'; readonly row: RowId; readonly reason: string }
   /**
    * The iteration of the event loop ends. The replica now sends the messages that its events have caused, in
    * one batch.
@@ -277,6 +288,8 @@ export interface ReplicaOutbox {
   reportDamage?(reason: string): void
   /** Clears the damage mark, because a checked snapshot has durably replaced the data. */
   reportRepair?(): void
+  /** Tells the operator that the repair of a row has begun or ended, and makes the store's changes durable. */
+  reportRow?(row: RowId, state: 'damaged' | 'repaired'): void
   /** Writes one line to the operator's log. */
   note(text: string): void
 }

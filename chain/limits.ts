@@ -74,6 +74,8 @@ interface CoreLimits {
   readonly heartbeatMs: number
   /** A neighbour that is silent for this long is reported as suspect. */
   readonly stallMs: number
+  /** Most damaged rows that one process repairs in a store. With the next one, the whole store is rebuilt. */
+  readonly damagedRowsMax: number
 }
 
 export const CORE_LIMITS: CoreLimits = {
@@ -98,4 +100,5 @@ export const CORE_LIMITS: CoreLimits = {
   retryMs: 250,
   heartbeatMs: 100,
   stallMs: 3_000,
+  damagedRowsMax: 100,
 }

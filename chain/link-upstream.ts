@@ -307,6 +307,7 @@ function endSnapshotIfChecked(replica: Replica, out: ReplicaOutbox): void {
 export function onDamaged(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.damage = reason
   if (replica.incoming !== null) replica.incoming.isRebuild = false // the new store must be replaced, too
+  replica.damagedRowCount = 0
   if (replica.reportState === 'synced') replica.reportState = 'member'
   if (needsRebuild(replica) && replica.reportState !== 'failed') reconnectUpstream(replica, out)
 }

@@ -4,6 +4,7 @@
  */
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { ReplicaOutbox } from './events.ts'
+import { hasLostRow } from './recovery/damage.ts'
 import { isMemberOrJoiner, type Replica } from './state.ts'
 
 /** Sends the replica's report to the manager, if it has changed. */
@@ -17,6 +18,7 @@ export function sendReplicaReportIfChanged(replica: Replica, out: ReplicaOutbox)
     state: replica.reportState,
     suspects: replica.suspects,
     ...(replica.damage !== null && { damage: replica.damage }),
+    ...(hasLostRow(replica) && { hasLostRow: true }),
     ...(replica.joinRefusal !== null && { refusal: replica.joinRefusal }),
   })
   if (lastReport !== null && isSameReport(lastReport, report)) return
@@ -29,6 +31,7 @@ const isSameReport = (a: ReplicaReport, b: ReplicaReport): boolean =>
   a.state === b.state &&
   a.suspects === b.suspects &&
   a.damage === b.damage &&
+  a.hasLostRow === b.hasLostRow &&
   // Only `extendReport` sets the other fields.
   a.copied?.steps === b.copied?.steps &&
   a.caughtUp === b.caughtUp &&

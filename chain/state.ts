@@ -20,6 +20,7 @@ import {
   type Millis,
   NO_SEQ,
   type RequestId,
+  type RowId,
   type Seq,
   type ServerId,
 } from '../protocol/ids.ts'
@@ -27,6 +28,7 @@ import type { DecodeFailure, WaitingRead } from './events.ts'
 import type { ReplicaExtensionHooks } from './hooks.ts'
 import type { ChainLimits } from './limits.ts'
 import { InMemoryChainLog, type LogOnDisk } from './log.ts'
+import type { DamagedRow } from './recovery/damaged-row.ts'
 import type { IncomingSnapshot, OutgoingSnapshot, RowRecount } from './recovery/snapshot-state.ts'
 import type { CleanStore } from './store/clean-store.ts'
 
@@ -243,6 +245,10 @@ export interface Replica extends ReplicaExtensionState {
   // Recovery.
   /** Why this replica's data is damaged, or null. Only a checked snapshot makes it null again. */
   damage: string | null
+  /** The rows whose values are damaged, and that wait for their repair. */
+  readonly damagedRows: Map<RowId, DamagedRow>
+  /** Number of damaged rows that were found since the process started, or since the last rebuild began. */
+  damagedRowCount: number
   /** Whether a recount has found that rows are missing. No copy of the store can be complete then. */
   lacksRows: boolean
   /** The counts of the store's rows that are under way or kept up to date, by their purpose. */
@@ -325,6 +331,8 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     joinRefusal: null,
     lastReport: null,
     damage: null,
+    damagedRows: new Map(),
+    damagedRowCount: 0,
     lacksRows: false,
     recounts: new Map(),
     incoming: null,

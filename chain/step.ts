@@ -47,7 +47,7 @@ import {
   onVersionReply,
   sendVersionQuery,
 } from './read-path.ts'
-import { runUnlessDamaged } from './recovery/damage.ts'
+import { onDamagedRow, runUnlessDamaged } from './recovery/damage.ts'
 import { expireDecodeFailure, recordDecodeFailure } from './recovery/decode-failures.ts'
 import { continueRecounts } from './recovery/recount.ts'
 import { askForMorePages, onStoreFlushed } from './recovery/snapshot-incoming.ts'
@@ -104,6 +104,8 @@ export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox):
       return onStorageFailed(replica, event.reason, out)
     case 'damaged':
       return onDamaged(replica, event.reason, out)
+    case 'damaged-row':
+      return onDamagedRow(replica, event, out)
     case 'store-flushed':
       onStoreFlushed(replica, out)
       replica.hooks.onEvent(replica, event, out)

@@ -131,7 +131,7 @@ export function newestVersionOfKey(replica: Replica, key: Key): VersionedValue |
   return dirty === null ? replica.store.get(key) : dirtyVersionToValue(dirty)
 }
 
-/** Returns the newest version of a key that is about to be replaced. It may be damaged in the only copy. */
+/** Returns the newest version of a key that is about to be replaced. It may be damaged at every member. */
 export function versionToOverwrite(replica: Replica, key: Key): VersionedValue | null {
   try {
     return newestVersionOfKey(replica, key)

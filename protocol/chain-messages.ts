@@ -2,7 +2,7 @@ import type { ChainConfig } from './chain-config.ts'
 import type { EntryBatch } from './codec/entry-batch.ts'
 import type { VersionedValue } from './commands.ts'
 import type { EntryOriginRequest } from './entry.ts'
-import type { ChainId, Epoch, Incarnation, Key, LogPosition, Millis, Seq, SessionId } from './ids.ts'
+import type { ChainId, Epoch, Incarnation, Key, LogPosition, Millis, RowId, Seq, SessionId } from './ids.ts'
 import type { ScrubProgress, ScrubRange, ScrubSummary } from './scrub.ts'
 import type { MemberSpaceLimit } from './space.ts'
 
@@ -223,6 +223,22 @@ export type ChainMessage =
   | { readonly type: 'scrub-verdict'; readonly epoch: Epoch; readonly reason: string }
   /** Head to member: the result of the last scrub, which the member stores. */
   | { readonly type: 'scrub-ended'; readonly epoch: Epoch; readonly progress: ScrubProgress }
+  /**
+   * Asks another serving member for a row whose value is damaged at the sender. It is sent only in protocol
+   * version 10 or later. A member that does not serve, or whose whole store is damaged, does not reply.
+   */
+  | { readonly type: 'row-request'; readonly epoch: Epoch; readonly row: RowId }
+  /**
+   * The row as it is at the sender's commit point `at`. `copy` is null if the sender has no sound row. A late
+   * reply still counts, as long as the receiver's log has the entries after `at`.
+   */
+  | {
+      readonly type: 'row-reply'
+      readonly epoch: Epoch
+      readonly row: RowId
+      readonly at: Seq
+      readonly copy: ({ readonly key: Key } & VersionedValue) | SnapshotClientSession | null
+    }
   /** Sends the newest known configuration to a replica that has an older epoch. */
   | { readonly type: 'config'; readonly epoch: Epoch; readonly config: ChainConfig }
   /** Requests the configuration from a replica that has a newer epoch. */

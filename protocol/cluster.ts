@@ -278,6 +278,8 @@ export interface ReplicaReport {
   readonly suspects: ServerId | null
   /** Why the replica's data is damaged. The manager then drops the member, and lets it join again. */
   readonly damage?: string
+  /** Set while no serving member has a sound copy of some row. No copy of the store can pass that row. */
+  readonly hasLostRow?: true
   /** Why a joiner has `failed`, if an operator must know. It continues a sentence that begins with its id. */
   readonly refusal?: string
   /**

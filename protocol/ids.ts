@@ -67,3 +67,6 @@ const NODE_ID = /^[A-Za-z0-9_-]{1,64}$/
 
 /** Whether an id is safe in every transport. A dot, a blank, `*` or `>` would change a NATS subject. */
 export const isValidNodeId = (id: string): boolean => NODE_ID.test(id)
+
+/** Names a row of a store: an item by its key, or a client session by its id. */
+export type RowId = Key | SessionId

@@ -28,6 +28,8 @@ export const INVARIANTS = {
   OneCluster: 'what belongs to one cluster never enters another one',
   DamageStaysLocal: 'the content of a damaged row never reaches a log entry or another store',
   CopiedRowsAreRight: 'the rows that a snapshot has passed are those of the chain at the receiver’s position',
+  RepairMatchesLog:
+    'a repaired row is what the committed entries have made it at the commit point of its member',
   ServingNeverEmpty: 'a configuration never loses its last serving member',
   SecondCopyFirst:
     'a chain that was down keeps its last members and commits nothing until two serve, or one goes on alone',

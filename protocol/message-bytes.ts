@@ -39,6 +39,8 @@ export function peerMessageBytes(message: PeerMessage): number {
   if (message.type === 'append') bytes += message.entries.size
   if (message.type === 'encoded' || message.type === 'pubsub') bytes += message.payload.length
   if (message.type === 'expiry-query') for (const key of message.keys) bytes += ITEM_BYTES + key.length
+  if (message.type === 'row-reply' && message.copy !== null && 'key' in message.copy)
+    bytes += itemBytes(message.copy)
   if (message.type === 'slots-page') for (const item of message.items) bytes += itemBytes(item)
   if (message.type === 'snapshot-range') bytes += message.fingerprints.length
   if (message.type === 'snapshot-page') {

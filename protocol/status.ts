@@ -88,6 +88,9 @@ const replicaStatusSchema = v.object({
   predecessor: optional(v.nullable(v.object({ server: serverIdSchema, linked: flag }))),
   /** The predecessor or successor with which replication has stalled, or null. */
   suspects: optional(v.nullable(serverIdSchema)),
+  /** Number of rows that wait for their repair, and of those among them of which no member has a sound copy. */
+  damagedRows: optional(number),
+  lostRows: optional(number),
   /** An entry that the replica cannot decode, with a text that names the sender and the reason. */
   unreadable: optional(v.nullable(v.object({ seq: number, text }))),
   /**
@@ -203,7 +206,7 @@ export type DamageStatus = SchemaOutput<typeof damageStatusSchema>
 const damageStatusSchema = v.object({
   /** The chains whose data on this server is damaged and not rebuilt yet. */
   marks: v.array(v.object({ chain: chainIdSchema, reason: text })),
-  /** Number of marks that were set, and of replicas that were rebuilt, since the process started. */
+  /** Number of replicas and single rows that were found damaged, and repaired, since the process started. */
   found: number,
   repairs: number,
   lastRepair: v.nullable(v.object({ chain: chainIdSchema, reason: text, atWallMs: number })),

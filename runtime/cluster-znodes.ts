@@ -228,6 +228,7 @@ const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   state: v.picklist(['member', 'synced', 'serving', 'left', 'yielded', 'failed']),
   suspects: v.fallback(v.nullable(anyServer), null),
   damage: optionalIfValid(v.string()),
+  hasLostRow: optionalIfValid(v.literal(true)),
   refusal: optionalIfValid(v.string()),
   took: optionalIfValid(
     lenientObjectSchema({ move: countSchema, epoch: epochSchema, version: optionalIfValid(countSchema) }),

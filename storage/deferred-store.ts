@@ -114,6 +114,14 @@ export class DeferredApplyStore implements DurableStore {
     this.#current().putSnapshotSession(record)
   }
 
+  repairItem(item: StoredItem): void {
+    this.#current().repairItem(item)
+  }
+
+  repairSession(record: ClientSessionRecord): void {
+    this.#current().repairSession(record)
+  }
+
   clear(): void {
     this.#current().clear()
   }

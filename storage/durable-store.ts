@@ -1,5 +1,5 @@
 import type { ScrubConditions } from '../chain/extensions/scrub/scrub-state.ts'
-import type { CleanStore, StoredItem } from '../chain/store/clean-store.ts'
+import type { CleanStore, DamagedRowError, StoredItem } from '../chain/store/clean-store.ts'
 import type { Epoch, Key, LogPosition } from '../protocol/ids.ts'
 import type { ScrubProgress } from '../protocol/scrub.ts'
 
@@ -58,7 +58,7 @@ export interface CompactableFile {
    * @param beforeStep - called before each step of the copy. It may throw to abandon the compaction.
    * @param stepBytes - the size of a step. Default: 2 MiB.
    * @throws if the copy fails or is abandoned, or the store is closed. The store then keeps its file.
-   * A damaged row or a wrong number of rows gives a `DamagedRowError`.
+   * A damaged key or a wrong number of rows gives a `DamagedRowError`. A damaged value is only reported.
    */
   compact(beforeStep: (step: CompactionProgress) => void, stepBytes?: number): Promise<void>
 }
@@ -108,9 +108,9 @@ export interface DurableStoreCallbacks {
   /**
    * Called whenever the open store meets damage in its file, also in the middle of a read or a write.
    *
-   * @param key - the key that cannot be read, if that is known.
+   * @param where - the key and the row that are damaged, as far as they are known.
    */
-  onDamage(reason: string, key?: Key | null): void
+  onDamage(reason: string, where?: Pick<DamagedRowError, 'key' | 'row'>): void
   /**
    * Called while the store applies or encodes writes, with the units of that work (see `WorkSigns`).
    */

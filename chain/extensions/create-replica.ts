@@ -92,6 +92,7 @@ import { answerReadOnlyProgram, forgetUnwantedLongReads } from './programs/progr
 import { refuseOrParkForUndeclaredKeys, runProgramAtHead } from './programs/program-writes.ts'
 import { noOpProgramRunner, type ProgramRunner } from './programs/programs.ts'
 import { RecentDeletions } from './programs/recent-deletions.ts'
+import { onRowMessage, repairRows, restartRowRepairs } from './repair/row-repair.ts'
 import { answerScan } from './scans/strong-scan.ts'
 import { onScrubMessage, onScrubTick, readRangeIfAtPosition, runScrub } from './scrub/scrub.ts'
 import { newScrubState } from './scrub/scrub-state.ts'
@@ -170,6 +171,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     readsAwaitingCatchUp: [],
     background: newBackgroundThrottles(),
     scrub: newScrubState(),
+    rowRequest: null,
     leavingSince: null,
     parkedRequests: [],
     parkedWriteCount: 0,
@@ -282,6 +284,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     replica.expiry.hasExpiringKeys = null
     replica.deletions.clear()
     replica.longReads.clear()
+    restartRowRepairs(replica)
     replica.listeners.bySession.clear() // the new log may give their session ids to other users
   },
 
@@ -393,6 +396,10 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'scrub-ended':
         if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
         return onScrubMessage(replica, from, message, out)
+      case 'row-request':
+      case 'row-reply':
+        if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
+        return onRowMessage(replica, from, message, out)
       default:
         return unreachable(message)
     }
@@ -419,6 +426,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   },
 
   onFlush(replica, out) {
+    repairRows(replica, out)
     sendEarlyAnswers(replica, out)
     releaseHeldWrites(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)
@@ -458,6 +466,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     endRecountsOfOtherMoves(replica)
     replica.expiry.readsAwaitingCheck.askAnew()
     resetBackgroundWorkProgress(replica)
+    restartRowRepairs(replica)
     adoptSpaceLimits(replica)
     redirectUnservableParkedRequests(replica, out)
     beginLeavingOrStepDownIfOrdered(replica, previous, out)

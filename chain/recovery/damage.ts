@@ -1,20 +1,75 @@
 /**
  * What a replica does when its own data is damaged (docs/architecture/damage.md).
  *
- * A store throws `DamagedRowError` instead of returning a damaged row, and tells the server, which sends the
- * event `damaged`. The replica catches the error where nothing has changed yet: around one request, and
- * around one piece of its own work. Both read first, and only then append or send.
+ * A store throws `DamagedRowError` instead of returning a damaged row, and tells the server. The server sends
+ * the event `damaged-row` if only a value is damaged, and `damaged` otherwise. So a reader need not report the
+ * error. It catches it where nothing has changed yet: around one request, and around one piece of the replica's
+ * own work. Both read first, and only then append or send.
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
-import { asMillis, NO_SEQ } from '../../protocol/ids.ts'
+import { asMillis, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
+import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { newFailure } from '../commands/validation.ts'
-import type { ReplicaOutbox } from '../events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { DamagedRowError } from '../store/clean-store.ts'
 
 /** Whether no other member serves, so that no other server is known to have every acknowledged write. */
 const isOnlyCopy = ({ config, self }: Replica): boolean =>
   config?.members.some(({ server, serving }) => serving && server !== self) !== true
+
+export const otherServingMembers = ({ config, self }: Replica): ServerId[] =>
+  (config?.members ?? []).flatMap(({ server, serving }) => (serving && server !== self ? server : []))
+
+/** Whether no other serving member has a sound copy of a damaged row. `row` is null if it is not known. */
+export function isRowLost(replica: Replica, row: RowId | null): boolean {
+  const lackedBy = row === null ? undefined : replica.damagedRows.get(row)?.lackedBy
+  return otherServingMembers(replica).every((server) => lackedBy?.has(server))
+}
+
+export const hasLostRow = (replica: Replica): boolean =>
+  replica.damagedRows.size > 0 && [...replica.damagedRows.keys()].some((row) => isRowLost(replica, row))
+
+/** Marks a row for its repair. Only the requests that need this row are refused meanwhile. */
+export function onDamagedRow(
+  replica: Replica,
+  { row, reason }: Extract<ReplicaEvent, { type: 'damaged-row' }>,
+  out: ReplicaOutbox,
+): void {
+  const { damagedRows, limits } = replica
+  if (damagedRows.has(row) || isStoreDistrusted(replica)) return
+  if (++replica.damagedRowCount > limits.damagedRowsMax)
+    return out.reportDamage?.(`more than ${limits.damagedRowsMax} rows were found damaged`)
+  damagedRows.set(row, {
+    reason,
+    lackedBy: new Set(),
+    lastAsked: null,
+    reply: null,
+    pausedUntil: asMillis(0),
+  })
+  if (markStoreIfRowsCannotBeRepaired(replica, out)) return
+  storeDamagedRows(replica)
+  out.reportRow?.(row, 'damaged')
+}
+
+/**
+ * Marks the whole store for a damaged row if a member may run release 0.3.0, which supplies no single rows.
+ *
+ * @returns whether it has done so.
+ */
+export function markStoreIfRowsCannotBeRepaired(
+  { config, damagedRows }: Replica,
+  out: ReplicaOutbox,
+): boolean {
+  const [first] = damagedRows.values()
+  if (first === undefined || config === null || !mayGoBackToRelease03(config)) return false
+  out.reportDamage?.(first.reason)
+  return true
+}
+
+export function storeDamagedRows({ store, damagedRows }: Replica): void {
+  store.setMeta({ damagedRows: [...damagedRows.keys()] })
+}
 
 /**
  * Whether this replica must not use its store at all, because it is damaged and another member has the data.
@@ -34,16 +89,18 @@ export const distrustedStoreFailure = ({ self, chain }: Replica): Failure =>
  */
 export function failureForDamagedRow(replica: Replica, error: unknown): Failure {
   if (!(error instanceof DamagedRowError)) throw error
-  if (!isOnlyCopy(replica)) return distrustedStoreFailure(replica)
+  // The head expires a lost session, so a retry gets an answer then, too.
+  if (typeof error.row === 'number' || !isRowLost(replica, error.row)) return distrustedStoreFailure(replica)
+  const others = isOnlyCopy(replica) ? 'no other server has all writes' : 'on every other member'
   // The error's own text stays in the log. It names files, and perhaps a key that this user may not see.
   return newFailure(
     'DAMAGED',
-    `a row that this request needs is damaged on ${replica.self}, and no other server has all writes of ` +
-      `${replica.chain}. See "Damaged data" in docs/OPERATIONS.md`,
+    `a row that this request needs is damaged on ${replica.self}, and ${others} of ${replica.chain}. ` +
+      `See "Damaged data" in docs/OPERATIONS.md`,
   )
 }
 
-/** Returns what `read` returns, or `otherwise` if it meets a damaged row. */
+/** Returns what `read` returns, or `otherwise` if it meets a damaged row. A later try may find it repaired. */
 export function orIfDamaged<Result, Other>(read: () => Result, otherwise: Other): Result | Other {
   try {
     return read()
@@ -78,12 +135,12 @@ const UNKNOWN_VERSION: VersionedValue = {
 
 /**
  * Returns what a write sees of a damaged row that it replaces whatever it holds: an empty value. So such a
- * write heals the key in the only copy.
+ * write heals a key of which no sound copy is left.
  *
- * @throws `error` if it is no `DamagedRowError`, or if another member can do the write with the real value.
+ * @throws `error` if it is no `DamagedRowError`, or if another member may have the real value.
  */
 export function standInForDamagedRow(replica: Replica, error: unknown): VersionedValue {
-  if (error instanceof DamagedRowError && isOnlyCopy(replica)) return UNKNOWN_VERSION
+  if (error instanceof DamagedRowError && isRowLost(replica, error.row)) return UNKNOWN_VERSION
   throw error
 }
 

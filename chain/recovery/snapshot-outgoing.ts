@@ -54,7 +54,7 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
     if (!mayCopy(replica, downstream, snapshot) || out.maySend?.(downstream.server) === false) return
     const content = orIfDamaged(() => readNextPage(replica, snapshot), null)
     if (content === null) {
-      // The snapshot goes on from here if a write replaces the damaged row.
+      // The snapshot goes on from here when the damaged row is repaired or replaced.
       snapshot.blockedUntil = asMillis(replica.nowMs + limits.stallMs)
       return
     }

@@ -6,6 +6,7 @@ import type {
   Key,
   LogPosition,
   Millis,
+  RowId,
   Seq,
   SessionId,
   SessionRequestNumber,
@@ -96,6 +97,8 @@ export interface StoreMeta {
    * an item among them, so that the count can be compared with `rowCount` at the end.
    */
   readonly countedRows?: CountedRows | null
+  /** The rows whose values were found damaged, so that their repair goes on after a restart. */
+  readonly damagedRows?: readonly RowId[]
 }
 
 /** Returns the metadata after an item was added or deleted. */
@@ -114,10 +117,13 @@ export class DamagedRowError extends Error {
   override readonly name = 'DamagedRowError'
   /** The key that cannot be read, or null if that is not known. A damaged row's own key is not trusted. */
   readonly key: Key | null
+  /** The row, if nothing but its value is damaged, so that it can be repaired alone. Otherwise null. */
+  readonly row: RowId | null
 
-  constructor(message: string, key: Key | null = null, options?: ErrorOptions) {
+  constructor(message: string, key: Key | null = null, options?: ErrorOptions & { row?: RowId | null }) {
     super(message, options)
     this.key = key
+    this.row = options?.row ?? null
   }
 }
 
@@ -126,7 +132,8 @@ export class DamagedRowError extends Error {
  * Reads see writes at once, and writes reach the disk in the background, in order (see
  * `storage/lmdb/lmdb-store.ts`). The LMDB and the in-memory implementation pass the same tests.
  *
- * `get`, `scan` and `expired` throw a {@link DamagedRowError} rather than return or skip a damaged row.
+ * The reads of items, expiries and sessions throw a {@link DamagedRowError} rather than return or skip a
+ * damaged row.
  * `apply` and `putSnapshotItem` never throw it: they trust nothing of a damaged row, and overwrite it.
  */
 export interface CleanStore {
@@ -147,6 +154,13 @@ export interface CleanStore {
   deleteSnapshotItem(key: Key): void
   putSnapshotSession(record: ClientSessionRecord): void
   deleteSessions(): void
+  /**
+   * Writes a row anew that may be damaged. The item must be the one at `meta.applied`. The store derives the
+   * key's row in the expiry index from it.
+   */
+  repairItem(item: StoredItem): void
+  /** Writes a session's row anew. The record must be the one at `meta.applied`. */
+  repairSession(record: ClientSessionRecord): void
   /**
    * Deletes all data and metadata except `memberEpoch`, the last epoch in which the replica was a member.
    * `applied` goes back to the position before the first entry.
@@ -169,7 +183,7 @@ export interface CleanStore {
    * Checks the file's rows of the sessions from `after` to `upTo`. Other methods read sessions and the position
    * from memory. If `upTo` is null, it checks all further sessions, and the position.
    *
-   * @throws {DamagedRowError}
+   * @throws {DamagedRowError} unless only the values of sessions are damaged. The store just reports those.
    */
   checkStoredSessions?(range: { after: SessionId; upTo: SessionId | null }): void
   /** Number of keys that clients see. */

@@ -125,6 +125,14 @@ export class MemoryStore implements CleanStore {
     this.#sessions.clear()
   }
 
+  repairItem({ key, value, version, expiresAtWallMs }: StoredItem): void {
+    this.#put(key, { value, version, expiresAtWallMs })
+  }
+
+  repairSession(record: ClientSessionRecord): void {
+    this.#sessions.put(record)
+  }
+
   clear(): void {
     this.#items.clear()
     this.#partCount = 0

@@ -1,6 +1,11 @@
 /** Follows an ordered scrub through the statuses of the servers, for `catenary scrub`. */
 import type { ServerStatus } from '../../client/index.ts'
-import { describeDamageMark, describeDifferences, describeRepair } from '../health/damage-findings.ts'
+import {
+  describeDamagedRows,
+  describeDamageMark,
+  describeDifferences,
+  describeRepair,
+} from '../health/damage-findings.ts'
 import { collectReportedChains, type ReportedChain, statusesOfAnsweringServers } from './cluster-status.ts'
 
 interface ScrubFollowerOptions {
@@ -115,6 +120,9 @@ export class ScrubFollower {
       const { lastRepair, marks } = damage
       if (lastRepair !== null && lastRepair.atWallMs !== before?.lastRepair?.atWallMs)
         this.#damage.set(`${server} ${lastRepair.chain}`, describeRepair(server, lastRepair))
+      this.#damage.delete(server)
+      const rows = describeDamagedRows(status)
+      if (rows.length > 0) this.#damage.set(server, rows.join('. '))
       for (const mark of marks)
         this.#damage.set(`${server} ${mark.chain}`, describeDamageMark(status, mark, { chains, servers }))
     }

@@ -20,8 +20,8 @@ const SLOWER_TIMES = 20
 const RUN_MS = 10
 /** The demo goes on after this time, even if the slow member is still in the chain. */
 const REMOVED_WITHIN_MS = 20_000
-/** A rebuild takes seconds. This only ends a demo that is stuck. */
-const REBUILT_WITHIN_MS = 600_000
+/** A repair takes seconds. This only ends a demo that is stuck. */
+const REPAIRED_WITHIN_MS = 600_000
 const BALANCE = 'balance=1000'
 /**
  * The value in which a bit flips is padded to this size. LMDB then gives it pages of its own, which other
@@ -51,20 +51,20 @@ export async function* generateDemoFaults(cluster: LocalCluster, client: Client)
   yield { what: `flip a bit on ${damaged}'s disk`, suffer: () => flipBit(cluster, damaged, client) }
 }
 
-/** Flips a bit of a value in a member's file, and reads that key until the member has been rebuilt. */
+/** Flips a bit of a value in a member's file, and reads that key until the member has repaired it. */
 async function flipBit(cluster: LocalCluster, name: string, client: Client): Promise<string> {
   const store = join(cluster.dataDirectory(name), 'chains', 'c0')
   await client.put('balance', BALANCE.padEnd(BALANCE_BYTES))
-  const isRebuilt = async () => {
+  const isRepaired = async () => {
     const read = (await client.get('balance'))?.text().trimEnd()
     if (read !== BALANCE) throw new Error(`${BALANCE} was read as ${read}`)
     return (await cluster.serverStatus(name))?.damage?.repairs === 1
   }
   const wasFlipped = await becomes(async () => flipBitInStore(store, BALANCE, BALANCE.indexOf('1')), 60_000)
-  if (!wasFlipped || !(await becomes(isRebuilt, REBUILT_WITHIN_MS)))
-    throw new Error(`${name} was not rebuilt; logs are in ${cluster.logDirectory}`)
+  if (!wasFlipped || !(await becomes(isRepaired, REPAIRED_WITHIN_MS)))
+    throw new Error(`${name} was not repaired; logs are in ${cluster.logDirectory}`)
   await cluster.untilWhole()
-  return `Its ${BALANCE} became 9000, which nobody read. ${name} was rebuilt from the others.`
+  return `Its ${BALANCE} became 9000, which nobody read. ${name} got that row from another server.`
 }
 
 async function kill(cluster: LocalCluster, names: readonly string[], downMs: number): Promise<undefined> {

@@ -25,6 +25,7 @@ export function describeDamageProblems(cluster: ReportedCluster, wallMs: number)
   return [
     ...statusesOfAnsweringServers(cluster.servers).flatMap((status) => [
       ...(status.damage?.marks ?? []).map((mark) => describeDamageMark(status, mark, cluster)),
+      ...describeDamagedRows(status),
       ...(status.damage?.aside ?? []).map((files) => describeFilesAside(status, files)),
     ]),
     ...cluster.chains.flatMap(describeDifferences),
@@ -68,6 +69,17 @@ export function describeDamageMark(
   return hasGoodMember
     ? `${found}. It is being rebuilt from another member: check its disk`
     : `${found}. No good member serves, so it cannot be rebuilt. Do not empty its directory: see ${GUIDE}`
+}
+
+/** Returns one sentence for each replica whose rows wait for their repair, unless all of it is damaged. */
+export function describeDamagedRows({ server, replicas, damage }: DataServerStatus): string[] {
+  return replicas.flatMap(({ chain, damagedRows = 0, lostRows = 0 }) => {
+    if (damagedRows === 0 || damage?.marks.some((mark) => mark.chain === chain)) return []
+    const found = `${server} has ${damagedRows} damaged ${damagedRows === 1 ? 'row' : 'rows'} of ${chain}`
+    return lostRows === 0
+      ? `${found}. It is being repaired from another member: check its disk`
+      : `${found}. No member has a sound copy of ${lostRows}. Its log names the keys: write them again, or see ${GUIDE}`
+  })
 }
 
 export const describeRepair = (

@@ -93,6 +93,8 @@ const KIND = {
   'probe-reply': 31,
   'work-sign': 32,
   'snapshot-range': 40,
+  'row-request': 44,
+  'row-reply': 45,
 } as const satisfies Record<PeerMessage['type'], number>
 
 /**
@@ -228,6 +230,10 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.flag(message.summary !== null)
       if (message.summary !== null) to.text(JSON.stringify(message.summary))
       break
+    case 'row-request':
+    case 'row-reply':
+      writeRowMessage(to, message)
+      break
     case 'scrub-verdict':
       to.text(message.reason)
       break
@@ -273,6 +279,29 @@ function writeSlotsMessage(
     default:
       unreachable(message)
   }
+}
+
+function writeRowMessage(to: FieldWriter, message: Extract<ChainMessage, { type: `row-${string}` }>): void {
+  const { row } = message
+  to.flag(typeof row === 'number')
+  if (typeof row === 'number') to.count(row)
+  else to.key(row)
+  if (message.type === 'row-request') return
+  const { at, copy } = message
+  to.count(at)
+  to.flag(copy !== null)
+  if (copy === null) return
+  if ('key' in copy) writeItem(to, copy)
+  else writeSnapshotSession(to, copy)
+}
+
+function readRowMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainMessage {
+  const isSession = reader.flag()
+  const row = isSession ? asSessionId(reader.count()) : reader.key()
+  if (kind === KIND['row-request']) return { type: 'row-request', epoch, row }
+  const at = readSeq(reader)
+  const copy = reader.flag() ? (isSession ? readSnapshotSession : readItem)(reader) : null
+  return { type: 'row-reply', epoch, row, at, copy }
 }
 
 function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }): void {
@@ -480,6 +509,9 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
     }
     case KIND['config-request']:
       return { type: 'config-request', epoch }
+    case KIND['row-request']:
+    case KIND['row-reply']:
+      return readRowMessage(reader, kind, epoch)
     default:
       return readScrubMessage(reader, kind, epoch) ?? readSlotsMessage(reader, kind, epoch)
   }

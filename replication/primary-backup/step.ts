@@ -125,6 +125,8 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
       return retire(state, 'has a failing disk', out)
     case 'damaged':
       return onDamaged(replica, event.reason, out)
+    case 'damaged-row':
+      return out.reportDamage?.(event.reason) // only chains repair single rows
     case 'space':
       return setOwnSpaceLimit(replica, event.limit)
     case 'peer-down':
@@ -216,6 +218,9 @@ function onMessage(
     case 'slots-query':
     case 'slots-unwritten':
       return // slots only move between chains
+    case 'row-request':
+    case 'row-reply':
+      return // only chains repair single rows
     default:
       return unreachable(message)
   }

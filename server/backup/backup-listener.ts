@@ -65,7 +65,10 @@ export function backupRoute(options: {
     const begunMs = performance.now()
     running++
     try {
-      if (server.damage.reasonFor(asChainId(name)) !== null)
+      if (
+        server.damage.reasonFor(asChainId(name)) !== null ||
+        server.hosted(asChainId(name))?.status.lostRows
+      )
         await readWithoutSending(response, head, snapshot)
       const keys = holdsForeign
         ? sumOverSlots(

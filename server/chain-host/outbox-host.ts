@@ -2,6 +2,7 @@ import { trimLogToBytes } from '../../chain/commit.ts'
 import type {
   CacheDelegationHolder,
   LogReadEvent,
+  ReplicaEvent,
   ReplicaOutbox,
   ResumedRequestEvent,
   WriteAheadLogRecord,
@@ -25,6 +26,7 @@ import {
   type LogPosition,
   NO_SEQ,
   type RequestId,
+  type RowId,
   type Seq,
 } from '../../protocol/ids.ts'
 import type { SetAsideCause } from '../../storage/damage-files.ts'
@@ -32,7 +34,9 @@ import { BaseHost, type MessageCodec, type ProtocolEvent } from '../hosting/base
 import type { ReplicaHostOptions } from '../hosting/host-options.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 
-export type ChainHostEvent = ProtocolEvent<ChainMessage> | ResumedRequestEvent | LogReadEvent
+/** The events that only a replica from chain/ handles. */
+type OwnEvent = ResumedRequestEvent | LogReadEvent | Extract<ReplicaEvent, { type: 'damaged-row' }>
+export type ChainHostEvent = ProtocolEvent<ChainMessage> | OwnEvent
 
 /** The servers' codec already knows the chain's messages, so they need no wrapping. */
 const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
@@ -47,10 +51,7 @@ const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
  * Implements the `ReplicaOutbox` of a `Replica` from chain/: it passes each effect directly to the part of the
  * server that performs it. Primary/backup uses it too, because it is built from the same code.
  */
-export abstract class ChainOutboxHost
-  extends BaseHost<ChainMessage, ResumedRequestEvent | LogReadEvent>
-  implements ReplicaOutbox
-{
+export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> implements ReplicaOutbox {
   abstract readonly replica: Replica
   /** Whether this iteration has had a reader that needs the server's lease, and one that wants to cache. */
   #needsLease = false
@@ -68,7 +69,12 @@ export abstract class ChainOutboxHost
       for (const { key, value } of event.message.items) this.server.space.spend(key.length + value.length)
     if (asksForDelegation(event) && isHead(this.replica)) this.#isCaching = true
     super.step(event)
-    if (event.type === 'tick' && this.replica.damage !== null) this.#discardIfReplaced()
+    if (event.type !== 'tick') return
+    if (this.replica.damage !== null || this.replica.damagedRows.size > 0) this.#discardIfReplaced()
+  }
+
+  onDamagedRow(row: RowId, reason: string): void {
+    this.step({ type: 'damaged-row', row, reason })
   }
 
   /**
@@ -86,6 +92,7 @@ export abstract class ChainOutboxHost
       return areOthers && joining === null && members.length >= wanted
     }
     if (this.#isDiscarding || !isReplaced()) return
+    if (replica.damage === null) return this.reportDamage('a row is damaged, and only members repair rows')
     this.#isDiscarding = true
     discardDamagedData(replica, this)
     this.store
@@ -194,6 +201,11 @@ export abstract class ChainOutboxHost
   override onStoreFlushed(applied: LogPosition, memberEpoch: Epoch): void {
     super.onStoreFlushed(applied, memberEpoch)
     if (this.#awaitsStore) this.touch()
+  }
+
+  reportRow(row: RowId, state: 'damaged' | 'repaired'): void {
+    this.server.damage.onRow(this.chain, row, state)
+    this.store.flush().catch((error) => this.server.failStorage(error))
   }
 
   isSynced(): boolean {

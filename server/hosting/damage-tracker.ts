@@ -1,13 +1,15 @@
 /**
  * Keeps track of which replicas of this server are damaged (docs/architecture/damage.md). Whoever finds
- * damage calls `report`. The mark stays, also across restarts, until a checked snapshot replaces the data.
+ * damage calls `report`. The mark stays, also across restarts, until a checked snapshot replaces the data. A
+ * damaged value sets no such mark: the tracker passes it to the replica, which repairs that row.
  */
 
+import type { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { type ChainConfig, servingMembers } from '../../protocol/chain-config.ts'
 import { desiredChainLength } from '../../protocol/cluster.ts'
 import { decodeCollectionPartKey } from '../../protocol/collections.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import type { ChainId, Key } from '../../protocol/ids.ts'
+import type { ChainId, Key, RowId } from '../../protocol/ids.ts'
 import { ALL_SLOTS, mergeRanges, rangesContainRanges } from '../../protocol/slots.ts'
 import type { DamageStatus } from '../../protocol/status.ts'
 import type { SetAsideCause } from '../../storage/damage-files.ts'
@@ -23,7 +25,7 @@ const LOGGED_KEYS_MAX = 1000
 
 export interface DataServerForDamage extends ServerContext {
   readonly iteration: Pick<CurrentIteration, 'schedule'>
-  readonly replicas: Pick<HostedReplicas, 'get' | 'has' | 'incarnation'>
+  readonly replicas: Pick<HostedReplicas, 'get' | 'has' | 'incarnation' | 'atPresentTime'>
   readonly view: Pick<ClusterView, 'chains'>
   /** Tells an open replica that its data is damaged. */
   readonly tellDamaged: (chain: ChainId, reason: string) => void
@@ -34,6 +36,8 @@ export class DamageTracker {
   readonly #marks: Map<ChainId, string>
   /** The chains whose replicas have not heard of their mark yet. */
   readonly #untold = new Set<ChainId>()
+  /** The damaged rows that replicas have not heard of yet, each with its reason. */
+  readonly #untoldRows = new Map<ChainId, Map<RowId, string>>()
   readonly #loggedKeys = new Map<ChainId, Set<Key>>()
   /** Logs are set aside only at a start, so they need to be deleted only once. */
   #mayHaveLogsAside = true
@@ -76,11 +80,39 @@ export class DamageTracker {
     iteration.schedule()
   }
 
+  /** Takes the damage that a store has met. Like `report`, it may be called at any time. */
+  onStoreDamage(chain: ChainId, reason: string, where?: Pick<DamagedRowError, 'key' | 'row'>): void {
+    const { key = null, row = null } = where ?? {}
+    const hosted = this.#server.replicas.get(chain)
+    if (row === null || (hosted !== undefined && hosted.onDamagedRow === undefined))
+      this.report(chain, reason)
+    else {
+      this.#untoldRows.set(chain, (this.#untoldRows.get(chain) ?? new Map()).set(row, reason))
+      if (hosted !== undefined) this.#server.iteration.schedule()
+    }
+    if (key !== null) this.#logKey(chain, key)
+  }
+
+  /** Logs and counts the beginning or the end of a row's repair, unless the whole store is to be rebuilt. */
+  onRow(chain: ChainId, row: RowId, state: 'damaged' | 'repaired'): void {
+    if (this.#marks.has(chain)) return
+    const { logger, clock } = this.#server.environment
+    const what = typeof row === 'number' ? 'a client session' : 'a value'
+    if (state === 'damaged') {
+      this.#foundCount++
+      return logger.error({ event: 'damaged-row', chain }, `${what} of ${chain} is damaged on this server`)
+    }
+    this.#loggedKeys.delete(chain)
+    this.#repairCount++
+    this.#lastRepair = { chain, reason: `${what} did not match its checksum`, atWallMs: clock.wallMs }
+    logger.info({ event: 'repaired-row', chain }, `${what} of ${chain} was repaired`)
+  }
+
   /**
-   * Names a damaged key in the log, once. If this is the only copy, the operator must replace that key. The mark
-   * does not name it, because users who may not see the key can read the mark.
+   * Names a damaged key in the log, once. If no sound copy is left, the operator must replace that key. The
+   * status does not name it, because users who may not see the key can read the status.
    */
-  logKey(chain: ChainId, storedKey: Key): void {
+  #logKey(chain: ChainId, storedKey: Key): void {
     const key = decodeCollectionPartKey(storedKey)?.key ?? storedKey
     const logged = this.#loggedKeys.get(chain) ?? new Set()
     if (logged.has(key) || logged.size >= LOGGED_KEYS_MAX) return
@@ -94,8 +126,19 @@ export class DamageTracker {
 
   /** Tells the replicas of their new marks. No replica may be in the middle of a step. */
   tellReplicas(): void {
-    if (this.#untold.size === 0) return
+    if (this.#untold.size + this.#untoldRows.size === 0) return
+    for (const chain of [...this.#untoldRows.keys()]) this.#tellRows(chain)
     for (const chain of this.#untold) this.tellReplica(chain)
+  }
+
+  #tellRows(chain: ChainId): void {
+    const rows = this.#untoldRows.get(chain) ?? []
+    this.#untoldRows.delete(chain)
+    const hosted = this.#server.replicas.atPresentTime(chain)
+    for (const [row, reason] of rows) {
+      if (hosted?.onDamagedRow !== undefined) hosted.onDamagedRow(row, reason)
+      else if (hosted !== undefined) this.report(chain, reason)
+    }
   }
 
   tellReplica(chain: ChainId): void {

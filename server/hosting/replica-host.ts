@@ -27,6 +27,7 @@ import type {
   LogPosition,
   Millis,
   RequestId,
+  RowId,
   Seq,
   ServerId,
 } from '../../protocol/ids.ts'
@@ -138,6 +139,8 @@ export interface ReplicaHost {
    * Begins or ends the early answers to a client. Absent unless the protocol has the trait `answersEarly`.
    */
   listen?(event: ListenEvent): void
+  /** Tells the replica of a row whose value is damaged. If it is absent, the whole store counts as damaged. */
+  onDamagedRow?(row: RowId, reason: string): void
   /** Answers strong reads without an event. Absent if every read needs one. */
   readonly fastPath?: FastReadPath | undefined
 }

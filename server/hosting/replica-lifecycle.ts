@@ -187,11 +187,10 @@ export class ReplicaLifecycle {
       onFlushed: (applied, memberEpoch) => this.#onStoreFlushed(chain, applied, memberEpoch),
       onFailure: (error) => server.failStorage(error),
       onWork: server.work.advance,
-      onDamage: (reason, key = null) => {
-        server.damage.report(chain, reason)
-        if (key !== null) server.damage.logKey(chain, key)
-      },
+      onDamage: (reason, where) => server.damage.onStoreDamage(chain, reason, where),
     })
+    for (const row of store.meta.damagedRows ?? [])
+      server.damage.onStoreDamage(chain, 'a row does not match its checksum', { key: null, row })
     const hosted = server.makeHost({
       chain,
       self: server.id,

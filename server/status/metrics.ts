@@ -288,17 +288,18 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
 const DAMAGE: readonly MetricFamily<ServerMetricsSource>[] = [
   defineGauge('catenary_replica_damaged', '1 from the discovery of damage until the repair', ({ status }) => {
     const marked = new Set(status.damage?.marks.map(({ chain }) => chain))
+    for (const { chain, damagedRows } of status.replicas) if (damagedRows) marked.add(chain)
     const chains = new Set([...status.replicas.map(({ chain }) => chain), ...marked])
     return Array.from(chains, (chain): MetricSample => [{ chain }, marked.has(chain) ? 1 : 0])
   }),
   defineCounter(
     'catenary_damage_found_total',
-    'Replicas that were found damaged',
+    'Replicas and single rows that were found damaged',
     ({ status }) => status.damage?.found ?? 0,
   ),
   defineCounter(
     'catenary_repairs_total',
-    'Damaged replicas that were rebuilt',
+    'Damaged replicas that were rebuilt, and single rows that were repaired',
     ({ status }) => status.damage?.repairs ?? 0,
   ),
   defineGauge(

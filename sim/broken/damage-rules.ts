@@ -10,6 +10,14 @@ export const BREAKABLE_DAMAGE_RULES = {
     rule: 'a row is checked before a join or a slot move copies it',
     mutant: { change: () => false, noticed: { story: 'DamageStaysLocal: a join' } },
   },
+  'late-row-installed': {
+    rule: 'the entries after the position of a copied row are applied to it before it repairs a damaged one',
+    mutant: { change: 'remove', noticed: { story: 'RepairMatchesLog: a late row' } },
+  },
+  'early-row-installed': {
+    rule: 'a copied row repairs a damaged one only after its position has committed',
+    mutant: { change: () => false, noticed: { story: 'RepairMatchesLog: an early row' } },
+  },
   'joins-unchecked': {
     rule: 'a joiner compares its number of rows with that of the sender',
     mutant: { change: () => true, noticed: { story: 'a join that lacks a row' } },

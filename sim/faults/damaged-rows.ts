@@ -1,14 +1,22 @@
-/** Damages one row in the store of a data server, and follows it until the damage is gone. */
-import { lastMembersOf } from '../../protocol/chain-config.ts'
-import type { ChainId, Key } from '../../protocol/ids.ts'
+/** Damages rows in the stores of data servers, and follows them until the damage is gone. */
+import { isRowLost } from '../../chain/recovery/damage.ts'
+import { findMember, lastMembersOf } from '../../protocol/chain-config.ts'
+import type { ChainId, RowId } from '../../protocol/ids.ts'
 import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RowDamageKind } from '../server/damageable-store.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 const LOOK_EVERY_US = 100_000
-/** Half of the damage hits one of the newest keys, because clients still use those. */
-const NEWEST_KEYS = 8
+/** Half of the damage hits one of the newest rows, because clients still use those. */
+const NEWEST_ROWS = 8
+
+interface Damage {
+  readonly server: SimDataServer
+  readonly chain: ChainId
+  readonly kind: RowDamageKind
+  readonly foundAtUs: number
+}
 
 export class DamagedRows {
   /** Set when the faults are over. Damage that nobody has met is then found, as the next scrub would. */
@@ -29,40 +37,69 @@ export class DamagedRows {
   }
 
   /**
-   * Damages a row of one of the server's stores. Unless it is met earlier, it is found after `hiddenMs`.
+   * Damages a row of one of the server's stores. Unless it is met earlier, it is found after `hiddenMs`. In a
+   * chain that repairs single rows, half of the damaged values come with one at every other member. That is
+   * sometimes the same row.
    *
-   * @returns false if the server has no such row.
+   * @returns false if the server has no such row, or may not be damaged now.
    */
   damage(server: SimDataServer, kind: RowDamageKind, hiddenMs: number, rng: Rng): boolean {
     if (server.stores.size === 0) return false
-    const [chain, store] = rng.pick([...server.stores])
-    const keys = store.keysToDamage(kind)
-    if (keys.length === 0 || store.damage !== null) return false
-    const key = rng.pick(rng.chance(0.5) ? keys.slice(0, NEWEST_KEYS) : keys)
-    server.process.note('damaged row', () => `${chain} ${kind} ${JSON.stringify(key)}`)
-    store.wasTamperedWith = true
-    if (kind === 'session' || kind === 'position') store.damageRow(kind)
-    else store.damageRow(kind, key)
-    this.#follow(server, chain, key, this.#cluster.scheduler.nowUs + hiddenMs * 1000)
+    const { atlas, scheduler } = this.#cluster
+    const chain = rng.pick([...server.stores.keys()])
+    const damage = { server, chain, kind, foundAtUs: scheduler.nowUs + hiddenMs * 1000 }
+    const row = this.#damageOne(damage, null, rng)
+    if (row === null || !atlas.isRepairedAlone(kind) || rng.chance(0.5)) return row !== null
+    for (const { server: name } of this.#cluster.config(chain)?.members ?? []) {
+      const other = this.#cluster.repairableServer(name)
+      if (other === undefined || other === server || !atlas.mayDamage(other, kind)) continue
+      this.#damageOne({ ...damage, server: other }, rng.chance(0.3) ? row : null, rng)
+    }
     return true
   }
 
-  #follow(server: SimDataServer, chain: ChainId, key: Key, foundAtUs: number): void {
+  /** @param wanted - the row to damage, or null for a random one. */
+  #damageOne(damage: Damage, wanted: RowId | null, rng: Rng): RowId | null {
+    const { server, chain, kind } = damage
+    const store = server.stores.get(chain)
+    if (store === undefined) return null
+    const rows: RowId[] = kind === 'session' ? store.sessionsToDamage.reverse() : store.keysToDamage(kind)
+    const mayAdd = store.damage === 'item' && this.#cluster.atlas.isRepairedAlone(kind)
+    if (rows.length === 0 || (store.damage !== null && !mayAdd)) return null
+    const row =
+      rows.find((one) => one === wanted) ?? rng.pick(rng.chance(0.5) ? rows.slice(0, NEWEST_ROWS) : rows)
+    server.process.note('damaged row', () => `${chain} ${kind} ${JSON.stringify(row)}`)
+    store.wasTamperedWith = true
+    if (kind === 'position') store.damageRow(kind)
+    else store.damageRow(kind, row)
+    this.#follow(damage, row)
+    return row
+  }
+
+  #follow(damage: Damage, row: RowId): void {
+    const { server, chain, foundAtUs } = damage
     const { scheduler, atlas } = this.#cluster
     const store = server.stores.get(chain)
     const config = this.#cluster.config(chain)
     const isMarked = server.damage.marks().has(chain)
-    if (store === undefined || config === null || (store.damage === null && !isMarked)) return
-    if (store.damage === 'skipped') atlas.onRowMissing(key, scheduler.nowUs + LOOK_EVERY_US)
+    if (store === undefined || config === null) return
+    // A crash may bring the damage back, as long as its repair is not on the disk.
+    if (store.damage === null && !isMarked && !store.hasUnflushedRepairs) return
+    if (store.damage === 'skipped' && typeof row === 'string')
+      atlas.onRowMissing(row, scheduler.nowUs + LOOK_EVERY_US)
     const isFound = this.isHealing || scheduler.nowUs >= foundAtUs
-    if (isFound && !isMarked && server.process.alive)
-      server.process.run(() => store.damage && server.server?.damage.report(chain, 'a row is damaged'))
-    // Other faults may leave it as the only copy. An operator can then overwrite keys, but no missing row.
+    const replica = server.replicas?.get(chain)
+    const isValue = store.damagedValues.has(row)
+    const isUnknown = isValue ? replica?.damagedRows.has(row) !== true : (store.damage ?? 'item') !== 'item'
+    if (isFound && isUnknown && !isMarked && server.process.alive)
+      server.process.run(() => store.onDamage('a row is damaged', { key: null, row: isValue ? row : null }))
+    // No sound copy may be left. An operator can then overwrite keys, but no missing row.
     if (lastMembersOf(config).join() === server.id) {
-      if (server.replicas?.get(chain)?.lacksRows)
+      if (replica?.lacksRows)
         atlas.suspension ??= `${server.name} lacks a row, and is the only last member of ${chain}`
-      else if (isFound && store.damage !== 'session' && store.damage !== 'position') store.mend()
-    }
-    scheduler.after(LOOK_EVERY_US, () => this.#follow(server, chain, key, foundAtUs))
+      else if (isFound && store.damage !== 'position') store.mend()
+    } else if (isFound && typeof row === 'string' && replica?.serving && findMember(config, server.id))
+      if (isRowLost(replica, row)) store.damagedValues.delete(row)
+    scheduler.after(LOOK_EVERY_US, () => this.#follow(damage, row))
   }
 }

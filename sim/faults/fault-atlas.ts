@@ -1,18 +1,22 @@
 /**
  * Decides whose files may be damaged, like TigerBeetle's fault atlas. The store promises to survive one damaged
  * server at a time. So the next one's turn comes when the last one serves again and is whole, or when no chain
- * relies on it any more.
+ * relies on it any more. Only values may be damaged at several servers at once, if their chains repair single
+ * rows.
  *
  * A member that goes on alone suspends the promise (docs/GUARANTEES.md). The atlas damages no such member. But a
  * member may go on alone after it was damaged, and then nothing more can be checked.
  */
 import { type ChainConfig, findMember, lastMembersOf, servingMembers } from '../../protocol/chain-config.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
+import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
+import type { RowDamageKind } from '../server/damageable-store.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 interface AtlasCluster {
   readonly chains: readonly ChainId[]
   readonly servers: readonly SimDataServer[]
+  readonly shape: { readonly replication: string }
   readonly observer: { wiped(server: string): void }
   config(chain: string): ChainConfig | null
 }
@@ -42,21 +46,34 @@ export class FaultAtlas {
     return (this.#missingUntilUs.get(key) ?? -1) >= sinceUs
   }
 
-  /** Whether the files of this server may be damaged now. */
-  mayDamage(server: SimDataServer): boolean {
+  /** Whether every chain repairs this kind of damage without a rebuild of its member. */
+  isRepairedAlone(kind: RowDamageKind | null): boolean {
+    const { chains, shape } = this.#cluster
+    const isChain = shape.replication === 'craq' || shape.replication === 'chain'
+    const isUpgraded = chains.every((chain) => !mayGoBackToRelease03(this.#cluster.config(chain) ?? {}))
+    return (kind === 'item' || kind === 'session') && isChain && isUpgraded
+  }
+
+  /** Whether the files of this server may be damaged now. @param kind - null unless a row is to be damaged. */
+  mayDamage(server: SimDataServer, kind: RowDamageKind | null = null): boolean {
     const { chains, servers } = this.#cluster
+    const ignoresValues = this.isRepairedAlone(kind)
     return chains.every((chain) => {
       const config = this.#cluster.config(chain)
       if (config === null || lastMembersOf(config).join() === server.id) return false
       const isReliedOn = ({ id }: SimDataServer) =>
         lastMembersOf(config).includes(id) || findMember(config, id) !== null || config.joining?.server === id
-      return !servers.some((other) => other !== server && isReliedOn(other) && this.isDamaged(other, chain))
+      return !servers.some(
+        (other) => other !== server && isReliedOn(other) && this.isDamaged(other, chain, ignoresValues),
+      )
     })
   }
 
   /** Whether a server's data of a chain is damaged, whether or not the server knows it. */
-  isDamaged(server: SimDataServer, chain: ChainId): boolean {
-    const hasDamagedRow = (server.stores.get(chain)?.damage ?? null) !== null
+  isDamaged(server: SimDataServer, chain: ChainId, ignoresValues = false): boolean {
+    const store = server.stores.get(chain)
+    const damage = store?.damage ?? (store?.hasUnflushedRepairs ? 'item' : null)
+    const hasDamagedRow = damage !== null && !(ignoresValues && damage === 'item')
     return hasDamagedRow || this.#lacking.get(server)?.has(chain) === true || server.damage.marks().has(chain)
   }
 

@@ -37,7 +37,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'lost-files':
     'the log or the stores of one data server are cut short, deleted or set back, often while all servers are down',
   'damaged-row':
-    'a row in the store of one data server is damaged or skipped: an item, all items, a session, an expiry or the position; so is a file of each retained log',
+    'a row in the store of one data server is damaged or skipped: an item, all items, a session, an expiry or the position; or a value at each member; so is a file of each retained log',
   'clock-rate': 'a clock runs faster or slower, within driftBound of all others',
   'wall-jump': 'a wall clock jumps, up to a day, in either direction',
   'coordinator-outage': 'no coordinator is up for 1 to 30 s',

@@ -670,12 +670,12 @@ export class NemesisFaultInjector {
   #damageRow(name: string, { row, forMs }: Extract<Fault, { type: 'damaged-row' }>): void {
     const server = this.#cluster.repairableServer(name)
     if (server === undefined) return
-    if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server))
+    if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server, row))
       return this.#spare(name)
     if (!this.#rows.damage(server, row, forMs, this.#rng('damaged-row'))) return
     if (row !== 'session' && row !== 'position') return
     this.#crash(name, forMs / 10)
-    this.#cluster.atlas.onFilesLost(server)
+    if (row === 'position') this.#cluster.atlas.onFilesLost(server)
   }
 
   #copyFiles(name: string): void {

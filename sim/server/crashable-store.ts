@@ -1,7 +1,7 @@
 import type { CleanStore, ClientSessionRecord, StoredItem, StoreMeta } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import { asKey, asSeq, asSessionId, type Key } from '../../protocol/ids.ts'
+import { asKey, asSeq, asSessionId, type Key, type RowId } from '../../protocol/ids.ts'
 import { DamageableStore } from './damageable-store.ts'
 
 export type DeferredStoreWrite = (store: MemoryStore) => void
@@ -26,6 +26,8 @@ export class CrashableStore extends DamageableStore {
   #open: DeferredStoreWrite[] = []
   #sealed: AtomicStoreWriteBatch[] = []
   #sealCount = 0
+  /** The rows whose repairs are not on the disk yet. They are damaged again after a crash. */
+  readonly #unflushedRepairs = new Set<RowId>()
   /** Called for each entry that is applied. The same entry may be applied more than once. */
   onApply: (entry: Entry) => void = () => {}
 
@@ -68,6 +70,10 @@ export class CrashableStore extends DamageableStore {
     return this.#open.length + this.#sealed.length > 0
   }
 
+  get hasUnflushedRepairs(): boolean {
+    return this.#unflushedRepairs.size > 0
+  }
+
   /** Number of the newest sealed batch. */
   get sealCount(): number {
     return this.#sealCount
@@ -92,10 +98,14 @@ export class CrashableStore extends DamageableStore {
     this.#sealed = []
     this.#lostRowCount = 0
     const { items, sessions, meta } = dumpStoreContent(this.#flushed)
+    const damaged = [...this.damagedValues, ...this.#unflushedRepairs]
     super.clear()
     for (const item of items) super.putSnapshotItem(item)
     for (const session of sessions) super.putSnapshotSession(session)
     super.setMeta(meta)
+    this.#unflushedRepairs.clear()
+    this.damagedValues.clear()
+    for (const row of damaged) if (this.hasRow(row)) this.damagedValues.add(row)
   }
 
   /** Copies what is on the disk. @returns a function that replaces the content of this store with the copy. */
@@ -113,6 +123,7 @@ export class CrashableStore extends DamageableStore {
   /** Empties the store. */
   wipe(): void {
     this.mend()
+    this.#unflushedRepairs.clear()
     this.#flushed = new MemoryStore()
     this.#sealed = []
     this.forget(0)
@@ -149,6 +160,24 @@ export class CrashableStore extends DamageableStore {
     this.wrote((store) => store.deleteSessions())
   }
 
+  override repairItem(item: StoredItem): void {
+    this.#repair(item.key, (store) => store.repairItem(item))
+    super.repairItem(item)
+  }
+
+  override repairSession(record: ClientSessionRecord): void {
+    this.#repair(record.session, (store) => store.repairSession(record))
+    super.repairSession(record)
+  }
+
+  #repair(row: RowId, write: DeferredStoreWrite): void {
+    if (this.damagedValues.has(row)) this.#unflushedRepairs.add(row)
+    this.wrote((store) => {
+      write(store)
+      this.#unflushedRepairs.delete(row)
+    })
+  }
+
   override clear(): void {
     this.#lostRowCount = 0
     this.mend()
@@ -164,9 +193,12 @@ export class CrashableStore extends DamageableStore {
 
 const ALL = Number.POSITIVE_INFINITY
 
-/** Everything that a store holds, as plain data. */
-export const dumpStoreContent = (store: CleanStore) => ({
-  items: store.scan({ prefix: asKey(''), after: null, limit: ALL }),
-  sessions: store.sessionsAfter(asSessionId(0), ALL),
-  meta: store.meta,
-})
+/** Everything that a store holds, as plain data. A damaged row has its true value. */
+export function dumpStoreContent(store: CleanStore) {
+  const { scan, sessionsAfter } = store instanceof DamageableStore ? MemoryStore.prototype : store
+  return {
+    items: scan.call(store, { prefix: asKey(''), after: null, limit: ALL }),
+    sessions: sessionsAfter.call(store, asSessionId(0), ALL),
+    meta: store.meta,
+  }
+}

@@ -34,9 +34,9 @@ export class SimStore extends CrashableStore implements DurableStore {
 
   /** Opens the store for a new incarnation of its process. */
   begin(events: DurableStoreCallbacks & { onApply(entry: Entry): void }): this {
+    this.onDamage = events.onDamage
     this.checkAtOpen()
     this.#events = events
-    this.onDamage = events.onDamage
     this.onApply = events.onApply
     this.#writing = false
     this.#failed = false

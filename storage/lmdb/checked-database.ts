@@ -11,9 +11,16 @@
  */
 import type { Database, RangeOptions, RootDatabase, RootDatabaseOptions } from 'lmdb'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
+import { asKey, asSessionId, type RowId } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { LastKeys } from './last-keys.ts'
-import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
+import {
+  decodeOrderedNumber,
+  isLongKey,
+  ORDERED_NUMBER_BYTES,
+  PHYSICAL_KEY_ENCODER,
+  type PhysicalKey,
+} from './physical-keys.ts'
 import { SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
 import { hasSoundKey, hasSoundPayload } from './row-checksums.ts'
 
@@ -224,11 +231,25 @@ const isInGap = (key: PhysicalKey, { before, after }: Gap): boolean =>
   (before === null || before < key) && (after === null || key < after)
 
 /** @throws {DamagedRowError} unless the value of a `StoredRow` matches its checksum. */
-export function checkPayload(
-  table: SubDatabaseName,
-  value: Buffer,
-  key: DamagedRowError['key'] = null,
-): void {
-  if (!hasSoundPayload(value))
-    throw new DamagedRowError(`a row in the table "${table}" does not match its checksum`, key)
+export function checkPayload(table: SubDatabaseName, value: Buffer, row: RowId | null = null): void {
+  if (!hasSoundPayload(value)) throw damagedValueError(table, row)
+}
+
+/** @param row - the item or session whose repair writes this row anew, or null if there is none. */
+export const damagedValueError = (table: SubDatabaseName, row: RowId | null): DamagedRowError =>
+  new DamagedRowError(
+    `a row in the table "${table}" does not match its checksum`,
+    table === 'items' && typeof row === 'string' ? row : null,
+    { row },
+  )
+
+/**
+ * Returns the error for a damaged value that was met outside its table, where only LMDB's key is known. Returns
+ * null for the rows of long keys, whose whole key is not known there. Their next read or scrub finds them.
+ */
+export function damagedValueErrorAt(table: SubDatabaseName, key: PhysicalKey): DamagedRowError | null {
+  if (table === 'state') return damagedValueError(table, null)
+  if (table === 'sessions') return damagedValueError(table, asSessionId(decodeOrderedNumber(key)))
+  if (table === 'tails' || table === 'branches' || isLongKey(key)) return null
+  return damagedValueError(table, asKey(table === 'items' ? key : key.slice(ORDERED_NUMBER_BYTES)))
 }

@@ -10,12 +10,14 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactionProgress } from '../durable-store.ts'
 import { syncPathAsync } from '../files/directories.ts'
 import { isDiskFull } from '../files/disk-space.ts'
 import { closeDeletedFile, cutDeletedFile, removePath } from '../files/large-files.ts'
 import { nodeFiles } from '../files/node-storage.ts'
+import { damagedValueErrorAt } from './checked-database.ts'
 import { padToLastPage } from './file-length.ts'
 import {
   buildLmdbOpenOptions,
@@ -25,6 +27,7 @@ import {
   storeFileBytes,
 } from './file-options.ts'
 import { OpenFile } from './open-file.ts'
+import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
 import { runInWriterThread, type WriterJobRunner, withExclusiveWriter } from './writer-thread.ts'
 
 /** The store's side of a compaction. */
@@ -42,6 +45,8 @@ export interface StoreCompactionHooks {
   adopt(copy: OpenFile, old: number): void
   /** Called if the rename may not be durable. The store must write nothing more. */
   onBroken(error: Error): void
+  /** Called for each damaged value that is copied. */
+  onDamage(error: DamagedRowError): void
 }
 
 /** After each step, the disk and the core rest for as long as the step took, but at most for this long. */
@@ -70,6 +75,10 @@ export async function compactFile(store: StoreCompactionHooks): Promise<void> {
     for (;;) {
       const begunMs = performance.now()
       const progress = await runInWriterThread(async () => ({ type: 'copy', file }))
+      for (const { database, key } of progress?.damaged ?? []) {
+        const error = damagedValueErrorAt(SUB_DATABASE_NAMES[database] ?? 'state', key)
+        if (error !== null) store.onDamage(error)
+      }
       store.beforeStep({ share: progress?.share ?? 0, copiedBytes: storeFileBytes(copyPath) })
       if (progress?.isComplete) break
       await sleep(Math.min(performance.now() - begunMs, PAUSE_MS_MAX))

@@ -8,7 +8,8 @@
  * So no write waits for the end of the copy, and no read transaction stays open. Once the cursor has passed
  * the last row, the files are equal after every batch.
  *
- * Each row is checked as it is read, and is copied with its checksums. So damage is never copied.
+ * Each row is checked as it is read, and is copied with its checksums. A damaged key ends the copy. A damaged
+ * value still fails its checksum in the new file, and is repaired there.
  *
  * LMDB has a compacting copy of its own. It would hold back all batches until it ends, cannot be stopped, and
  * keeps half-empty pages as they are.
@@ -35,6 +36,8 @@ export interface CopyProgress {
   /** The share of the rows that the copy has, from 0 to 1. */
   readonly share: number
   readonly isComplete: boolean
+  /** The rows of this step whose values are damaged. `key` lacks the first byte, which all keys share. */
+  readonly damaged: readonly { readonly database: number; readonly key: string }[]
 }
 
 export interface IncrementalFileCopy {
@@ -88,7 +91,11 @@ export function beginFileCopy(
   }
 
   /** Reads rows after the cursor, and moves the cursor past them. */
-  function nextRows(bytesMax: number, onRow: (database: number, key: Buffer) => void): RowChange[] {
+  function nextRows(
+    bytesMax: number,
+    onRow: (database: number, key: Buffer) => void,
+    damaged: CopyProgress['damaged'][number][],
+  ): RowChange[] {
     const rows: RowChange[] = []
     let bytes = 0
     for (; cursor.database < source.databases.length; cursor = { database: cursor.database + 1, key: null }) {
@@ -97,7 +104,9 @@ export function beginFileCopy(
       let previous = start
       for (const row of (source.databases[database] as RawLmdbDatabase).getRange(range)) {
         const key = Buffer.from(row.key)
-        if (!checksums.isSound(database, key, row.value)) throw new Error('a row does not match its checksum')
+        const part = checksums.damageIn(database, key, row.value)
+        if (part === 'key') throw new Error('a key does not match its checksum')
+        if (part === 'value') damaged.push({ database, key: key.toString('latin1', 1) })
         if (previous !== null && key.compare(previous) <= 0) throw new Error('the rows are out of order')
         previous = key
         onRow(database, key)
@@ -120,8 +129,9 @@ export function beginFileCopy(
   function step(onRow: (database: number, key: Buffer) => void): CopyProgress {
     if (failure !== null) throw failure
     let rows: RowChange[]
+    const damaged: CopyProgress['damaged'][number][] = []
     try {
-      rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes), onRow)
+      rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes), onRow, damaged)
     } catch (error) {
       source.root.resetReadTxn()
       throw damage(`the store cannot be copied: ${(error as Error).message}`)
@@ -132,7 +142,7 @@ export function beginFileCopy(
     const copied = rowCountOf(target)
     const isComplete = cursor.database === source.databases.length
     if (isComplete && copied !== all) throw damage(`a copy of the store has ${copied} rows instead of ${all}`)
-    return { share: copied / Math.max(all, 1), isComplete }
+    return { share: copied / Math.max(all, 1), isComplete, damaged }
   }
 
   function follow(changes: readonly RowChange[], clears: boolean): void {

@@ -51,9 +51,10 @@ import {
   type SessionId,
 } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
-import type { CompactableFile, DurableStore, StoreSnapshot } from '../durable-store.ts'
+import type { CompactableFile, DurableStore, DurableStoreCallbacks, StoreSnapshot } from '../durable-store.ts'
 import { isDiskFull } from '../files/disk-space.ts'
 import { WriteBatchMemoryQuota } from './batch-memory-quota.ts'
+import { damagedValueError } from './checked-database.ts'
 import { PAGE_BYTES } from './file-options.ts'
 import { isAbsentItem } from './file-snapshot.ts'
 import { ItemReadCache } from './item-read-cache.ts'
@@ -91,8 +92,8 @@ export interface LmdbStoreOptions {
   readonly onFlushed?: (applied: LogPosition, memberEpoch: Epoch) => void
   /** Called once if a batch could not be written. Reads continue, but nothing more is written to the disk. */
   readonly onFailure?: (error: Error) => void
-  /** Called whenever the open store meets damage in its file. `key` is the one that cannot be read, if known. */
-  readonly onDamage?: (reason: string, key?: Key | null) => void
+  /** Called whenever the store meets damage in its file, except for damage that keeps it from opening. */
+  readonly onDamage?: DurableStoreCallbacks['onDamage']
   /** Called for each write that is applied or encoded, with its units of work. */
   readonly onWork?: (units: number) => void
   /**
@@ -127,6 +128,11 @@ export class LmdbStore implements DurableStore {
   readonly #beginNewFile = new WeakSet<UnflushedWriteOverlay>()
   readonly #sessions = new SessionTable()
   /**
+   * The sessions whose rows were damaged when the file was opened. `#sessions` has an empty record for each, so
+   * that it is counted. That record is neither returned nor written, so the row stays damaged until its repair.
+   */
+  readonly #damagedSessions = new Set<SessionId>()
+  /**
    * A cache of items that were read from LMDB. A write removes its key from the cache, so the cache never
    * hides a newer value that is still only in memory.
    */
@@ -159,7 +165,7 @@ export class LmdbStore implements DurableStore {
   readonly #snapshots = new Set<() => void>()
   #closed = false
 
-  /** @throws {DamagedRowError} if LMDB cannot open the file, or its position or sessions are damaged. */
+  /** @throws {DamagedRowError} if LMDB cannot open the file, or its position or a session's key is damaged. */
   constructor(options: LmdbStoreOptions) {
     this.#options = options
     this.#batch = {
@@ -173,6 +179,7 @@ export class LmdbStore implements DurableStore {
     if (this.#file.exists) this.#load(this.#file.readSessions())
     else this.#active.clear()
     this.#share = new WriteBatchMemoryQuota(batchShares)
+    for (const session of this.#damagedSessions) this.#onDamage(damagedValueError('sessions', session))
   }
 
   get(key: Key): VersionedValue | null {
@@ -194,8 +201,8 @@ export class LmdbStore implements DurableStore {
     }
   }
 
-  readonly #onDamage = ({ message, key }: DamagedRowError): void => {
-    if (!this.#closed) this.#options.onDamage?.(message, key) // every read of a closed file fails
+  readonly #onDamage = (error: DamagedRowError): void => {
+    if (!this.#closed) this.#options.onDamage?.(error.message, error) // every read of a closed file fails
   }
 
   /** Reports an error if it is about damage, and returns it. */
@@ -258,7 +265,13 @@ export class LmdbStore implements DurableStore {
     this.#schedule()
   }
 
-  readonly #onSessionTouched = (session: SessionId): void => void this.#active.sessions.add(session)
+  readonly #onSessionTouched = (session: SessionId): void => {
+    if (this.#damagedSessions.has(session)) {
+      if (this.#sessions.results(session) !== null) return
+      this.#damagedSessions.delete(session) // it has expired
+    }
+    this.#active.sessions.add(session)
+  }
 
   putSnapshotItem(item: StoredItem): void {
     this.#write(inPlace(item), item.version, true)
@@ -273,19 +286,36 @@ export class LmdbStore implements DurableStore {
   deleteSessions(): void {
     for (const session of this.#sessions.ids) this.#active.sessions.add(session)
     this.#sessions.clear()
+    this.#damagedSessions.clear()
     this.setMeta({})
   }
 
   putSnapshotSession(record: ClientSessionRecord): void {
     this.#sessions.put(record)
+    this.#damagedSessions.delete(record.session)
     this.#active.sessions.add(record.session)
     this.setMeta({})
+  }
+
+  repairItem(item: StoredItem): void {
+    const { key, version, expiresAtWallMs } = item
+    // The row exists, so no count changes. Its old version is this one, so the expiry index has this time.
+    const own = this.#active.items.get(key) ?? this.#active.add(key, expiresAtWallMs)
+    own.isRepair = true
+    this.#recent.forget(key)
+    this.#active.change(own, inPlace(item), version)
+    this.#schedule()
+  }
+
+  repairSession(record: ClientSessionRecord): void {
+    this.putSnapshotSession(record)
   }
 
   clear(): void {
     this.#active.clear()
     this.#recent.clear()
     this.#sessions.clear()
+    this.#damagedSessions.clear()
     this.#keyCount = 0
     this.#rowCount = 0
     this.#meta = { ...EMPTY_STORE_META, memberEpoch: this.#meta.memberEpoch }
@@ -325,7 +355,9 @@ export class LmdbStore implements DurableStore {
       above.push(overlay)
     }
     if (above.at(-1)?.cleared !== true && this.#file.meta?.expiryCount !== 0) {
-      const stored = this.#file.expiries.until(wallMs, from)
+      const stored = this.#file.expiries.until(wallMs, from, (key) => {
+        if (this.#overlaid(key) === undefined) this.#onDamage(damagedValueError('expiries', key))
+      })
       found.push(this.#reporting(() => takeFirstMatching(stored, limit, isNewest)))
     }
     const due = found.flat().sort((a, b) => (expiresBefore(a, b) ? -1 : 1))
@@ -333,19 +365,31 @@ export class LmdbStore implements DurableStore {
   }
 
   session(session: SessionId): ClientSessionRecord | null {
+    this.#checkSession(session)
     return this.#sessions.copy(session)
   }
 
   results(session: SessionId): SessionWriteResults | null {
+    this.#checkSession(session)
     return this.#sessions.results(session)
   }
 
   sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[] {
-    return this.#sessions.after(after, limit)
+    const records = this.#sessions.after(after, limit)
+    for (const { session } of records) this.#checkSession(session)
+    return records
+  }
+
+  #checkSession(session: SessionId): void {
+    if (this.#damagedSessions.has(session)) throw this.#reported(damagedValueError('sessions', session))
   }
 
   checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
-    if (this.#layers().at(-1)?.cleared !== true) this.#reporting(() => this.#file.checkSessions(range))
+    const layers = this.#layers()
+    if (layers.at(-1)?.cleared === true) return
+    for (const session of this.#reporting(() => this.#file.checkSessions(range)))
+      if (!layers.some(({ sessions }) => sessions.has(session)))
+        this.#onDamage(damagedValueError('sessions', session))
   }
 
   get keyCount(): number {
@@ -662,7 +706,7 @@ export class LmdbStore implements DurableStore {
     this.#options.onFailure?.(this.#failure)
   }
 
-  #load(sessions: readonly ClientSessionRecord[]): void {
+  #load(sessions: readonly (ClientSessionRecord | SessionId)[]): void {
     const { meta } = this.#file
     if (meta === null) return
     const {
@@ -686,8 +730,15 @@ export class LmdbStore implements DurableStore {
       ...(snapshotProgress && { snapshotProgress }),
       ...(scrub && { scrub }),
       ...(countedRows && { countedRows }),
+      ...(meta.damagedRows && { damagedRows: meta.damagedRows }),
     }
-    for (const session of sessions) this.#sessions.put(session)
+    for (const record of sessions) {
+      if (typeof record !== 'number') this.#sessions.put(record)
+      else {
+        this.#damagedSessions.add(record)
+        this.#sessions.put({ session: record, owner: '', lastSeq: NO_SEQ, origins: [] })
+      }
+    }
   }
 }
 

@@ -2,7 +2,7 @@
 import { open, type RootDatabase } from 'lmdb'
 import * as v from 'valibot'
 import { type ClientSessionRecord, DamagedRowError } from '../../chain/store/clean-store.ts'
-import { asKey, type SessionId } from '../../protocol/ids.ts'
+import { asKey, asSessionId, type SessionId } from '../../protocol/ids.ts'
 import {
   epochSchema,
   parseJsonOrThrow,
@@ -13,14 +13,14 @@ import {
 import { countedRowsSchema, scrubProgressSchema } from '../../protocol/scrub.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { FormatError } from '../files/format-error.ts'
-import { CheckedDatabase, checkPayload } from './checked-database.ts'
+import { CheckedDatabase, checkPayload, damagedValueErrorAt } from './checked-database.ts'
 import { buildLmdbOpenOptions, isDamageErrorCode, PAGE_BYTES, storeFileInode } from './file-options.ts'
 import { type LastKey, LastKeys } from './last-keys.ts'
 import { OrderedTable } from './ordered-table.ts'
 import type { StoreMetaAfterOverlay } from './overlay.ts'
-import { encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
+import { decodeOrderedNumber, encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
 import { type EncodedWriteBatch, SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
-import { PAYLOAD_OFFSET } from './row-checksums.ts'
+import { hasSoundPayload, PAYLOAD_OFFSET } from './row-checksums.ts'
 import { decodeClientSessionRecord } from './session-codec.ts'
 import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
 
@@ -51,6 +51,9 @@ const metaSchema: Schema<StoredMeta> = v.object({
   expiryCount: v.number(),
   scrub: v.exactOptional(scrubProgressSchema),
   countedRows: v.exactOptional(v.nullable(countedRowsSchema)),
+  damagedRows: v.exactOptional(
+    v.array(v.union([v.pipe(v.string(), v.transform(asKey)), v.pipe(v.number(), v.transform(asSessionId))])),
+  ),
 })
 
 export const putMeta = (meta: StoredMeta, writes: EncodedWriteBatch): void =>
@@ -95,23 +98,29 @@ export class OpenFile {
     return metaIn(this.#databases.state, this.#path)
   }
 
-  *readSessions(): Generator<ClientSessionRecord, void> {
+  /** Yields the record of each session, or only its id if the record is damaged. */
+  *readSessions(): Generator<ClientSessionRecord | SessionId, void> {
     let count = 0
-    for (const { value } of this.#databases.sessions.from('')) {
-      checkPayload('sessions', value)
+    for (const { key, value } of this.#databases.sessions.from('')) {
       count++
-      yield decodeClientSessionRecord(copyPayload(value))
+      yield hasSoundPayload(value) ? decodeClientSessionRecord(copyPayload(value)) : sessionIdIn(key)
     }
     checkCount('sessions', count, this.readMeta()?.sessionCount ?? 0)
   }
 
-  /** Checks the rows of some sessions. If `upTo` is null, it checks all further ones, and the state. */
-  checkSessions({ after, upTo }: { after: SessionId; upTo: SessionId | null }): void {
+  /**
+   * Checks the rows of some sessions. If `upTo` is null, it checks all further ones, and the state.
+   *
+   * @returns the sessions whose records are damaged.
+   */
+  checkSessions({ after, upTo }: { after: SessionId; upTo: SessionId | null }): SessionId[] {
+    const damaged: SessionId[] = []
     for (const { key, value } of this.#databases.sessions.from(encodeOrderedNumber(after))) {
-      checkPayload('sessions', value)
-      if (upTo !== null && key >= encodeOrderedNumber(upTo)) return
+      if (!hasSoundPayload(value)) damaged.push(sessionIdIn(key))
+      if (upTo !== null && key >= encodeOrderedNumber(upTo)) break
     }
     if (upTo === null) this.readMeta()
+    return damaged
   }
 
   /** Compares LMDB's own counts of rows with ours. This is quick, because it reads no row. */
@@ -119,14 +128,19 @@ export class OpenFile {
     checkAllCounts(meta, (name) => this.#databases[name].stats.entryCount)
   }
 
-  /** Reads and checks every row, and then their number. It pauses by yielding the bytes that it has read. */
-  *checkRows(): Generator<number, void> {
+  /**
+   * Reads and checks every row, and then their number. It pauses by yielding the bytes that it has read.
+   *
+   * @param onDamage - gets the damaged values, which do not end the check.
+   */
+  *checkRows(onDamage: (error: DamagedRowError) => void): Generator<number, void> {
     const counts = new Map<SubDatabaseName, number>()
     let [rows, bytes] = [0, 0]
     for (const name of SUB_DATABASE_NAMES) {
       let count = 0
       for (const { key, value } of this.#databases[name].from('')) {
-        checkPayload(name, value)
+        const error = hasSoundPayload(value) ? null : damagedValueErrorAt(name, key)
+        if (error !== null) onDamage(error)
         count++
         bytes += key.length + value.length
         if (bytes + ++rows * ROW_OVERHEAD_BYTES < CHECKED_AT_ONCE_BYTES) continue
@@ -192,6 +206,8 @@ function metaIn(state: CheckedDatabase, path: string): StoredMeta | null {
   }
   return null
 }
+
+const sessionIdIn = (key: string): SessionId => asSessionId(decodeOrderedNumber(key))
 
 const copyPayload = (row: Buffer): Buffer => Buffer.from(row.subarray(PAYLOAD_OFFSET, row.length))
 

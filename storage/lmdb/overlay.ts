@@ -17,6 +17,8 @@ export class UnflushedItem {
    * row from the expiry index. It is null if that version is damaged.
    */
   readonly beneathExpiresAtWallMs: Millis | null
+  /** Whether this item repairs a row, so that its row in the expiry index is written anew, too. */
+  isRepair = false
   /** The length of the value; 0 if the key was deleted. */
   length = 0
   /** The value is left in the bytes of its batch, at `#from`. Most values are replaced or written unread. */

@@ -21,7 +21,8 @@ export interface RawRowChecksums {
   emptyRow(): Buffer
   /** Writes the checksums into the first bytes of `row`. */
   seal(database: number, key: Uint8Array, row: Buffer): void
-  isSound(database: number, key: Uint8Array, row: Buffer): boolean
+  /** Returns which of the row's two checksums fails first, or null if the row is sound. */
+  damageIn(database: number, key: Uint8Array, row: Buffer): 'key' | 'value' | null
 }
 
 /**
@@ -44,10 +45,11 @@ export function createRawRowChecksums(crc: typeof crc32, layout: typeof ROW_LAYO
       row.writeUInt32LE(first, 0)
       row.writeUInt32LE(second, 4)
     },
-    isSound(database, key, row) {
-      if (row.length < checksumBytes) return false
+    damageIn(database, key, row) {
+      if (row.length < checksumBytes) return 'key'
       const [first, second] = checksumsFor(database, key, row)
-      return first === row.readUInt32LE(0) && second === row.readUInt32LE(4)
+      if (first !== row.readUInt32LE(0)) return 'key'
+      return second === row.readUInt32LE(4) ? null : 'value'
     },
   }
 }

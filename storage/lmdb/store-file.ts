@@ -100,7 +100,7 @@ export class StoreFile implements CompactableFile {
   }
 
   /** @throws {DamagedRowError} after it has closed the file. */
-  readSessions(): ClientSessionRecord[] {
+  readSessions(): (ClientSessionRecord | SessionId)[] {
     try {
       return [...this.#file.readSessions()]
     } catch (error) {
@@ -110,14 +110,14 @@ export class StoreFile implements CompactableFile {
     }
   }
 
-  checkSessions(range: { after: SessionId; upTo: SessionId | null }): void {
-    this.#file.checkSessions(range)
+  checkSessions(range: { after: SessionId; upTo: SessionId | null }): SessionId[] {
+    return this.#file.checkSessions(range)
   }
 
   /** @param near - the keys around which rows are read. If null, all rows are checked. */
   checkRows(near: readonly LastKey[] | null): Iterable<unknown> {
     if (this.#opened === null) return []
-    return near === null ? this.#opened.checkRows() : this.#opened.readAround(near)
+    return near === null ? this.#opened.checkRows(this.#onDamage) : this.#opened.readAround(near)
   }
 
   /** Keeps the items as they are once the batches that are sealed now have been written, or earlier. */
@@ -243,6 +243,7 @@ export class StoreFile implements CompactableFile {
         released = this.#inBackground(closeReplacedFile(old, fd, () => !this.#isClosed))
         this.#measure(0)
       },
+      onDamage: this.#onDamage,
       onBroken: (error) => {
         this.#broken = error
       },
@@ -312,7 +313,7 @@ function prepareItem(key: Key, item: UnflushedItem, beneath: Millis, writes: Enc
   const at = value === null ? NEVER : expiresAtWallMs
   if (value === null) LmdbItemTable.remove(key, writes)
   else LmdbItemTable.put(key, { value, version, expiresAtWallMs }, writes)
-  if (at === beneath) return 0
+  if (at === beneath && !item.isRepair) return 0
   if (beneath !== NEVER) LmdbExpiryIndex.remove(key, beneath, writes)
   if (at !== NEVER) LmdbExpiryIndex.put(key, at, writes)
   return Number(at !== NEVER) - Number(beneath !== NEVER)

@@ -89,13 +89,22 @@ export class LmdbExpiryIndex {
     OrderedTable.remove('expiries', encodeOrderedNumber(at) + key, writes)
   }
 
-  /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
-  *until(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
+  /**
+   * Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`.
+   *
+   * @param onDamaged - gets each key whose row fails only its second checksum. It is yielded all the same,
+   * because the first checksum covers all that such a row holds.
+   */
+  *until(
+    wallMs: Millis,
+    from: ExpiryIndexEntry,
+    onDamaged?: (key: Key) => void,
+  ): Generator<ExpiryIndexEntry, void> {
     for (const { key, value } of this.#table.from(encodeOrderedNumber(from.at) + from.key)) {
-      checkPayload('expiries', value)
-      const at = asMillis(decodeOrderedNumber(key))
-      if (at > wallMs) return
-      yield { key: asKey(key.slice(ORDERED_NUMBER_BYTES)), at }
+      const due = { key: asKey(key.slice(ORDERED_NUMBER_BYTES)), at: asMillis(decodeOrderedNumber(key)) }
+      if (!hasSoundPayload(value)) onDamaged?.(due.key)
+      if (due.at > wallMs) return
+      yield due
     }
   }
 }

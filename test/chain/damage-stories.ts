@@ -1,5 +1,6 @@
 /**
- * Joins from a member whose damage nobody has met yet. Random runs seldom bring the two together.
+ * Joins from a member whose damage nobody has met yet, and repairs of a row that an entry overtakes. Random
+ * runs seldom bring these together.
  * damage.test.ts runs these stories, and the mutants of sim/broken/damage-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
@@ -28,9 +29,29 @@ function expectOnlySenderDamaged(said: string): void {
   assert.ok(said.includes('n2 is damaged') && !said.includes('n3 is damaged'), said)
 }
 
+/** Runs commands in a chain that repairs single rows, and has the key `a`. @returns what the servers say. */
+function repair(...commands: string[]): string {
+  const world = new ScenarioWorld()
+  const start = ['cluster n1 n2 n3', 'finish-upgrade', 'tell', 'write n1 put a 1', 'settle']
+  return [...start, ...commands].map((command) => world.run(command)).join('\n')
+}
+
 export const DAMAGE_STORIES: Readonly<Record<string, () => Promise<void>>> = {
   'DamageStaysLocal: a join does not copy a damaged row': async () =>
     expectOnlySenderDamaged(joinFromDamagedTail('item')),
+  'RepairMatchesLog: a late row does not undo a deletion': async () => {
+    const deletion = ['write n1 delete a', 'sync n1', 'deliver n1 n2', 'sync n2', 'deliver n2 n3', 'sync n3']
+    const asking = ['damage-row n3 item a', 'read n3 a', 'deliver n3 n1']
+    assert.match(repair(...asking, ...deletion, 'settle', 'read n3 a as last'), /answers last \[none\]/)
+  },
+  'RepairMatchesLog: an early row waits until its position has committed': async () => {
+    const write = ['write n1 put a 2', 'sync n1', 'deliver n1 n2', 'sync n2', 'deliver n2 n3', 'sync n3']
+    // n1 asks n2, which does not answer in time, and then the tail, which has committed the new value.
+    const asking = ['damage-row n1 item a', 'meet-row n1 a', 'tick 300 n1', 'deliver n1 n3', 'deliver n3 n1']
+    const said = repair(...write, ...asking)
+    assert.match(said, /row-reply epoch=2 row=a at=2 2@2/)
+    assert.doesNotMatch(said, /repaired/)
+  },
   'a join that lacks a row does not end, and its sender is found damaged': async () =>
     expectOnlySenderDamaged(joinFromDamagedTail('skipped')),
 }

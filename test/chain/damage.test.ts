@@ -75,5 +75,51 @@ test('a joiner that loses rows of two snapshots in a row finds itself damaged, a
   expect(run(world, 'tick 100', 'settle', 'tick 100')).not.toContain('link-request')
 })
 
-// The store asserts DamageStaysLocal while these joins run.
+/** Starts a chain that repairs single rows, with the keys a, b and c. */
+function upgraded(cluster: string): ScenarioWorld {
+  const world = new ScenarioWorld()
+  run(
+    world,
+    cluster,
+    'finish-upgrade',
+    'tell',
+    ...['a', 'b', 'c'].map((key) => `write n1 put ${key} 1`),
+    'settle',
+  )
+  return world
+}
+
+test('a store with too many damaged rows is rebuilt whole', () => {
+  const world = upgraded('cluster n1 n2 damagedRowsMax=2')
+  const meet = (key: string) => run(world, `damage-row n2 item ${key}`, `meet-row n2 ${key}`, 'settle')
+  expect(meet('a') + meet('b')).not.toContain('is damaged')
+  expect(meet('c')).toContain('n2 is damaged: more than 2 rows')
+})
+
+test('a key that was damaged when it expired is deleted after its repair', () => {
+  const world = upgraded('cluster n1 n2')
+  run(world, 'write n1 put d 1 ttl=50', 'settle', 'damage-row n1 item d', 'tick 100', 'settle')
+  expect(run(world, 'tick 100')).toContain('{d=-}')
+})
+
+test('a scrub has the rows of all members repaired, and passes a row that is damaged at all of them', () => {
+  const world = upgraded('cluster n1 n2 n3')
+  run(world, 'damage-row n1 item a', 'damage-row n2 item c', 'order-scrub')
+  run(world, ...['n1', 'n2', 'n3'].map((member) => `damage-row ${member} item b`))
+  const said = run(world, ...Array.from({ length: 12 }, () => ['tick 300', 'settle']).flat())
+  expect(said.match(/n\d has a repaired row: \w/g)).toEqual([
+    'n1 has a repaired row: a',
+    'n2 has a repaired row: c',
+  ])
+  expect(said).toMatch(/scrub-ended epoch=2 \[\]/)
+  expect(said).not.toContain('is damaged')
+})
+
+test('a join goes on when its sender has repaired the row that it has met', () => {
+  const world = upgraded('cluster n1 n2 + n3 retainedBytesMax=1')
+  const said = run(world, 'damage-row n2 item b', 'config n1 n2 joining n3', 'tell', 'settle')
+  expect(said).toMatch(/n2 has a repaired row: b[\s\S]*n3 reports synced/)
+})
+
+// The store asserts DamageStaysLocal and RepairMatchesLog while these stories run.
 test.each(Object.entries(DAMAGE_STORIES))('%s', (_, story) => story())

@@ -168,6 +168,8 @@ function eventOf(
       return { type, server: above }
     case 'space':
       return { type, limit: null }
+    case 'damaged-row':
+      return { type, row: asKey('a'), reason: 'a bit has flipped' }
     case 'damaged':
     case 'storage-failed':
       return { type, reason: 'full' }
@@ -245,6 +247,10 @@ function eventOf(
       return message(asServerId('n3'), { type, epoch, request: 1, summary: null, isBusy: false })
     case 'scrub-verdict':
       return message(asServerId('n1'), { type, epoch, reason: 'outvoted' })
+    case 'row-request':
+      return message(asServerId('n1'), { type, epoch, row: asKey('a') })
+    case 'row-reply':
+      return message(asServerId('n1'), { type, epoch, row: asKey('a'), at: asSeq(1), copy: null })
     case 'scrub-ended':
       return message(asServerId('n1'), { type, epoch, progress: SCRUB })
     case 'config-request':
@@ -285,6 +291,7 @@ function summary(effect: Effect): string {
     case 'early-answer':
     case 'flush-store':
     case 'read-log':
+    case 'row':
     case 'damage':
       return effect.type
   }
@@ -320,6 +327,7 @@ const OUTSIDE: Record<EventType, Expected> = {
   'peer-down': '-',
   'storage-failed': '-',
   damaged: '-',
+  'damaged-row': 'damage',
   space: '-',
   'link-request': '-',
   'link-accept': '-',
@@ -343,6 +351,8 @@ const OUTSIDE: Record<EventType, Expected> = {
   'scrub-reply': '-',
   'scrub-verdict': '-',
   'scrub-ended': '-',
+  'row-request': '-',
+  'row-reply': '-',
 }
 
 const TABLE: Record<Role, Record<EventType, Expected>> = {
@@ -367,6 +377,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': 'link-request:n3',
     'storage-failed': '-',
     damaged: 'link-request:n3 report:member',
+    'damaged-row': 'damage link-request:n3 report:member',
     space: '-',
     'link-request': '-',
     'link-accept': '-',
@@ -390,6 +401,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'scrub-reply': '-',
     'scrub-verdict': 'damage link-request:n3 report:member',
     'scrub-ended': '-',
+    'row-request': '-',
+    'row-reply': '-',
   },
   waiting: {
     clock: '-',
@@ -411,6 +424,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': '-',
     'storage-failed': '-',
     damaged: 'link-request:n3 report:member',
+    'damaged-row': 'damage link-request:n3 report:member',
     space: '-',
     'link-request': '-',
     'link-accept': 'ack:n3',
@@ -434,6 +448,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'scrub-reply': '-',
     'scrub-verdict': 'damage link-request:n3 report:member',
     'scrub-ended': '-',
+    'row-request': '-',
+    'row-reply': '-',
   },
   head: {
     clock: '-',
@@ -455,6 +471,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': '-',
     'storage-failed': 'answer:CONNECTION_LOST',
     damaged: 'report:member',
+    'damaged-row': 'damage report:member',
     space: '-',
     'link-request': 'link-accept:n2 append:n2',
     'link-accept': '-',
@@ -478,6 +495,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'scrub-reply': '-',
     'scrub-verdict': 'damage report:member',
     'scrub-ended': '-',
+    'row-request': 'row-reply:n1',
+    'row-reply': '-',
   },
   middle: {
     clock: '-',
@@ -499,6 +518,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': 'link-request:n1',
     'storage-failed': '-',
     damaged: 'report:member',
+    'damaged-row': 'damage report:member',
     space: '-',
     'link-request': 'link-accept:n3 append:n3',
     'link-accept': '-',
@@ -522,6 +542,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'scrub-reply': '-',
     'scrub-verdict': 'damage report:member',
     'scrub-ended': '-',
+    'row-request': 'row-reply:n1',
+    'row-reply': '-',
   },
   tail: {
     clock: '-',
@@ -543,6 +565,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': 'link-request:n2',
     'storage-failed': '-',
     damaged: 'report:member',
+    'damaged-row': 'damage report:member',
     space: '-',
     'link-request': '-',
     'link-accept': '-',
@@ -566,6 +589,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'scrub-reply': '-',
     'scrub-verdict': 'damage report:member',
     'scrub-ended': '-',
+    'row-request': 'row-reply:n1',
+    'row-reply': '-',
   },
   only: {
     clock: '-',
@@ -587,6 +612,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'peer-down': '-',
     'storage-failed': 'answer:CONNECTION_LOST',
     damaged: 'report:member',
+    'damaged-row': 'damage report:member',
     space: '-',
     'link-request': '-',
     'link-accept': '-',
@@ -610,6 +636,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'scrub-reply': '-',
     'scrub-verdict': 'damage report:member',
     'scrub-ended': '-',
+    'row-request': 'row-reply:n1',
+    'row-reply': '-',
   },
   retired: OUTSIDE,
 }
@@ -637,6 +665,7 @@ test('EpochFence: a message of an older epoch changes nothing, and is answered w
   ]
   types.push('version-query', 'version-reply', 'barrier', 'barrier-reply', 'config-request')
   types.push('expiry-query', 'expiry-verdict', 'scrub-request', 'scrub-reply', 'scrub-verdict', 'scrub-ended')
+  types.push('row-request', 'row-reply')
   for (const role of ['head', 'middle', 'tail', 'joiner', 'waiting'] as const) {
     for (const type of types) {
       const { world, server } = worldOf(role)

@@ -11,7 +11,7 @@ import { RedisWire } from '../support/redis-wire.ts'
 
 async function untilRepaired(cluster: LocalCluster, name: string, repairs: number): Promise<void> {
   await until(
-    `${name} is rebuilt`,
+    `${name} is repaired`,
     async () => (await cluster.serverStatus(name))?.damage?.repairs === repairs,
   )
   await cluster.untilWhole()
@@ -19,7 +19,7 @@ async function untilRepaired(cluster: LocalCluster, name: string, repairs: numbe
 }
 
 test(
-  'a flipped bit is never served, used or saved, and its member is rebuilt',
+  'a flipped bit is never served, used or saved, and its member stays in the chain',
   () =>
     withCluster({ redis: 'proxy' }, async ({ cluster, connect }) => {
       const client = await connect()
@@ -28,6 +28,9 @@ test(
       const offsets = { head: -1, middle: 'balance='.length, tail: 'balance='.length }
       for (const [key, value] of Object.entries(values)) await client.put(key, value)
       const repairs = new Map<string, number>()
+      const epoch = async () =>
+        (await cluster.serverStatus(await memberAt(cluster, 'head')))?.replicas[0]?.epoch
+      const firstEpoch = await epoch()
       const damage = async (position: keyof typeof values, meet: (name: string) => Promise<void>) => {
         const name = await memberAt(cluster, position)
         const store = join(cluster.dataDirectory(name), 'chains', 'c0')
@@ -58,7 +61,9 @@ test(
         for (let read = 0; read < 30; read++) expect((await client.get('tail'))?.text()).toBe('balance=2000')
       })
 
-      // Each server now answers by itself, from a store that was rebuilt or has been the source of one.
+      expect(await epoch()).toBe(firstEpoch)
+
+      // Each server now answers by itself, from a store that was repaired.
       for (const { name } of cluster.servers) {
         const redis = await RedisWire.open(cluster.redisPort(name))
         expect(await redis.ask('MGET', 'head', 'middle', 'tail')).toMatch(/123456790.*=1000.*=2000/s)

@@ -21,6 +21,7 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   ['a join', { joins: 1 }, 2_000],
   ['a write and a head that becomes the tail', { members: 2, writes: 1, rotations: 1 }, 300],
   ['a write and a server that restarts', { members: 2, writes: 1, crashes: 1, restarts: 1 }, 5_000],
+  ['a put, a deletion and a damaged value (RepairMatchesLog)', { members: 2, writes: 2, flips: 1 }, 300],
   [
     'a crash and a cut, which may leave no member with a session',
     { members: 2, crashes: 1, partitions: 1, restarts: 1 },
@@ -48,6 +49,12 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
     'a write and a join by snapshot, one thing held up',
     { writes: 1, joins: 1, snapshots: true, holds: 1 },
     10_000,
+  ],
+  ['a put, a deletion and two damaged values, one thing held up', { writes: 2, flips: 2, holds: 1 }, 1_000],
+  [
+    'a write, a damaged value and a server that restarts',
+    { members: 2, writes: 1, flips: 1, crashes: 1, restarts: 1, holds: 0 },
+    1_000,
   ],
 ])('%s, in order', (_, scope, states) => {
   const search = explored(new ChainModel({ ...NOTHING, ...scope }))

@@ -14,7 +14,14 @@ import { DEFAULT_RAFT_SCOPE } from './raft/model.ts'
 type Ranges = Readonly<Record<string, readonly [min: number, max: number]>>
 
 const SHARED = { members: [1, 4], reads: [0, 9], crashes: [0, 9], hasty: [0, 9] } as const
-const CHAIN: Ranges = { ...SHARED, writes: [0, 9], joins: [0, 2], rotations: [0, 3], holds: [0, 20] }
+const CHAIN: Ranges = {
+  ...SHARED,
+  writes: [0, 9],
+  joins: [0, 2],
+  rotations: [0, 3],
+  flips: [0, 9],
+  holds: [0, 20],
+}
 const MOVE: Ranges = {
   ...SHARED,
   writes: [0, 4],

@@ -60,15 +60,19 @@ test('commands, transactions and scripts that need a damaged row fail as a whole
   expect(await redis.ask('SCAN', '0')).toContain('is damaged on n1')
   expect(await redis.ask('EXISTS', 'other')).toBe(':0\r\n')
   expect(await redis.ask('EVAL', `return redis.call('INCR', 'count')`, '1', 'count')).toBe(':1\r\n')
-  expect(server.status().damage?.marks).toEqual([{ chain: CHAIN, reason: 'a row fails its checksum' }])
+  expect(server.status()).toMatchObject({
+    damage: { marks: [] },
+    replicas: [{ damagedRows: 1, lostRows: 1 }],
+  })
 })
 
 test('a plain SET heals a damaged key, also in a store that has collections', async () => {
-  const { redis, damage } = await start()
+  const { redis, damage, server } = await start()
   await redis.ask('HSET', 'hash', ...Array.from({ length: 600 }, (_, i) => `field ${i}`))
   damage('balance')
   expect(await redis.ask('SET', 'balance', '7')).toBe('+OK\r\n')
   expect(await redis.ask('GET', 'balance')).toBe('$1\r\n7\r\n')
+  await expect.poll(() => server.status().damage).toMatchObject({ marks: [], found: 1, repairs: 1 })
 })
 
 test('a damaged field fails the reads that need it, and the cleanup of its hash stops nothing else', async () => {

@@ -12,7 +12,16 @@ import { readScrubRange } from '../../chain/extensions/scrub/read-range.ts'
 import { newScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { emptyEntry } from '../../protocol/entry.ts'
-import { asEpoch, asKey, asMillis, asSeq, asServerId, asSessionId } from '../../protocol/ids.ts'
+import {
+  asEpoch,
+  asKey,
+  asMillis,
+  asSeq,
+  asServerId,
+  asSessionId,
+  asSessionRequestNumber,
+  type RowId,
+} from '../../protocol/ids.ts'
 import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
 const directory = fs.mkdtempSync(join(os.tmpdir(), 'catenary-damaged-rows-'))
@@ -37,18 +46,18 @@ const READS: readonly ((store: LmdbStore) => unknown)[] = [
 ]
 const asText = (item: { value: Uint8Array } | null) =>
   item && { ...item, value: Buffer.from(item.value).toString('latin1') }
+const sessionRecord = (id: number) => ({
+  session: asSessionId(id),
+  owner: `owner ${id}`,
+  lastSeq: asSeq(1),
+  origins: [],
+})
 let expected: unknown[]
 
 beforeAll(async () => {
   const store = openLmdbStore({ path: original })
   store.apply({ ...emptyEntry(asEpoch(1), asSeq(1)), writes: WRITES })
-  for (const id of [1, 2, 3])
-    store.putSnapshotSession({
-      session: asSessionId(id),
-      owner: `owner ${id}`,
-      lastSeq: asSeq(1),
-      origins: [],
-    })
+  for (const id of [1, 2, 3]) store.putSnapshotSession(sessionRecord(id))
   await store.flush()
   expected = READS.map((read) => read(store))
   await store.close()
@@ -96,14 +105,23 @@ function orDamage<Result>(read: () => Result): Result | DamagedRowError {
   }
 }
 
-test('100 random damaged rows are all found, and none is served or copied', {
+test('100 random damaged rows are all found, and none is served or backed up', {
   timeout: 120_000,
 }, async () => {
   for (const how of fc.sample(fc.noBias(damages), { seed: 47, numRuns: 100 })) {
     const [path, name] = [copyOfOriginal(), JSON.stringify(how)]
     await damage(path, how)
     const reports: string[] = []
-    const store = orDamage(() => openLmdbStore({ path, onDamage: (reason) => reports.push(reason) }))
+    const rows = new Set<RowId | null>()
+    const store = orDamage(() =>
+      openLmdbStore({
+        path,
+        onDamage: (reason, where) => {
+          reports.push(reason)
+          rows.add(where?.row ?? null)
+        },
+      }),
+    )
     if (store instanceof DamagedRowError) continue
     // A single read cannot see that a row has left its place, as one does here if its key changes. The next
     // test flips keys where they are.
@@ -111,15 +129,40 @@ test('100 random damaged rows are all found, and none is served or copied', {
     else if (how.kind !== 'flip-key') expectRightOrRefused(store, name)
     const backup = orDamage(() => [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : [])))
     if (!(backup instanceof DamagedRowError)) expect(backup, name).toEqual(expected.at(-2))
-    expect(() => [...store.checkRows(null)], name).toThrow(DamagedRowError)
-    await expect(
-      store.file.compact(() => {}),
-      name,
-    ).rejects.toThrow(DamagedRowError)
-    expect(reports, name).not.toEqual([])
+    const check = () => [...store.checkRows(null)]
+    if (how.kind === 'remove' || how.kind === 'flip-key' || orDamage(check) instanceof DamagedRowError) {
+      expect(check, name).toThrow(DamagedRowError)
+      await expect(
+        store.file.compact(() => {}),
+        name,
+      ).rejects.toThrow(DamagedRowError)
+      expect(rows, name).toContain(null)
+    } else await expectRepairedAlone(store, path, rows, name)
     await store.close()
   }
 })
+
+/** Checks a store in which only a value is damaged. It stays damaged through a compaction, until its repair. */
+async function expectRepairedAlone(store: LmdbStore, path: string, rows: Set<RowId | null>, name: string) {
+  await store.file.compact(() => {})
+  expectRightOrRefused(store, name)
+  expect([...rows], name).not.toContain(null)
+  // The row of a long key's marker holds nothing that its key checksum does not cover.
+  expect(rows.size, name).toBeLessThanOrEqual(1)
+  for (const row of rows) {
+    const write = WRITES.find(({ key }) => key === row)
+    if (write !== undefined) store.repairItem({ ...write, version: asSeq(1) })
+    else store.repairSession(sessionRecord(Number(row)))
+  }
+  await store.close()
+  const repaired = openLmdbStore({ path, onDamage: (reason) => expect.fail(`${name}: ${reason}`) })
+  Array.from(repaired.checkRows(null))
+  expect(
+    READS.map((read) => read(repaired)),
+    name,
+  ).toEqual(expected)
+  await repaired.close()
+}
 
 /** Flips a bit of a text in place, as a bad disk would. A page that was split may have stale copies of it. */
 function flipText(path: string, text: string, offset = 0): void {
@@ -150,17 +193,36 @@ test.each([0, 1, 2, 5, 6])('a flip in byte %i of a key hides no row', async (off
 
 test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open store', async (text) => {
   const path = copyOfOriginal()
-  const store = openLmdbStore({ path })
+  const reports: string[] = []
+  const store = openLmdbStore({ path, onDamage: (reason) => reports.push(reason) })
   const [scrub, nowMs] = [newScrubState(), asMillis(0)]
   const member = { self: asServerId('n1'), store, limits: CHAIN_LIMITS, nowMs, wallMs: nowMs, scrub }
   const scrubSessions = () => {
     for (const after of [null, { number: 3, key: asKey('') }])
       readScrubRange(member, { type: 'rows', table: 'sessions', after, limit: 10 })
-    return scrub.damage
+    return reports[0] ?? null
   }
   expect(scrubSessions()).toBeNull()
   flipText(path, text)
   expect(scrubSessions()).toMatch(/does not match its checksum/)
+  await store.close()
+})
+
+test('a damaged session stays damaged through its entries and a restart, until it expires', async () => {
+  const [path, session] = [copyOfOriginal(), asSessionId(2)]
+  flipText(path, 'owner 2')
+  const first = openLmdbStore({ path })
+  const [requestNumber, result] = [asSessionRequestNumber(1), { type: 'unmatched', current: null } as const]
+  const origin = { session, requestNumber, answeredBelow: requestNumber, result }
+  first.apply({ ...emptyEntry(asEpoch(1), asSeq(2)), origin })
+  first.setMeta({ damagedRows: [session, asKey('key 1')] })
+  await first.close()
+  const store = openLmdbStore({ path, onDamage: (_, where) => expect(where?.row).toBe(session) })
+  expect(() => store.results(session)).toThrow(DamagedRowError)
+  expect([store.sessionCount, store.meta.damagedRows]).toEqual([3, [2, 'key 1']])
+  store.apply({ ...emptyEntry(asEpoch(1), asSeq(3)), sessions: { expired: [session] } })
+  await store.flush()
+  expect(store.sessionsAfter(asSessionId(0), 9)).toEqual([1, 3].map(sessionRecord))
   await store.close()
 })
 

@@ -81,6 +81,14 @@ export class StoreModel implements Omit<CleanStore, 'checksums'> {
     if ((this.session(record.session)?.lastSeq ?? 0) <= record.lastSeq) this.#store(record)
   }
 
+  repairItem(item: StoredItem): void {
+    this.putSnapshotItem(item)
+  }
+
+  repairSession(record: ClientSessionRecord): void {
+    this.putSnapshotSession(record)
+  }
+
   clear(): void {
     this.#items = []
     this.#sessions = []

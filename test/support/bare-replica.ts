@@ -13,7 +13,8 @@ import type { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
-import { asIncarnation, asMillis, type RequestId, type ServerId } from '../../protocol/ids.ts'
+import { asIncarnation, asMillis, type RequestId, type RowId, type ServerId } from '../../protocol/ids.ts'
+import { DamageableStore } from '../../sim/server/damageable-store.ts'
 import { ManualSyncWal } from './manual-sync-wal.ts'
 
 export const FAR_FUTURE_MS = asMillis(1e15)
@@ -42,12 +43,19 @@ export abstract class StandaloneReplica<Store extends MemoryStore> implements Re
   flushes = 0
   readonly #options: BareOptions<Store>
   #core: ProtocolCore | null = null
+  /** The damaged values that the store has met, and that the replica has not heard of yet. */
+  readonly #untoldRows = new Map<RowId, string>()
 
   constructor(options: BareOptions<Store>) {
     this.id = options.self
     this.store = options.store
     this.#options = options
+    if (this.store instanceof DamageableStore)
+      this.store.onDamage = (reason, where) =>
+        where?.row == null ? this.reportDamage?.(reason) : void this.#untoldRows.set(where.row, reason)
   }
+
+  reportDamage?(reason: string): void
 
   /** The time that the replica receives at the beginning of an iteration. */
   protected abstract get clock(): { readonly nowMs: number; readonly wallMs: number }
@@ -87,6 +95,8 @@ export abstract class StandaloneReplica<Store extends MemoryStore> implements Re
     const core = makeCore({ ...options, incarnation: this.incarnation })
     restoreReplica(core.replica, this.log.records, this)
     this.#core = core
+    if (this.store instanceof DamageableStore) this.store.checkAtOpen()
+    for (const row of this.store.meta.damagedRows ?? []) this.#untoldRows.set(row, 'a row is damaged')
     this.iterate([{ type: 'lease', untilMs: FAR_FUTURE_MS }])
   }
 
@@ -94,6 +104,7 @@ export abstract class StandaloneReplica<Store extends MemoryStore> implements Re
   crash(): void {
     this.#core = null
     this.flushes = 0
+    this.#untoldRows.clear()
   }
 
   /**
@@ -116,8 +127,20 @@ export abstract class StandaloneReplica<Store extends MemoryStore> implements Re
     this.#core?.step(event, this)
   }
 
+  protected tellDamage(): void {
+    for (const [row, reason] of this.#untoldRows) this.handle({ type: 'damaged-row', row, reason })
+    this.#untoldRows.clear()
+  }
+
   endIteration(): void {
+    this.tellDamage()
     this.#core?.step({ type: 'flush' }, this)
+    // A server begins another iteration at once if the flush has met a row that the replica does not know.
+    if ([...this.#untoldRows.keys()].some((row) => this.replica?.damagedRows.has(row) === false)) {
+      this.tellDamage()
+      this.#core?.step({ type: 'flush' }, this)
+    }
+    this.#untoldRows.clear()
   }
 }
 

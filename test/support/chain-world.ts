@@ -16,6 +16,7 @@ import {
   asServerId,
   type Key,
   type RequestId,
+  type RowId,
   type Seq,
   type ServerId,
 } from '../../protocol/ids.ts'
@@ -64,6 +65,7 @@ export type Effect =
   | { readonly type: 'flush-store' }
   | { readonly type: 'read-log'; readonly after: Seq }
   | { readonly type: 'damage'; readonly reason: string }
+  | { readonly type: 'row'; readonly row: RowId; readonly state: 'damaged' | 'repaired' }
 
 /** The messages in flight from one server to another, in order. */
 export interface Link {
@@ -112,7 +114,6 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     this.logIndex = logOnDisk
     this.#world = world
     this.store.onApply = (entry) => world.watcher?.onCommitted(this, entry)
-    this.store.onDamage = (reason) => this.reportDamage(reason)
   }
 
   protected get clock() {
@@ -133,9 +134,13 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     if (entry !== null) this.#world.watcher?.onAppended(entry, event.command, this.clock.wallMs)
   }
 
-  override endIteration(): void {
+  protected override tellDamage(): void {
+    super.tellDamage()
     if (this.mark !== null && this.replica?.damage === null)
       this.handle({ type: 'damaged', reason: this.mark })
+  }
+
+  override endIteration(): void {
     super.endIteration()
     this.store.endIteration()
     this.#world.afterIteration(this)
@@ -211,7 +216,11 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     return { order: this.#world.scrubOrder, isBusy: false, runningCount: 1 }
   }
 
-  reportDamage(reason: string): void {
+  reportRow(row: RowId, state: 'damaged' | 'repaired'): void {
+    if (this.mark === null) this.#show({ type: 'row', row, state }, () => `has a ${state} row ${row}`)
+  }
+
+  override reportDamage(reason: string): void {
     if (this.mark !== null) return
     this.mark = reason
     this.#show({ type: 'damage', reason }, () => `is damaged: ${reason}`)

@@ -1,5 +1,6 @@
 import type { CacheDelegationHolder, ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
+import { orIfDamaged } from '../../chain/recovery/damage.ts'
 import type { SnapshotPage } from '../../chain/recovery/snapshot-state.ts'
 import { localDurableSeq } from '../../chain/state.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
@@ -198,8 +199,17 @@ export class ScenarioWorld {
           asKey(words[1] ?? ''),
           verb === 'row-stale' ? 'stale' : 'missing',
         )
-      case 'damage-row':
-        return this.#server(first).store.damageRow(words[1] as RowDamageKind, asKey(words[2] ?? ''))
+      case 'damage-row': {
+        const [, kind, row = ''] = words
+        const id = kind === 'session' ? asSessionId(Number(row)) : asKey(row)
+        return this.#server(first).store.damageRow(kind as RowDamageKind, id)
+      }
+      case 'meet-row': {
+        // The store reads a row for somebody else than the replica, such as a backup.
+        const server = this.#server(first)
+        orIfDamaged(() => server.store.get(asKey(words[1] ?? '')), null)
+        return server.iterate([])
+      }
       case 'space': {
         // `space n2 full`, or with a window of 200 bytes `space n2 low 200`
         const level = SPACE_LEVELS.find((one) => one === words[1])
@@ -428,7 +438,7 @@ export class ScenarioWorld {
 
   #onEffect(server: ChainServer, effect: Effect): void {
     const line = this.#describe(effect)
-    if (!this.#quiet || ['reply', 'early-answer', 'report', 'recall', 'damage'].includes(effect.type))
+    if (!this.#quiet || ['reply', 'early-answer', 'report', 'recall', 'damage', 'row'].includes(effect.type))
       this.#lines.push(`${server.id} ${line}`)
   }
 
@@ -441,7 +451,7 @@ export class ScenarioWorld {
       case 'reply':
         return `answers ${this.#names.get(effect.request)} ${describeResult(effect.result)}`
       case 'report':
-        return `reports ${effect.report.state} epoch=${effect.report.epoch}${effect.report.suspects === null ? '' : ` suspects=${effect.report.suspects}`}${effect.report.damage === undefined ? '' : ' damaged'}`
+        return `reports ${effect.report.state} epoch=${effect.report.epoch}${effect.report.suspects === null ? '' : ` suspects=${effect.report.suspects}`}${effect.report.damage === undefined ? '' : ' damaged'}${effect.report.hasLostRow && effect.report.damage === undefined ? ' with a lost row' : ''}`
       case 'recall':
         return `asks ${effect.holder.client}/${effect.holder.call} to return ${effect.key}`
       case 'early-answer': {
@@ -454,6 +464,8 @@ export class ScenarioWorld {
         return `read-log after=${effect.after}`
       case 'damage':
         return `is damaged: ${effect.reason}`
+      case 'row':
+        return `has a ${effect.state} row: ${typeof effect.row === 'number' ? 'session ' : ''}${effect.row}`
     }
   }
 }
@@ -554,6 +566,13 @@ function describeMessage(message: ChainMessage): string {
       return `${head} at=${showPosition(message.at)} ${showScrubRange(message.range)}`
     case 'scrub-reply':
       return `${head} ${message.summary === null ? 'no summary' : `rows=${message.summary.count}`}`
+    case 'row-request':
+      return `${head} row=${message.row}`
+    case 'row-reply': {
+      const { row, at, copy } = message
+      const shown = copy === null || 'key' in copy ? showVersion(copy) : `results=${copy.origins.length}`
+      return `${head} row=${row} at=${at} ${shown}`
+    }
     case 'scrub-verdict':
       return head
     case 'scrub-ended':

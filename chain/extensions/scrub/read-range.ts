@@ -1,5 +1,5 @@
 /** Reads one range of a member's own rows, checks what one member alone can check, and sums the rows up. */
-import { asKey, asMillis, asSessionId } from '../../../protocol/ids.ts'
+import { asKey, asMillis, asSessionId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import {
@@ -9,7 +9,12 @@ import {
   type ScrubRowId,
   type ScrubSummary,
 } from '../../../protocol/scrub.ts'
-import { type CleanStore, DamagedRowError } from '../../store/clean-store.ts'
+import {
+  type CleanStore,
+  DamagedRowError,
+  type ScanOptions,
+  type StoredItem,
+} from '../../store/clean-store.ts'
 import { RowDigest } from '../../store/row-digest.ts'
 import { payOwedBytes, ROW_OVERHEAD_BYTES } from './pace.ts'
 import type { ScrubbedMember } from './scrub-state.ts'
@@ -29,12 +34,18 @@ const RESULT_BYTES = 64
  * The work is bounded by the range's limit and by `scrubBytesMax`, whatever the other members have. Members
  * with equal rows end at the same row.
  *
- * @returns null if the member's own rows are damaged. `scrub.damage` then says why.
+ * @param isLost - whether a key's value is damaged at every member. Default: no key's is.
+ * @returns null if the member's own rows are damaged. `scrub.damage` then says why, unless the damaged row can
+ * be repaired alone.
  */
-export function readScrubRange(member: ScrubbedMember, range: ScrubRange): ScrubSummary | null {
+export function readScrubRange(
+  member: ScrubbedMember,
+  range: ScrubRange,
+  isLost: (key: Key) => boolean = () => false,
+): ScrubSummary | null {
   const { store, limits, scrub } = member
   try {
-    const rows = readRows(store, range, limits.scrubBytesMax)
+    const rows = readRows(store, range, limits.scrubBytesMax, isLost)
     if (range.type === 'row') return summarize(rows.filter((row) => isSameRow(row, range.row)))
     payOwedBytes(member, rows.reduce(addRowBytes, 0))
     checkOrder(range.after, rows)
@@ -47,7 +58,7 @@ export function readScrubRange(member: ScrubbedMember, range: ScrubRange): Scrub
     return summarize(rows)
   } catch (error) {
     if (!(error instanceof DamagedRowError)) throw error
-    scrub.damage = error.message
+    if (error.row === null) scrub.damage = error.message
     return null
   }
 }
@@ -56,21 +67,28 @@ const addRowBytes = (bytes: number, { key, content }: Row): number =>
   bytes + ROW_OVERHEAD_BYTES + key.length + content.length
 
 /** For a range of one row, it may return another row if that one does not exist. */
-function readRows(store: CleanStore, range: ScrubRange, bytesMax: number): Row[] {
+function readRows(
+  store: CleanStore,
+  range: ScrubRange,
+  bytesMax: number,
+  isLost: (key: Key) => boolean,
+): Row[] {
   const [row, after, limit] = range.type === 'row' ? [range.row, null, 1] : [null, range.after, range.limit]
   const { table } = range
   switch (table) {
     case 'items':
       // Unlike `get`, a scan neither uses nor fills the read cache.
-      return store
-        .scan({ prefix: row?.key ?? NO_KEY, after: after?.key ?? null, limit, bytesMax })
-        .map(({ key, value, version, expiresAtWallMs }) => ({
-          number: 0,
-          key,
-          version,
-          expiresAtWallMs,
-          content: value,
-        }))
+      return scanUpToLostRow(
+        store,
+        { prefix: row?.key ?? NO_KEY, after: after?.key ?? null, limit, bytesMax },
+        isLost,
+      ).map(({ key, value, version, expiresAtWallMs }) => ({
+        number: 0,
+        key,
+        version,
+        expiresAtWallMs,
+        content: value,
+      }))
     case 'expiries': {
       const from = row ?? (after === null ? { number: 0, key: '' } : { ...after, key: `${after.key}\0` })
       return store
@@ -81,6 +99,21 @@ function readRows(store: CleanStore, range: ScrubRange, bytesMax: number): Row[]
       return readSessions(store, row === null ? (after?.number ?? 0) : row.number - 1, { limit, bytesMax })
     default:
       return unreachable(table)
+  }
+}
+
+/** A lost row gets a range of its own, and counts as empty. So the members agree, and the scrub goes on. */
+function scanUpToLostRow(
+  store: CleanStore,
+  options: ScanOptions,
+  isLost: (key: Key) => boolean,
+): StoredItem[] {
+  try {
+    return store.scan(options)
+  } catch (error) {
+    if (!(error instanceof DamagedRowError && typeof error.row === 'string' && isLost(error.row))) throw error
+    if (options.limit > 1) return scanUpToLostRow(store, { ...options, limit: options.limit >> 1 }, isLost)
+    return [{ key: error.row, value: new Uint8Array(0), version: NO_SEQ, expiresAtWallMs: asMillis(0) }]
   }
 }
 

@@ -8,9 +8,10 @@
  */
 import { successorOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
-import { isSameLogPosition, type ServerId } from '../../../protocol/ids.ts'
+import { isSameLogPosition, type Key, type ServerId } from '../../../protocol/ids.ts'
 import type { ScrubProgress } from '../../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../../events.ts'
+import { isRowLost, otherServingMembers } from '../../recovery/damage.ts'
 import { isHead, type Replica } from '../../state.ts'
 import { isStepDue, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
@@ -29,9 +30,6 @@ const mayVote = ({ serving, incoming, damage, decodeFailure, scrub }: Replica): 
 
 const leadsScrub = (replica: Replica): boolean => isHead(replica) && mayVote(replica)
 
-const otherVoters = ({ config, self }: Replica): ServerId[] =>
-  (config?.members ?? []).flatMap(({ server, serving }) => (serving && server !== self ? server : []))
-
 /** Plans the steps until the next tick, and gives up a step whose request or reply was lost. */
 export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
   const { scrub, nowMs, limits } = replica
@@ -39,7 +37,7 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
   forgetStepsOfOldEpoch(replica)
   if (!leadsScrub(replica)) return
   if (scrub.round !== null && nowMs - scrub.round.sentAt >= limits.stallMs) scrub.round = null
-  const voters = [replica.self, ...otherVoters(replica)]
+  const voters = [replica.self, ...otherServingMembers(replica)]
   const progress = planScrubSteps(replica, out.scrubConditions ?? ALONE_AND_IDLE, voters)
   // The end of a scrub is repeated now and then, because members change and messages get lost.
   if (progress?.isRunning === false) announce(replica, progress, out)
@@ -77,7 +75,7 @@ function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
 function announce(replica: Replica, progress: ScrubProgress, out: ReplicaOutbox): void {
   const { config } = replica
   if (config === null) return
-  for (const server of otherVoters(replica))
+  for (const server of otherServingMembers(replica))
     out.send(server, { type: 'scrub-ended', epoch: config.epoch, progress })
 }
 
@@ -100,7 +98,8 @@ function onRequest(replica: Replica, message: ScrubRequest, out: ReplicaOutbox):
   const { scrub, config, self, hasPrimary } = replica
   if (config === null) return
   const successor = successorOf(config, self)
-  if (hasPrimary && isHead(replica)) for (const backup of otherVoters(replica)) out.send(backup, message)
+  if (hasPrimary && isHead(replica))
+    for (const backup of otherServingMembers(replica)) out.send(backup, message)
   else if (successor !== null) out.send(successor.server, message)
   scrub.awaited = message
   readRangeIfAtPosition(replica)
@@ -115,7 +114,8 @@ export function readRangeIfAtPosition(replica: Replica): void {
   const isAtPosition = isSameLogPosition(log.commit, awaited.at)
   if (!isAtPosition && log.commit.seq < awaited.at.seq) return
   scrub.awaited = null
-  const summary = isAtPosition && mayVote(replica) ? readScrubRange(replica, awaited.range) : null
+  const isLost = (key: Key) => isRowLost(replica, key)
+  const summary = isAtPosition && mayVote(replica) ? readScrubRange(replica, awaited.range, isLost) : null
   scrub.reply = { ...awaited, summary }
 }
 
@@ -143,10 +143,10 @@ function onReply(
   forgetStepsOfOldEpoch(replica)
   const { scrub, config, self, store } = replica
   const { round } = scrub
-  const voters = [self, ...otherVoters(replica)]
+  const voters = [self, ...otherServingMembers(replica)]
   if (config === null || round?.request !== request || !voters.includes(from)) return
   if (summary === null || !leadsScrub(replica)) {
-    // The step is repeated after the next pause. A damaged member is about to leave the chain.
+    // The step is repeated after the next pause. By then a damaged member has its row, or has left.
     scrub.round = null
     pauseSteps(replica)
     return

@@ -2,7 +2,7 @@ import { findMember } from '../../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import { describeChainRole } from '../../configuration.ts'
 import { waitingReadCount } from '../../read-path.ts'
-import { orIfDamaged } from '../../recovery/damage.ts'
+import { isRowLost, orIfDamaged } from '../../recovery/damage.ts'
 import { describeDecodeFailure } from '../../recovery/decode-failures.ts'
 import { isLeaseValid, type Replica } from '../../state.ts'
 import { hasBackgroundWork } from '../background/background.ts'
@@ -14,6 +14,7 @@ import { waitingRequestCount } from '../waiting-requests.ts'
 export function replicaStatus(replica: Replica): ReplicaStatus {
   const { log, config, downstream, upstream } = replica
   const foreign = orIfDamaged(() => summarizeKeysOfOtherChains(replica), { copied: 0, any: true })
+  const damagedRows = [...replica.damagedRows.keys()]
   return {
     chain: replica.chain,
     role: describeChainRole(replica),
@@ -49,6 +50,11 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     delegationWaitMs: Math.round(replica.delegations.recalls.waitedMs),
     waitingReads: waitingReadCount(replica),
     suspects: replica.suspects,
+    ...(damagedRows.length > 0 && {
+      damagedRows: damagedRows.length,
+      lostRows:
+        replica.serving || replica.standsBy ? damagedRows.filter((row) => isRowLost(replica, row)).length : 0,
+    }),
     unreadable:
       replica.decodeFailure === null
         ? null
@@ -65,6 +71,7 @@ export const isReplicaIdle = (replica: Replica): boolean =>
   replica.log.dirtyCount === 0 &&
   waitingRequestCount(replica) === 0 &&
   replica.query === null &&
+  replica.rowRequest === null &&
   !hasBackgroundWork(replica) &&
   replica.delegations.count === 0 &&
   replica.upstream?.linked !== false &&

@@ -2,6 +2,7 @@
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
 import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
 import { chooseAmong, chooseMembers } from '../choose/choose.ts'
+import { currentReplicaReport } from '../view.ts'
 import { dismissalOf } from './leaving.ts'
 
 export function beginJoin(chain: AssessedChain): ChainConfigChange | null {
@@ -48,7 +49,7 @@ export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
       reason: `${why}: it no longer joins ${config.chain}`,
     }
   }
-  if (reportedReplicaState(chain, joiner) !== 'synced') return null
+  if (reportedReplicaState(chain, joiner) !== 'synced') return replaceJoinerForLostRow(chain, joiner)
   // Mutant: joiner-serves-at-once
   const appended = { server, incarnation, serving: false, leaving: false }
   return {
@@ -57,6 +58,26 @@ export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
     joining: null,
     reason: `${server} has caught up: appended to ${config.chain}, to serve after the handoff`,
   }
+}
+
+/**
+ * Lets a server that has data of the chain join instead of an empty one, if the members have lost a row. The
+ * copy to the empty server cannot pass that row, whereas the other server may bring it back.
+ */
+function replaceJoinerForLostRow(chain: AssessedChain, joiner: AssessedServer): ChainConfigChange | null {
+  const { view, config, reports, staying } = chain
+  const hasData = ({ server }: AssessedServer) => {
+    const held = view.servers.get(server)?.holds[config.chain]
+    return held !== undefined && held.damage === undefined
+  }
+  if (hasData(joiner) || !staying.some((one) => currentReplicaReport(reports, config, one)?.hasLostRow))
+    return null
+  const spare = chain.spares().find((one) => canCarry(one) && hasData(one))
+  if (spare === undefined) return null
+  return joinOf(
+    spare,
+    `${config.chain} has lost a row: ${spare.server} may have it, and joins instead of ${joiner.server}`,
+  )
 }
 
 /**

@@ -20,6 +20,7 @@ export const ACTION_KIND = {
   TIME: 14,
   HOLD: 15,
   RELEASE: 16,
+  DAMAGE: 17,
 } as const
 
 export const encodeAction = (kind: number, a = 0, b = 0): number => (kind << 16) | (a << 8) | b
@@ -80,6 +81,7 @@ export function describeChainAction(action: number, nameOf: NameOf): string {
     [ACTION_KIND.START]: `${a} starts again (outcome ${action & 255} of the crash)`,
     [ACTION_KIND.RENEW]: `${a} opens its next session`,
     [ACTION_KIND.HASTY]: `the clock of ${a} runs ahead`,
+    [ACTION_KIND.DAMAGE]: `${a} finds the value of the key damaged`,
     [ACTION_KIND.TIME]: 'time passes',
     [ACTION_KIND.HOLD]: `${nameOfThing(first, nameOf)} is held up`,
     [ACTION_KIND.RELEASE]: `${nameOfThing(first, nameOf)} goes on`,

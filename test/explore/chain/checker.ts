@@ -16,6 +16,8 @@ interface Committed {
   readonly name: string
   /** Number of the write that created the entry, or 0 if no write did. */
   readonly write: number
+  /** Whether the key is absent after the entry, because it or an earlier one has deleted it. */
+  readonly deletes: boolean
 }
 
 /** The part of the history that later checks depend on. */
@@ -36,8 +38,12 @@ export const FIRST_READ_REQUEST_ID = 100
 
 const nameOf = ({ epoch, seq }: Pick<Entry, 'epoch' | 'seq'>) => `${epoch}/${seq}`
 
-/** Each write stores its own number, so a value identifies its write. */
-const writeOf = (entry: Entry): number => entry.writes[0]?.value?.[0] ?? 0
+/** The number of the only write that may delete the key. */
+export const DELETING_WRITE = 2
+
+/** Each other write stores its own number, so a value identifies its write. */
+const writeOf = ({ writes: [write] }: Entry): number =>
+  write === undefined ? 0 : (write.value?.[0] ?? DELETING_WRITE)
 
 /**
  * Checks what clients can observe. Each distinct state of the checker is stored once and named by a number.
@@ -123,7 +129,8 @@ export class ClientHistoryChecker {
     const write = writeOf(entry)
     if (record.writes[write - 1] === 'refused')
       throw new GuaranteeViolationError(`write ${write} was refused, and it is committed`)
-    return { id: this.intern({ ...record, order: [...record.order, { name, write }] }), isNew: true }
+    const deletes = write === 0 ? record.order.at(-1)?.deletes === true : entry.writes[0]?.value === null
+    return { id: this.intern({ ...record, order: [...record.order, { name, write, deletes }] }), isNew: true }
   }
 
   reply(id: number, request: RequestId, result: WriteResult | ReadResult | Failure): number {
@@ -148,6 +155,8 @@ export class ClientHistoryChecker {
         throw new GuaranteeViolationError(`write ${write} is refused, and it was committed`)
       return this.#setWrite(record, write - 1, definite ? 'refused' : 'unknown')
     }
+    // A deletion of an absent key has no effect that could be checked.
+    if (result.type === 'unmatched') return this.#setWrite(record, write - 1, 'acknowledged')
     const version = result.type === 'written' ? result.version : 0
     if (record.order[version - 1]?.write !== write)
       throw new GuaranteeViolationError(
@@ -169,7 +178,8 @@ export class ClientHistoryChecker {
     if (result.type !== 'values') throw new GuaranteeViolationError(`a read is answered with ${result.type}`)
     if (!result.committed) throw new GuaranteeViolationError('a strong read shows what is not committed')
     const [value] = result.values
-    const shown = value?.version ?? 0
+    const isDeleted = value == null && record.order[result.at - 1]?.deletes === true
+    const shown = isDeleted ? result.at : (value?.version ?? 0)
     if (shown > record.order.length)
       throw new GuaranteeViolationError(`a read shows version ${shown}, committed are ${record.order.length}`)
     if (shown < least)
@@ -177,7 +187,7 @@ export class ClientHistoryChecker {
         `not linearizable: a read shows version ${shown}, ${least} had been seen before it began`,
       )
     const write = record.order[shown - 1]?.write ?? 0
-    if (write !== (value?.value[0] ?? 0))
+    if (!isDeleted && write !== (value?.value[0] ?? 0))
       throw new GuaranteeViolationError(`a read shows a value that was not written at ${shown}`)
     return this.intern({ ...record, reads, floor: Math.max(record.floor, shown) })
   }

@@ -16,6 +16,7 @@ import {
 import {
   CLOCK_JUMP_BUDGET_SHIFT,
   CRASH_BUDGET_SHIFT,
+  FLIP_BUDGET_SHIFT,
   PARTITION_BUDGET_SHIFT,
   RESTART_BUDGET_SHIFT,
   remainingBudget,
@@ -85,6 +86,8 @@ export class EnabledActions {
       if (server.takesReads && reads.length < this.#parts.scope.reads)
         actions.push(encodeAction(ACTION_KIND.READ, i))
       if (remainingBudget(budget, CRASH_BUDGET_SHIFT) > 0) actions.push(encodeAction(ACTION_KIND.CRASH, i))
+      if (remainingBudget(budget, FLIP_BUDGET_SHIFT) > 0 && server.value === 'sound')
+        actions.push(encodeAction(ACTION_KIND.DAMAGE, i))
       if (remainingBudget(budget, CLOCK_JUMP_BUDGET_SHIFT) > 0 && server.config !== null)
         actions.push(encodeAction(ACTION_KIND.HASTY, i))
       if (

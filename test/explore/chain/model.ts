@@ -19,6 +19,7 @@ import type { ChainLimits } from '../../../chain/limits.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ServerId } from '../../../protocol/ids.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
 import type { BreakableRule } from '../../../sim/broken/rule.ts'
 import { StringInterner } from '../../../sim/interner.ts'
 import {
@@ -43,6 +44,7 @@ import { MODEL_CHAIN_ID, serverMachine } from './server.ts'
 import {
   CLOCK_JUMP_BUDGET_SHIFT,
   CRASH_BUDGET_SHIFT,
+  FLIP_BUDGET_SHIFT,
   PARTITION_BUDGET_SHIFT,
   RESTART_BUDGET_SHIFT,
   StateLayout,
@@ -130,7 +132,7 @@ export class ChainModel implements ExplorableModel {
 
   /** Builds the initial state: every member has the first configuration, and all links are established. */
   #begin(): Int32Array {
-    const { members, writes, crashes, partitions, restarts, hasty } = this.#scope
+    const { members, writes, crashes, partitions, restarts, hasty, flips } = this.#scope
     const config: ChainConfig = {
       chain: MODEL_CHAIN_ID,
       epoch: asEpoch(1),
@@ -139,6 +141,7 @@ export class ChainModel implements ExplorableModel {
         .map((server) => ({ server, incarnation: asIncarnation(1), serving: true, leaving: false })),
       joining: null,
       slots: [[0, 16_383]],
+      ...(flips > 0 && { protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest }),
     }
     const servers = this.#ids.map((server) => ({ server, incarnation: 1, holds: null }))
     const state = this.#steps.next
@@ -149,6 +152,7 @@ export class ChainModel implements ExplorableModel {
       (crashes << CRASH_BUDGET_SHIFT) |
       (partitions << PARTITION_BUDGET_SHIFT) |
       (restarts << RESTART_BUDGET_SHIFT) |
+      (flips << FLIP_BUDGET_SHIFT) |
       (hasty << CLOCK_JUMP_BUDGET_SHIFT) |
       (TIME_STEPS_MAX << TIME_STEP_BUDGET_SHIFT)
     state[this.#row.holdsLeftAt] = this.#scope.holds ?? 0

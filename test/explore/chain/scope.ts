@@ -23,6 +23,11 @@ export interface ChainScope {
    */
   readonly hasty: number
   /**
+   * Number of times that a server finds the value of the key damaged. If it is above 0, the chain repairs
+   * single rows, and the second write deletes the key.
+   */
+  readonly flips: number
+  /**
    * If true, replicas drop each entry from their log as soon as it commits, so a member that lags needs a
    * snapshot.
    */
@@ -46,6 +51,7 @@ export const DEFAULT_CHAIN_SCOPE: ChainScope = {
   rotations: 0,
   restarts: 0,
   hasty: 0,
+  flips: 0,
   snapshots: false,
   holds: null,
 }

@@ -6,6 +6,7 @@ import { createReplica } from '../../../chain/extensions/create-replica.ts'
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { InMemoryChainLog } from '../../../chain/log.ts'
+import { orIfDamaged } from '../../../chain/recovery/damage.ts'
 import { isHead, isLeaseValid, isTail, ownMemberRecord, type Replica } from '../../../chain/state.ts'
 import { type ChainConfig, type CrossChainRecipient, findMember } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
@@ -44,6 +45,8 @@ export type ServerEvent =
   | { readonly type: 'sync' }
   | { readonly type: 'flush-store' }
   | { readonly type: 'crash' }
+  /** A bit in the key's value flips, and the store meets that row. */
+  | { readonly type: 'flip' }
   /** `choice` selects one of the possible contents of the disk after the crash. */
   | { readonly type: 'start'; readonly choice: number }
   /** The coordinator has ended the server's session, and the server has opened a new one. */
@@ -94,6 +97,8 @@ export interface ServerSummary {
    * itself.
    */
   readonly answersAt: number
+  /** The state of the key's row. It is `hidden` if it is damaged, and the replica does not know that. */
+  readonly value: 'absent' | 'sound' | 'damaged' | 'hidden'
   readonly canSync: boolean
   readonly flushes: boolean
   /** Number of possible contents of the disk after a crash. */
@@ -261,7 +266,10 @@ export function serverMachine(
         incarnationStart: log.incarnationStart,
         stored: [dumpStoreContent(store), store.hasUnflushed ? dumpStoreContent(store.flushed) : 'same'],
       }
-      return serializeCanonically({ replica, disk, incarnation, flushes }, rulesAt(node.nowMs))
+      return serializeCanonically(
+        { replica, disk, incarnation, flushes, damage: [store.damage, store.hasUnflushedRepairs] },
+        rulesAt(node.nowMs),
+      )
     },
     summarize: (node) => summarize(node, options.broken),
   }
@@ -317,6 +325,10 @@ export class ExploredServer extends StandaloneReplica<CrashableStore> {
       case 'crash':
         if (!this.#options.restarts) log.forget(0)
         return this.crash()
+      case 'flip':
+        store.damageRow('item', MODEL_KEY)
+        orIfDamaged(() => store.get(MODEL_KEY), null)
+        return this.iterate([])
       case 'start': {
         const { records, batches } = crashChoices(this)[event.choice] ?? { records: 0, batches: 1 }
         log.forget(records)
@@ -415,6 +427,7 @@ function summarize(node: ExploredServer, { ignoresLease }: BrokenReplicaBehaviou
     takesWrites: false,
     takesReads: false,
     answersAt: -1,
+    value: 'absent' as const,
     canSync: false,
     flushes: false,
     crashChoices: crashChoices(node).length,
@@ -441,6 +454,7 @@ function summarize(node: ExploredServer, { ignoresLease }: BrokenReplicaBehaviou
     takesWrites: isHead(replica) && replica.serving,
     takesReads,
     answersAt: takesReads && mayAnswer && clean ? replica.log.commit.seq : -1,
+    value: stateOfValue(node, replica),
     canSync: log.canSync,
     flushes: node.flushes > 0,
     base: replica.log.base.seq,
@@ -449,6 +463,11 @@ function summarize(node: ExploredServer, { ignoresLease }: BrokenReplicaBehaviou
     waiting: waitingOf(replica),
     holds: describeStoredData(replica),
   }
+}
+
+function stateOfValue({ store }: ExploredServer, { damagedRows }: Replica): ServerSummary['value'] {
+  if (store.damage === null) return store.hasRow(MODEL_KEY) ? 'sound' : 'absent'
+  return damagedRows.has(MODEL_KEY) ? 'damaged' : 'hidden'
 }
 
 export const configIncludesServer = (config: ChainConfig, server: ServerId): boolean =>

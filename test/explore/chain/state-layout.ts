@@ -13,7 +13,8 @@ export const PARTITION_BUDGET_SHIFT = 4
 export const RESTART_BUDGET_SHIFT = 8
 export const CLOCK_JUMP_BUDGET_SHIFT = 12
 export const TIME_STEP_BUDGET_SHIFT = 16
-export const EXPIRED_FLAGS_SHIFT = 20
+export const FLIP_BUDGET_SHIFT = 20
+export const EXPIRED_FLAGS_SHIFT = 24
 export const remainingBudget = (budget: number, which: number): number => (budget >> which) & 15
 
 /**

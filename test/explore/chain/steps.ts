@@ -16,6 +16,7 @@ import { checkEntrySurvivesPowerCut } from '../../../sim/rules/committed-entries
 import { serializePlainData } from '../canonical.ts'
 import { GuaranteeViolationError } from '../search.ts'
 import { ACTION_KIND } from './actions.ts'
+import { DELETING_WRITE } from './checker.ts'
 import { printEffects, printEvent } from './describe.ts'
 import type { ChainModelTables, EnabledActions } from './enabled-actions.ts'
 import {
@@ -29,6 +30,7 @@ import {
   CLOCK_JUMP_BUDGET_SHIFT,
   CRASH_BUDGET_SHIFT,
   EXPIRED_FLAGS_SHIFT,
+  FLIP_BUDGET_SHIFT,
   PARTITION_BUDGET_SHIFT,
   RESTART_BUDGET_SHIFT,
   remainingBudget,
@@ -167,6 +169,10 @@ export class ChainActionExecutor {
         this.#spend(CLOCK_JUMP_BUDGET_SHIFT)
         this.#pass(a)
         break
+      case ACTION_KIND.DAMAGE:
+        this.#spend(FLIP_BUDGET_SHIFT)
+        this.#do(a, 'flip', { type: 'flip' })
+        break
       case ACTION_KIND.TIME:
         if (remainingBudget(this.#budget, TIME_STEP_BUDGET_SHIFT) > 0) this.#spend(TIME_STEP_BUDGET_SHIFT)
         for (let i = 0; i < this.#count; i++) if (this.#server(i).up) this.#pass(i)
@@ -244,12 +250,15 @@ export class ChainActionExecutor {
     const { id, write } = this.#parts.checker.sendWrite(this.#checked)
     this.#checked = id
     const value = Uint8Array.of(write)
+    const deletes = this.#parts.scope.flips > 0 && write === DELETING_WRITE
     this.#step(server, `write ${write}`, {
       type: 'write',
       request: asRequestId(write),
       owner: NON_USER_SESSION_OWNER,
       identity: null,
-      command: { type: 'put', key: MODEL_KEY, value, expiry: { type: 'keep' }, condition: null },
+      command: deletes
+        ? { type: 'delete', key: MODEL_KEY, condition: null }
+        : { type: 'put', key: MODEL_KEY, value, expiry: { type: 'keep' }, condition: null },
     })
   }
 

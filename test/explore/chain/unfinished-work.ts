@@ -29,6 +29,8 @@ export function describeUnfinishedWork(
     const last = server.base + server.entries.length
     if (server.commit !== last || last !== record.order.length)
       return `${member.server} is at ${server.commit} of ${last}, committed are ${record.order.length}`
+    const hasCopy = config.members.some((other) => servers.get(other.server)?.value === 'sound')
+    if (server.value === 'damaged' && hasCopy) return `${member.server} has not repaired its row`
     if (server.waiting.length > 0) return `requests ${server.waiting} wait at ${member.server}`
   }
   return forgotten(record, servers)

@@ -447,6 +447,23 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
     summary: orNull(fc.record({ count, digest: count, last: orNull(scrubRow), version: count })),
     isBusy: fc.boolean(),
   }),
+  fc.record({ type: kind('row-request'), epoch, row: fc.oneof(key, session) }),
+  fc.record({
+    type: kind('row-reply'),
+    epoch,
+    row: key,
+    at: seq,
+    copy: orNull(fc.record({ key, value: bytes, version: seq, expiresAtWallMs: millis })),
+  }),
+  fc.record({
+    type: kind('row-reply'),
+    epoch,
+    row: session,
+    at: seq,
+    copy: orNull(
+      fc.record({ session, owner: text, lastSeq: seq, origins: listOf(fc.record({ seq, origin })) }),
+    ),
+  }),
   fc.record({ type: kind('scrub-verdict'), epoch, reason: text }),
   fc.record({ type: kind('scrub-ended'), epoch, progress: scrubProgress }),
   fc.record({ type: kind('slots-unwritten'), epoch, query: count }),

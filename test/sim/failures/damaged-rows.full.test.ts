@@ -7,6 +7,7 @@ import { stopClientsAndRunFinalChecks } from '../../../sim/finish.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimDataServer } from '../../../sim/server/sim-data-server.ts'
 import { Bench, POSITIONS, type Position } from './bench.ts'
+import { begin } from './restore-stories.ts'
 import { SCRUB_STORIES } from './scrub-stories.ts'
 
 const C0 = asChainId('c0')
@@ -68,6 +69,49 @@ test('a damaged server deletes its data if a spare has taken its place', async (
   expect(bench.cluster.members()).not.toContain(victim)
   expect(victim.stores.get(C0)?.keyCount ?? 0).toBe(0)
   await bench.check()
+})
+
+/** Damages the value of one of the keys of a restore story, and lets the server meet it. */
+function flip(server: SimDataServer, index: number): void {
+  const [store, key] = [server.stores.get(C0), asKey(`key 1 ${index}`)]
+  store?.damageRow('item', key)
+  server.process.run(() => expect(() => store?.get(key)).toThrow('checksum'))
+}
+
+test('three members that know of three different damaged values restore their chain, and heal', async () => {
+  const { story, cluster, head, middle, tail } = await begin('craq')
+  const servers = [head, middle, tail]
+  await cluster.seconds(6) // the stores write their rows
+  for (const [a, b] of [
+    [head, middle],
+    [head, tail],
+    [middle, tail],
+  ] as const)
+    cluster.cut(a.name, b.name)
+  servers.forEach(flip)
+  await cluster.seconds(0.2)
+  await story.outage()
+  expect(servers.map(({ stores }) => stores.get(C0)?.meta.damagedRows?.length)).toEqual([1, 1, 1])
+  cluster.heal()
+  for (const server of servers) server.boot()
+  await story.mustServe(...servers)
+  for (const { stores, damage } of servers)
+    expect([stores.get(C0)?.damage, damage.marks().size, damage.listAside()]).toEqual([null, 0, []])
+})
+
+test('a restorer whose damaged value holds up a copy gets that row when a sound member returns', async () => {
+  const { story, cluster, head, middle, tail } = await begin('craq', 6_000)
+  await cluster.seconds(6)
+  await story.outage()
+  head.stores.get(C0)?.damageRow('item', asKey('key 1 3'))
+  middle.wipe()
+  head.boot()
+  middle.boot()
+  head.server?.hosted(C0)?.retain?.(0)
+  await story.must('the copy meets the row', () => head.hosted(C0)?.status.damagedRows === 1)
+  tail.boot()
+  await story.mustServe(head, middle, tail)
+  expect([head.stores.get(C0)?.damage, head.damage.marks().size]).toEqual([null, 0])
 })
 
 test.each(Object.entries(SCRUB_STORIES))('%s', (_, story) => story())

@@ -106,7 +106,7 @@ class Story {
   }
 }
 
-async function begin(replication: ReplicationProtocolName, aloneAfterMs: number | 'never' = 'never') {
+export async function begin(replication: ReplicationProtocolName, aloneAfterMs: number | 'never' = 'never') {
   const story = new Story(replication, aloneAfterMs)
   assert.ok(await story.cluster.begin())
   await story.cluster.seconds(1) // the first handshakes may have to be repeated

@@ -1,0 +1,180 @@
+/**
+ * Repairs a row whose value is damaged, while its member stays in the chain (docs/architecture/damage.md).
+ *
+ * The member asks the other serving members in turn, for one row at a time. A reply has the row as it was at
+ * its sender's commit point, and is true only there:
+ * 1. n1 asks n2 for the key k, and n2 reads it at seq 7.
+ * 2. Entry 8 deletes k, and commits at n1 while the reply is under way.
+ * 3. If n1 stored the reply now, k would exist again.
+ *
+ * So the member waits until it has committed the reply's seq, and applies its later entries to the copy.
+ */
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import type { Entry } from '../../../protocol/entry.ts'
+import { asMillis, type Millis, type RowId, type ServerId } from '../../../protocol/ids.ts'
+import type { ReplicaOutbox } from '../../events.ts'
+import {
+  isRowLost,
+  isStoreDistrusted,
+  markStoreIfRowsCannotBeRepaired,
+  orIfDamaged,
+  otherServingMembers,
+  runUnlessDamaged,
+  storeDamagedRows,
+} from '../../recovery/damage.ts'
+import type { DamagedRow } from '../../recovery/damaged-row.ts'
+import { neighbourSilenceMs, timeoutWithRoundTripMs } from '../../round-trip.ts'
+import { isServingHead, type Replica } from '../../state.ts'
+import type { CleanStore } from '../../store/clean-store.ts'
+import { EXPIRY_INDEX_START, MemoryStore } from '../../store/memory-store.ts'
+import { appendAtHead } from '../../write-path.ts'
+import { isDrainingWrites } from '../leaving/leaving.ts'
+import { getUncommittedSessionIndex } from '../sessions/session-state.ts'
+
+type RowMessage = Extract<ChainMessage, { type: `row-${string}` }>
+type RowReply = Extract<ChainMessage, { type: 'row-reply' }>
+type RowCopy = RowReply['copy']
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    /** The one request for a row that is in flight. */
+    rowRequest: { readonly row: RowId; readonly server: ServerId; readonly requestedAt: Millis } | null
+  }
+}
+
+/** A row that nobody can supply is tried again after this many retry intervals. */
+const LOST_ROW_RETRIES = 4
+
+/** Handles a message whose epoch is the replica's own. */
+export function onRowMessage(
+  replica: Replica,
+  from: ServerId,
+  message: RowMessage,
+  out: ReplicaOutbox,
+): void {
+  const { store, log, damagedRows, rowRequest } = replica
+  const { epoch, row } = message
+  // Only the store of a serving member is known to be the chain's state at its commit point.
+  if (!replica.serving || replica.damage !== null) return
+  if (message.type === 'row-request') {
+    const copy = orIfDamaged(() => readRow(store, row), null)
+    return out.send(from, { type: 'row-reply', epoch, row, at: log.commit.seq, copy })
+  }
+  if (rowRequest?.row === row && rowRequest.server === from) replica.rowRequest = null
+  const mark = damagedRows.get(row)
+  if (mark !== undefined && !mark.reply?.copy) mark.reply = { ...message, from }
+}
+
+/** Installs the rows that have arrived, and asks for the next one. Called at each flush. */
+export function repairRows(replica: Replica, out: ReplicaOutbox): void {
+  const { damagedRows, rowRequest, store, log, limits } = replica
+  if (damagedRows.size === 0) return
+  if (isStoreDistrusted(replica)) return damagedRows.clear() // a rebuild replaces all rows
+  const mayAsk = !markStoreIfRowsCannotBeRepaired(replica, out) && replica.serving
+  const silentMs =
+    rowRequest && neighbourSilenceMs(replica, { ...rowRequest, heardAt: rowRequest.requestedAt }, out)
+  if (silentMs !== null && silentMs >= timeoutWithRoundTripMs(replica, limits.retryMs))
+    replica.rowRequest = null
+
+  for (const [row, mark] of [...damagedRows]) {
+    const { reply } = mark
+    // Mutant: early-row-installed
+    const isEarly = reply !== null && reply.at > log.commit.seq
+    if (isEarly || (reply === null && (replica.rowRequest !== null || replica.nowMs < mark.pausedUntil)))
+      continue
+    // The store can read the row if an entry has replaced it, or if it still has a sound copy in memory.
+    const copy = takeReply(replica, row, mark) ?? orIfDamaged(() => readRow(store, row), undefined)
+    if (copy !== undefined) install(replica, row, copy, out)
+    else if (mayAsk && replica.nowMs >= mark.pausedUntil && otherServingMembers(replica).length > 0)
+      askNextMember(replica, row, mark, out)
+    else waitWithoutCopy(replica, row, mark, out)
+  }
+}
+
+const readRow = (store: CleanStore, row: RowId): RowCopy => {
+  if (typeof row === 'number') return store.session(row)
+  const found = store.get(row)
+  return found && { ...found, key: row }
+}
+
+/** Returns the row of a mark's reply as it is at this member's commit point, or null if there is none. */
+function takeReply(replica: Replica, row: RowId, mark: DamagedRow): RowCopy {
+  const { log, limits, nowMs } = replica
+  const { reply } = mark
+  mark.reply = null
+  if (reply === null || !replica.serving) return null
+  if (reply.at < log.base.seq) {
+    mark.pausedUntil = asMillis(nowMs + limits.retryMs) // the log has dropped the entries after the reply
+    return null
+  }
+  const scratch = new MemoryStore()
+  putRow(scratch, reply.copy)
+  // Mutant: late-row-installed
+  for (const entries of log.batchesAfter(reply.at, log.commit.seq))
+    for (const entry of entries) if (changesRow(entry, row)) scratch.apply(entry)
+  // An entry holds the whole value of a key, but only one result of a session.
+  const copy = reply.copy === null && typeof row === 'number' ? null : readRow(scratch, row)
+  if (copy === null) mark.lackedBy.add(reply.from)
+  if (isRowLost(replica, row)) mark.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
+  return copy
+}
+
+const changesRow = ({ writes, origin, sessions }: Entry, row: RowId): boolean =>
+  typeof row === 'number'
+    ? origin?.session === row || sessions?.expired?.includes(row) === true
+    : writes.some(({ key }) => key === row)
+
+function putRow(store: CleanStore, copy: RowCopy): void {
+  if (copy === null) return
+  if ('key' in copy) store.repairItem(copy)
+  else store.repairSession(copy)
+}
+
+/** Ends the repair of a row. `copy` is null if an entry has deleted it. */
+function install(replica: Replica, row: RowId, copy: RowCopy, out: ReplicaOutbox): void {
+  putRow(replica.store, copy)
+  replica.damagedRows.delete(row)
+  if (replica.rowRequest?.row === row) replica.rowRequest = null
+  storeDamagedRows(replica)
+  // The search for expired keys may have passed the key while its expiry was not known.
+  replica.expiry.expiryFrom = EXPIRY_INDEX_START
+  if (replica.downstream?.snapshot) replica.downstream.snapshot.blockedUntil = asMillis(0)
+  out.reportRow?.(row, 'repaired')
+}
+
+function askNextMember(replica: Replica, row: RowId, mark: DamagedRow, out: ReplicaOutbox): void {
+  const { config, damagedRows, nowMs } = replica
+  const others = otherServingMembers(replica)
+  const last = mark.lastAsked === null ? -1 : others.indexOf(mark.lastAsked)
+  const server = others[(last + 1) % others.length]
+  if (config === null || server === undefined || replica.rowRequest !== null) return
+  mark.lastAsked = server
+  replica.rowRequest = { row, server, requestedAt: nowMs }
+  // The row goes to the end of the map, so that a silent member does not keep the other rows waiting.
+  damagedRows.delete(row)
+  damagedRows.set(row, mark)
+  out.send(server, { type: 'row-request', epoch: config.epoch, row })
+}
+
+/**
+ * Pauses the repair of a row that no member can supply now. The head expires such a session, so that its
+ * client opens a new one. A key stays damaged until a client replaces it.
+ */
+function waitWithoutCopy(replica: Replica, row: RowId, mark: DamagedRow, out: ReplicaOutbox): void {
+  const { nowMs, limits } = replica
+  if (nowMs >= mark.pausedUntil) mark.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
+  if (typeof row !== 'number' || !isRowLost(replica, row) || !isServingHead(replica)) return
+  if (isDrainingWrites(replica) || getUncommittedSessionIndex(replica).isExpiring(row)) return
+  const expiry = { origin: null, writes: [], sessions: { expired: [row] } }
+  runUnlessDamaged(replica, out, () => appendAtHead(replica, expiry, out))
+}
+
+/** Forgets the replies of an older epoch or log. A new member may also have a row that the others lack. */
+export function restartRowRepairs(replica: Replica): void {
+  replica.rowRequest = null
+  for (const mark of replica.damagedRows.values()) {
+    mark.lackedBy.clear()
+    mark.reply = null
+    mark.pausedUntil = asMillis(0)
+  }
+}
