@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8'
+
 /**
  * Memory settings of Node.js for each kind of process. A data server needs short GC pauses. So its young
  * generation is small, is collected without helper threads, and receives all new objects. Coordinators should
@@ -8,3 +10,15 @@ export const NODEJS_MEMORY_FLAGS = {
   coordinator: ['--max-semi-space-size=8', '--heap-growing-percent=70'],
   manager: ['--max-semi-space-size=8', '--heap-growing-percent=70'],
 } as const satisfies Record<string, readonly string[]>
+
+/**
+ * Lets the heap grow fourfold between two full collections, which is the most that V8 chooses by itself.
+ *
+ * V8 derives that factor from how fast objects are allocated, but counts buffers towards the limit, too. A
+ * server that moves large values allocates many buffers and few objects. It then had a full collection for
+ * every few megabytes, which took half of its CPU time. The heap's own limit still holds.
+ */
+export function leaveRoomForBuffers(): void {
+  const flag = '--heap-growing-percent'
+  if (!process.execArgv.some((given) => given.startsWith(flag))) setFlagsFromString(`${flag}=300`)
+}

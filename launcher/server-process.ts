@@ -59,6 +59,7 @@ import { checkIsNoClone, directoryCopyId, markAsClone } from '../storage/directo
 import type { DataDirectory } from '../storage/directory/directory-identity.ts'
 import { RestartWithRoom } from '../storage/directory/restart-with-room.ts'
 import { checkTransportName, openClientTransport } from '../transport/open-client.ts'
+import { leaveRoomForBuffers } from './node-args.ts'
 import { SignThread } from './signs/sign-thread.ts'
 import { openStartListener, type StartListener } from './start-listener.ts'
 import { checkStoresAfterDeaths } from './store-check.ts'
@@ -139,6 +140,7 @@ export interface RunningDataServer {
 export async function startDataServerInThisProcess(
   options: ServerProcessOptions,
 ): Promise<RunningDataServer> {
+  leaveRoomForBuffers()
   let newest: RunningDataServer
   const { binding = BIND_AS_ADVERTISED, host, httpPort } = options
   const listen = () => openStartListener(boundAddress(binding, { host, port: httpPort }))

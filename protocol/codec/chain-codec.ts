@@ -21,6 +21,7 @@ import {
 import { unreachable } from '../invariants.ts'
 import { parseJsonOrThrow, type Schema } from '../json.ts'
 import { CHAIN_CONFIG_JSON_BYTES_MAX, PEER_MESSAGES_PER_PAYLOAD_MAX } from '../limits.ts'
+import { peerMessageBytes } from '../message-bytes.ts'
 import {
   type HealthProbe,
   type HealthProbeReply,
@@ -35,7 +36,6 @@ import { type AddedMessageField, readAddedField, skipUnknownFields, writeAddedFi
 import {
   readKeyField,
   readLogPosition,
-  readNonNullVersionedValue,
   writeKeyField,
   writeLogPositions,
   writeNonNullVersionedValue,
@@ -338,6 +338,7 @@ function readSpaceLimit(reader: FieldReader): MemberSpaceLimit {
 }
 
 function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'snapshot-page' }): void {
+  to.expect(peerMessageBytes(message))
   writeCounts(to, message.attempt, message.page)
   to.flag(message.done)
   writeCounts(to, message.upTo, message.rowCount, message.sessionCount)
@@ -634,9 +635,12 @@ function writeItem(to: FieldWriter, item: { readonly key: Key } & VersionedValue
   writeNonNullVersionedValue(to, item)
 }
 
-const readItem = (reader: FieldReader): { readonly key: Key } & VersionedValue => {
-  const key = reader.key()
-  return { key, ...readNonNullVersionedValue(reader) }
+/** The value stays in the payload, because the store writes all values of a page to its file together. */
+function readItem(reader: FieldReader): { readonly key: Key } & VersionedValue {
+  const [key, length] = [reader.key(), reader.count()]
+  reader.skip(length)
+  const value = reader.payload.subarray(reader.at - length, reader.at)
+  return { key, value, version: readSeq(reader), expiresAtWallMs: reader.millis() }
 }
 
 function writeSnapshotSession(to: FieldWriter, session: SnapshotClientSession): void {

@@ -191,6 +191,11 @@ export class FieldWriter {
     this.#at += length
   }
 
+  /** Makes room for many fields at once, so that a large payload is not copied while it grows. */
+  expect(bytes: number): void {
+    this.#makeRoom(bytes)
+  }
+
   #makeRoom(bytes: number): void {
     if (this.#at + bytes > this.#bytes.length) this.#move(bytes)
   }
