@@ -34,6 +34,8 @@ export interface DataServerForDamage extends ServerContext {
 export class DamageTracker {
   readonly #server: DataServerForDamage
   readonly #marks: Map<ChainId, string>
+  /** The chains that an earlier process has marked, as long as this one has not replaced their stores. */
+  readonly #inherited: Set<ChainId>
   /** The chains whose replicas have not heard of their mark yet. */
   readonly #untold = new Set<ChainId>()
   /** The damaged rows that replicas have not heard of yet, each with its reason. */
@@ -48,6 +50,7 @@ export class DamageTracker {
   constructor(server: DataServerForDamage) {
     this.#server = server
     this.#marks = new Map(server.environment.damage?.marks())
+    this.#inherited = new Set(this.#marks.keys())
   }
 
   /** Returns why a chain's data on this server is damaged, or null if no damage is known. */
@@ -65,11 +68,15 @@ export class DamageTracker {
   /**
    * Marks a chain's data on this server as damaged, durably. It may be called at any time, also in the middle
    * of a replica's step or before the replica is open: the replica gets the event `damaged` afterwards. Only
-   * the first reason is kept.
+   * the first reason is kept, unless the store of an interrupted rebuild is damaged, too.
    */
   report(chain: ChainId, wholeReason: string): void {
-    if (this.#marks.has(chain)) return
     const { environment, iteration, replicas } = this.#server
+    if (
+      this.#marks.has(chain) &&
+      !(replicas.get(chain)?.store.isReceivingSnapshot && this.#inherited.delete(chain))
+    )
+      return
     const reason = wholeReason.slice(0, REASON_CHARACTERS_MAX)
     this.#marks.set(chain, reason)
     this.#foundCount++
@@ -156,6 +163,7 @@ export class DamageTracker {
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[] = []): boolean {
     const { environment, replicas } = this.#server
     replicas.get(chain)?.store.catchUp()
+    this.#inherited.delete(chain)
     const path = this.#onDisk(chain, 'set the store aside', () =>
       environment.damage?.setAside(chain, cause, entries),
     )

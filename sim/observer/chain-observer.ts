@@ -4,6 +4,7 @@ import {
   SLOT_HANDOVER_KEY,
   SLOT_MOVE_STATE_KEY,
 } from '../../chain/extensions/slots/slot-records.ts'
+import type { IncomingSnapshot } from '../../chain/recovery/snapshot-state.ts'
 import {
   isHead,
   isTail,
@@ -15,7 +16,7 @@ import {
 import { awaitsSecondMember, type ChainConfig, findMember, type Member } from '../../protocol/chain-config.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
 import type { Entry, KeyWrite } from '../../protocol/entry.ts'
-import { asSeq, isSameLogPosition, type LogPosition } from '../../protocol/ids.ts'
+import { asChainId, asSeq, isSameLogPosition, type LogPosition } from '../../protocol/ids.ts'
 import { subtractRanges } from '../../protocol/slots.ts'
 import { checkEntrySurvivesPowerCut } from '../rules/committed-entries.ts'
 import {
@@ -23,8 +24,10 @@ import {
   describeChainConfig,
   findMemberByIncarnation,
 } from '../rules/configurations.ts'
+import { checkCopiedRows } from '../rules/copied-rows.ts'
 import { checkAdjacentReplicaInvariants } from '../rules/neighbours.ts'
 import { assertInvariant } from '../rules/violation.ts'
+import { dumpStoreContent } from '../server/crashable-store.ts'
 import { CommittedLog } from './committed-log.ts'
 import {
   createObservedReplicaState,
@@ -65,6 +68,7 @@ interface Chain {
 export class ChainInvariantObserver {
   /** Called for each entry when the first replica commits it. */
   onCommitted: (chain: string, entry: Entry) => void = () => {}
+  readonly #checkedSnapshots = new WeakSet<IncomingSnapshot>()
   readonly #view: ObservedCluster
   readonly #sync: boolean
   readonly #leasesHold: boolean
@@ -210,6 +214,7 @@ export class ChainInvariantObserver {
   #lookAt(server: ObservedServer, replica: Replica): void {
     const chain = this.#chain(replica.chain)
     let seen = chain.seen.get(server.name)
+    if (replica.incoming !== null) this.#checkSnapshot(chain, server, replica.incoming)
     if (seen?.replica === replica && matchesObservedState(seen, replica)) return
     if (seen?.replica !== replica) {
       seen = createObservedReplicaState(replica)
@@ -223,6 +228,17 @@ export class ChainInvariantObserver {
     this.#checkReads(chain, seen, replica)
     checkAdjacentReplicaInvariants(replica, (name) => chain.seen.get(name)?.replica ?? null)
     updateObservedState(seen, replica)
+  }
+
+  /** Checks the rows of a snapshot whenever it goes on after a restart or with a new link. That is slow. */
+  #checkSnapshot({ log }: Chain, { stores, name }: ObservedServer, incoming: IncomingSnapshot): void {
+    if (this.#checkedSnapshots.has(incoming)) return
+    this.#checkedSnapshots.add(incoming)
+    const store = stores?.get(asChainId(log.chain))
+    // A sender's damage may hide a row. The numbers of rows show that only at the end.
+    const isDamaged = this.#view.servers.some((one) => one.stores?.get(asChainId(log.chain))?.wasTamperedWith)
+    if (store !== undefined && !isDamaged)
+      checkCopiedRows(dumpStoreContent(store), (seq) => log.at(seq), name)
   }
 
   /**

@@ -2,6 +2,7 @@ import type { Replica } from '../../chain/state.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import type { ChainId, LogPosition } from '../../protocol/ids.ts'
+import type { CrashableStore } from '../server/crashable-store.ts'
 
 /** One coordinator, as the observer sees it. */
 export interface ObservedCoordinator {
@@ -25,6 +26,8 @@ export interface ObservedServer {
    * then.
    */
   nowMs(): number
+  /** The server's stores. If absent, their rows are checked only at the end. */
+  readonly stores?: ReadonlyMap<ChainId, CrashableStore>
   /** Whether the machine was suspended since this process started. Default: false. */
   readonly wasSuspended?: boolean
   /**

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import { asChainId } from '../../protocol/ids.ts'
 import { ALL_SLOTS } from '../../protocol/slots.ts'
 import { DamageTracker, type DataServerForDamage } from '../../server/hosting/damage-tracker.ts'
 
@@ -28,3 +29,20 @@ test.each([
   new DamageTracker(server as unknown as DataServerForDamage).onTick()
   expect(damage.deleteLogs).toHaveBeenCalledTimes(Number(deletes))
 })
+
+test.each([true, false])(
+  'a replica that was marked before a restart hears of new damage if its rebuild had begun (%s)',
+  (hadBegun) => {
+    const [chain, tellDamaged] = [asChainId('c0'), vi.fn()]
+    const damage = { marks: () => [[chain, 'old']], mark: () => {} }
+    const replicas = { has: () => true, get: () => ({ store: { isReceivingSnapshot: hadBegun } }) }
+    const environment = { damage, logger: { error: () => {} } }
+    const server = { environment, replicas, tellDamaged, iteration: { schedule: () => {} } }
+    const tracker = new DamageTracker(server as unknown as DataServerForDamage)
+    for (const reason of ['new', 'newer']) {
+      tracker.report(chain, reason)
+      tracker.tellReplicas()
+    }
+    expect(tellDamaged.mock.calls).toEqual(hadBegun ? [[chain, 'new']] : [])
+  },
+)
