@@ -354,7 +354,8 @@ export class SimCluster extends SimWorld {
           valueBytesMax: SIM_VALUE_BYTES_MAX,
           retainedBytesMax,
           // A snapshot of a few pages would end before any fault could meet it.
-          snapshotPageBytes: Math.min(CHAIN_LIMITS.snapshotPageBytes, retainedBytesMax / 10),
+          snapshotPageBytes: Math.min(CHAIN_LIMITS.snapshotPageBytes, retainedBytesMax / 20),
+          ...(retainedBytesMax < CHAIN_LIMITS.snapshotPageBytes && { snapshotPagesInFlight: 1 }),
           busyReadsPerSecond: this.shape.busyReadsPerSecond,
           ...(this.shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_FEW }),
           ...(this.shape.scrubsOften && FREQUENT_SCRUB_LIMITS),

@@ -151,6 +151,7 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'slot-moves': [1_000, 12_000],
   'scale-chains': [3_000, 20_000],
   'crash-in-move': [1_500, 10_000],
+  'crash-in-snapshot': [1_500, 10_000],
   'outage-in-move': [4_000, 20_000],
   'cut-in-move': [1_500, 10_000],
   'client-crash': [4_000, 40_000],
@@ -534,6 +535,12 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   }),
   'outage-in-move': (context) => inMove(context, 'outage', forMs(context, 1_000, 15_000)),
   'cut-in-move': (context) => inMove(context, 'cut', forMs(context, 500, 15_000)),
+  'crash-in-snapshot': (context) => ({
+    type: 'ambush',
+    target: { role: 'copier', part: context.rng.pick(['sender', 'receiver', 'receiver'] as const) },
+    afterMs: forMs(context, 1, 10),
+    downMs: forMs(context, 5, 1_000),
+  }),
   'client-crash': (context) => ({
     type: 'client-crash',
     client: context.rng.below(Math.max(1, context.clients)),

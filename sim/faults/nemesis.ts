@@ -37,6 +37,8 @@ const ASKER_WITHIN_MS = 2_000
  * interval. It is longer than `ASKER_MS`, because a slot move lasts longer than a version query.
  */
 const AMBUSH_MS = 10
+/** Snapshots are rare, so a fault waits longer for one. */
+const COPIER_WITHIN_MS = 15_000
 const FILL_STEPS = 10
 const RESERVE_CHECK_MS = 100
 
@@ -113,7 +115,11 @@ export class NemesisFaultInjector {
     this.#cluster.note(describeScheduledFault(action))
     const { fault } = action
     if (fault.type === 'ambush' || ('target' in fault && fault.target.role === 'asker'))
-      this.#whenAsked(fault, fault.target, ASKER_WITHIN_MS)
+      this.#whenAsked(
+        fault,
+        fault.target,
+        fault.target.role === 'copier' ? COPIER_WITHIN_MS : ASKER_WITHIN_MS,
+      )
     else this.#act(fault)
   }
 
@@ -194,7 +200,7 @@ export class NemesisFaultInjector {
   }
 
   #whenAsked(fault: Fault, asker: FaultTargetSelector, leftMs: number): void {
-    const everyMs = asker.role === 'mover' ? AMBUSH_MS : ASKER_MS
+    const everyMs = asker.role === 'mover' || asker.role === 'copier' ? AMBUSH_MS : ASKER_MS
     if (this.#who(asker) !== null) this.#act(fault)
     else if (leftMs > 0) this.#after(everyMs, () => this.#whenAsked(fault, asker, leftMs - everyMs))
   }

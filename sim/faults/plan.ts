@@ -39,6 +39,8 @@ const target = v.variant('role', [
   v.object({ role: v.literal('manager') }),
   // During a slot move: the manager, or the head of the source or the destination chain.
   v.object({ role: v.literal('mover'), part: v.picklist(['manager', 'from', 'to']) }),
+  // One side of a snapshot that has stored some rows.
+  v.object({ role: v.literal('copier'), part: v.picklist(['sender', 'receiver']) }),
   // The client with this number, modulo the number of clients.
   v.object({ role: v.literal('client'), index: countSchema }),
 ])
@@ -306,7 +308,7 @@ function describeValue(value: unknown): string {
 function describeTarget(target: FaultTargetSelector): string {
   if (target.role === 'process') return target.name
   if (target.role === 'client') return `client ${target.index}`
-  if (target.role === 'mover') return `mover (${target.part})`
+  if ('part' in target) return `${target.role} (${target.part})`
   return 'chain' in target ? `${target.role} of ${target.chain}` : target.role
 }
 

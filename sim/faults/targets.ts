@@ -25,6 +25,8 @@ export function resolveFaultTarget(
       return cluster.manager()
     case 'mover':
       return moverOf(cluster, target.part)
+    case 'copier':
+      return copierOf(cluster.view, target.part)
     case 'client':
       return cluster.clients[target.index % Math.max(1, cluster.clients.length)] ?? null
     case 'asker':
@@ -65,6 +67,14 @@ export function findRaftLeader({ coordinators }: ObservedCluster): string | null
     if (raft?.role.type === 'leader' && raft.term > (best?.term ?? -1)) best = { name, term: raft.term }
   }
   return best?.name ?? null
+}
+
+function copierOf({ servers }: ObservedCluster, part: 'sender' | 'receiver'): string | null {
+  for (const { name, replicas } of servers)
+    for (const { incoming } of replicas?.values() ?? [])
+      if (incoming?.state === 'copying' && incoming.nextPage > 0)
+        return part === 'sender' ? incoming.from : name
+  return null
 }
 
 function replicaThat(

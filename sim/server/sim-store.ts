@@ -1,3 +1,4 @@
+import type { StoredItem } from '../../chain/store/clean-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import type { LogPosition } from '../../protocol/ids.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
@@ -10,6 +11,8 @@ import { type AtomicStoreWriteBatch, CrashableStore, type DeferredStoreWrite } f
  * batch earlier.
  */
 const BATCH_DELAY_MS = 5_000
+/** A batch also ends after this many rows of a snapshot, as a real one does when it is large. */
+const BATCH_SNAPSHOT_ROWS = 3
 
 /**
  * A replica's store of committed values, on a simulated disk. Batches are written in virtual time, one after
@@ -21,6 +24,7 @@ export class SimStore extends CrashableStore implements DurableStore {
   #writing = false
   #timer: TimerHandle | null = null
   #failed = false
+  #snapshotRowCount = 0
   #waiters: { readonly number: number; readonly resolve: () => void }[] = []
   #events: DurableStoreCallbacks | null = null
   /** The number of the first batch after `startOver`, or 0. */
@@ -67,6 +71,11 @@ export class SimStore extends CrashableStore implements DurableStore {
   protected override wrote(write: DeferredStoreWrite): void {
     super.wrote(write)
     this.#timer ??= this.#disk.process.timers.after(this.#batchDelayMs, () => this.#endBatch())
+  }
+
+  override putSnapshotItem(item: StoredItem): void {
+    super.putSnapshotItem(item)
+    if (++this.#snapshotRowCount % BATCH_SNAPSHOT_ROWS === 0) this.#endBatch()
   }
 
   #endBatch(): void {
