@@ -118,6 +118,10 @@ export class MeasuredCluster {
       this.third.start('--join', await this.newToken())
     }
     await this.untilServing()
+    for (const node of this.nodes)
+      await this.until('the coordinators have caught up', () =>
+        node.passesProbe('coordinator-http-port', '/syncedz'),
+      )
   }
 
   /** Removes the third node for good, so that a new one can join. */

@@ -124,9 +124,9 @@ export class MeasuredNode {
     await promisify(execFile)('dd', [`if=${this.storeFile}`, 'iflag=nocache', 'count=0'])
   }
 
-  /** Whether `/healthz` answers, as a liveness probe asks it. */
-  isHealthy(): Promise<boolean> {
-    const url = `http://${this.host}:${PORTS['http-port']}/healthz`
+  /** Whether a probe succeeds. It needs neither TLS nor a login. */
+  passesProbe(port: keyof NodePorts, path: '/healthz' | '/syncedz'): Promise<boolean> {
+    const url = `http://${this.host}:${PORTS[port]}${path}`
     return fetch(url, { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) }).then(
       async (response) => (await response.text()) !== null && response.ok,
       () => false,

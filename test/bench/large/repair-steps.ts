@@ -23,7 +23,7 @@ async function restart(cluster: MeasuredCluster, how: 'stop' | 'kill'): Promise<
   await third.dropPageCache()
   const beganMs = performance.now()
   third.start()
-  await cluster.until('/healthz answers', () => third.isHealthy())
+  await cluster.until('/healthz answers', () => third.passesProbe('http-port', '/healthz'))
   const seconds = (performance.now() - beganMs) / 1000
   await cluster.untilServing()
   return seconds
