@@ -168,11 +168,16 @@ const heading = [
   `Node.js ${process.versions.node}, ${availableParallelism()} cores for everything, settings \`${SETTINGS.join(' ')}\`.`,
 ].join('\n')
 
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
+const isKept = values.directory !== undefined
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.on(signal, async () => {
+    await cluster.end('kill')
+    if (!isKept) await rm(directory, { recursive: true })
+    process.exit(1)
+  })
 tell(`${heading}\nThe nodes and their logs are in ${directory}.`)
 const report = new Report()
 await runSteps(steps, { cluster, report, windowMs, missedBytes, openBase })
-const isKept = values.directory !== undefined
 await cluster.end(isKept ? 'stop' : 'kill')
 console.log(`${heading}\n\n${report}`)
 if (!isKept && !report.hasFailed) await rm(directory, { recursive: true })
