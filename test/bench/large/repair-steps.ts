@@ -31,7 +31,8 @@ async function restart(cluster: MeasuredCluster, how: 'stop' | 'kill'): Promise<
 
 /** Requires that a node has read less than half of its store, apart from `expectedBytes`. */
 function requireFewReads({ cluster, report }: StepContext, text: string, bytes: number, expectedBytes = 0) {
-  const holds = bytes - expectedBytes < cluster.rows.bytes / 2
+  const storeBytes = cluster.rows.bytes
+  const holds = bytes < Math.min(storeBytes, storeBytes / 2 + expectedBytes)
   const measured = `a node read ${formatDecimalBytes(bytes)}`
   report.require({ text, holds, measured, unless: unlessSmall(cluster) })
 }
