@@ -40,7 +40,7 @@ export class DamageTracker {
   readonly #untold = new Set<ChainId>()
   /** The damaged rows that replicas have not heard of yet, each with its reason. */
   readonly #untoldRows = new Map<ChainId, Map<RowId, string>>()
-  readonly #loggedKeys = new Map<ChainId, Set<Key>>()
+  readonly #loggedKeys = new Map<ChainId, Set<string>>()
   /** Logs are set aside only at a start, so they need to be deleted only once. */
   #mayHaveLogsAside = true
   #foundCount = 0
@@ -112,7 +112,8 @@ export class DamageTracker {
     this.#loggedKeys.delete(chain)
     this.#repairCount++
     this.#lastRepair = { chain, reason: `${what} did not match its checksum`, atWallMs: clock.wallMs }
-    logger.info({ event: 'repaired-row', chain }, `${what} of ${chain} was repaired`)
+    const name = typeof row === 'number' ? what : `the key ${quotedKey(row)}`
+    logger.info({ event: 'repaired-row', chain }, `${name} of ${chain} was repaired`)
   }
 
   /**
@@ -120,11 +121,10 @@ export class DamageTracker {
    * status does not name it, because users who may not see the key can read the status.
    */
   #logKey(chain: ChainId, storedKey: Key): void {
-    const key = decodeCollectionPartKey(storedKey)?.key ?? storedKey
+    const name = quotedKey(storedKey)
     const logged = this.#loggedKeys.get(chain) ?? new Set()
-    if (logged.has(key) || logged.size >= LOGGED_KEYS_MAX) return
-    this.#loggedKeys.set(chain, logged.add(key))
-    const name = JSON.stringify(new TextDecoder().decode(Uint8Array.from(key, (byte) => byte.charCodeAt(0))))
+    if (logged.has(name) || logged.size >= LOGGED_KEYS_MAX) return
+    this.#loggedKeys.set(chain, logged.add(name))
     this.#server.environment.logger.error(
       { event: 'damaged-key', chain },
       `the key ${name} cannot be read, because it is damaged`,
@@ -263,4 +263,10 @@ export class DamageTracker {
       return null
     }
   }
+}
+
+/** Returns the key that a client knows, for the log. For a part of a collection, that is the collection's key. */
+function quotedKey(storedKey: Key): string {
+  const key = decodeCollectionPartKey(storedKey)?.key ?? storedKey
+  return JSON.stringify(new TextDecoder().decode(Uint8Array.from(key, (byte) => byte.charCodeAt(0))))
 }
