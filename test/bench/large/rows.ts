@@ -20,7 +20,7 @@ const PREFIX = 'row:'
 const RUN_BYTES = 64 * 1024
 /** A change deletes one of this many rows, instead of writing it. */
 const DELETED_EVERY = 16
-const BATCH = { rows: 1000, bytes: 512 * 1024, outstanding: 8 }
+const BATCH = { rows: 1000, bytes: 512 * 1024, writers: 32, readers: 8 }
 const OFFSETS = 65_521
 /** Multiplying by these two numbers, modulo 2^32, leaves a number as it was. */
 const [SCATTER, GATHER] = [0x9e3779b1, 0x0e8b2f51]
@@ -90,7 +90,7 @@ export class Rows {
         if (write.length > 0) await client.transaction({ write })
       }
     }
-    await Promise.all(Array.from({ length: BATCH.outstanding }, writer))
+    await Promise.all(Array.from({ length: BATCH.writers }, writer))
     return bytes
   }
 
@@ -137,7 +137,7 @@ export class Rows {
         }
       }
     }
-    await Promise.all(Array.from({ length: BATCH.outstanding }, reader))
+    await Promise.all(Array.from({ length: BATCH.readers }, reader))
     if (missing !== 0) throw new Error(`${missing} rows are missing`)
   }
 
