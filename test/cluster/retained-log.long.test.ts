@@ -26,7 +26,7 @@ test('a returning member and a watch catch up from the disk of a node that has r
   await runs[2]?.says(REDUNDANT)
   const said = runs.map(({ output }) => output).join('\n')
   expect(said).toMatch(/links n3 .*from its disk/)
-  expect(said).not.toContain('snapshot,')
+  expect(said).not.toMatch(/sends a snapshot|compares the stores/)
   expect(await command('scrub', ['a'])).toMatchObject({ status: 0 })
 
   const keys: string[] = []

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { formatTable } from '../../../cli/output/print.ts'
 import { medianOrZero } from '../../../compare/statistics.ts'
+import { RETAINED_LOG_FOLDER } from '../../../storage/directory/reserve.ts'
 import { timeUs } from '../clock.ts'
 import type { Machine } from './machine.ts'
 import type { NodeCluster } from './node-cluster.ts'
@@ -24,11 +25,13 @@ const SLACK = {
 
 /**
  * These rise by design, so they are shown apart. Each replica keeps recent writes up to a fixed size, which
- * takes it many minutes to reach. Each removal of a node or a chain leaves znodes that keep its name unused.
+ * takes it many minutes to reach. So does the retained log. Each removal of a node or a chain leaves znodes
+ * that keep its name unused.
  */
 const EXPECTED = [
   'server memory, MiB',
   'recent writes at their peak, MiB',
+  'retained log, MiB',
   'znodes of removed nodes and chains',
 ] as const
 
@@ -49,7 +52,9 @@ export async function sampleUsage(
   const coordinator = await cluster.coordinatorStatus(machine)
   const servers = await Promise.all(cluster.machines.map((one) => cluster.serverStatus(one)))
   const { pid } = JSON.parse(readFileSync(join(machine.directory.coordinatorPath, 'lock'), 'utf8'))
-  const files = readdirSync(machine.dataPath, { recursive: true, encoding: 'utf8' })
+  const all = readdirSync(machine.dataPath, { recursive: true, encoding: 'utf8' })
+  const retained = all.filter((file) => file.includes(RETAINED_LOG_FOLDER))
+  const files = all.filter((file) => !retained.includes(file))
   const bytesOf = (file: string) =>
     statSync(join(machine.dataPath, file), { throwIfNoEntry: false })?.size ?? 0
   const own = servers[cluster.machines.indexOf(machine)]?.replicas ?? []
@@ -69,6 +74,7 @@ export async function sampleUsage(
     'coordinator descriptors': readdirSync(`/proc/${pid}/fd`).length,
     files: files.length,
     'size of files, MiB': files.reduce((sum, file) => sum + bytesOf(file), 0) / MIB,
+    'retained log, MiB': retained.reduce((sum, file) => sum + bytesOf(file), 0) / MIB,
     znodes: coordinator.znodes - ofRemoved,
     'znodes of removed nodes and chains': ofRemoved,
     'coordinator sessions': coordinator.sessions,
