@@ -31,22 +31,33 @@ export class RowDigest {
 
   addBytes(bytes: Uint8Array): void {
     this.#add(bytes.length)
+    const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    // This loop is most of a scrub's CPU time, so it keeps the lanes in local variables.
+    let a = this.#a
+    let b = this.#b
     let i = 0
-    for (; i + 4 <= bytes.length; i += 4)
-      this.#add(
-        (bytes[i] ?? 0) |
-          ((bytes[i + 1] ?? 0) << 8) |
-          ((bytes[i + 2] ?? 0) << 16) |
-          ((bytes[i + 3] ?? 0) << 24),
-      )
-    for (; i < bytes.length; i++) this.#add(bytes[i] ?? 0)
+    for (const end = bytes.length - 4; i <= end; i += 4) {
+      const word = words.getInt32(i, true)
+      a = mixFirstLane(a, word)
+      b = mixSecondLane(b, word)
+    }
+    this.#a = a
+    this.#b = b
+    for (; i < bytes.length; i++) this.#add(words.getUint8(i))
   }
 
   #add(word: number): void {
-    const mixed = Math.imul(rotate(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593)
-    this.#a = (Math.imul(rotate(this.#a ^ mixed, 13), 5) + 0xe6546b64) | 0
-    this.#b = Math.imul(rotate((this.#b + Math.imul(word, 0x85ebca77)) | 0, 13), 0x9e3779b1)
+    this.#a = mixFirstLane(this.#a, word)
+    this.#b = mixSecondLane(this.#b, word)
   }
 }
 
 const rotate = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits))
+
+function mixFirstLane(lane: number, word: number): number {
+  const mixed = Math.imul(rotate(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593)
+  return (Math.imul(rotate(lane ^ mixed, 13), 5) + 0xe6546b64) | 0
+}
+
+const mixSecondLane = (lane: number, word: number): number =>
+  Math.imul(rotate((lane + Math.imul(word, 0x85ebca77)) | 0, 13), 0x9e3779b1)

@@ -6,6 +6,7 @@ import { planScrubSteps, scrubOwnRows } from '../../chain/extensions/scrub/steps
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ScanOptions } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
+import { RowDigest } from '../../chain/store/row-digest.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asEpoch, asKey, asMillis, asSeq, asServerId, asSessionId } from '../../protocol/ids.ts'
@@ -166,6 +167,14 @@ test('nobody is overwritten if each member is wrong in another row', () => {
   for (const i of [1, 2, 3]) chain.store(`n${i}`).tamperWithRow(keyAt(i), 'stale')
   chain.scrub()
   expect([chain.damaged.size, differenceTexts(chain)?.length]).toEqual([0, 3])
+})
+
+test('a digest has the value of release 0.3.0, with whose members it is compared', () => {
+  const digest = new RowDigest()
+  digest.addNumber(7)
+  digest.addText('key')
+  digest.addBytes(Uint8Array.from({ length: 12 }, (_, i) => 250 - i).subarray(1))
+  expect(digest.value).toBe(3425991720941111)
 })
 
 test('a stale session is found', () => {
