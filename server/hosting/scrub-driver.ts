@@ -20,7 +20,7 @@ import type { ReplicaHost } from './replica-host.ts'
 
 /** A server counts as busy from this rate of its clients' requests. */
 const BUSY_REQUESTS_PER_SECOND = 200
-/** At one tick, no further step begins after this long. Those that are left take turns with the clients. */
+/** At one tick, a replica begins no further step after this long. The rest take turns with the clients. */
 const TICK_WORK_MS = 10
 
 export interface DataServerForScrubs extends ServerContext {
@@ -58,8 +58,7 @@ export class ScrubDriver implements ScrubConditions {
     this.#scrubDevices()
     for (const [, member] of this.#uncomparedMembers()) planScrubSteps(member, this, [member.self])
     const { clock } = this.#server.environment
-    const endMs = clock.nowMs() + TICK_WORK_MS
-    this.#takeSteps(() => clock.nowMs() < endMs)
+    this.#takeSteps(({ nowMs }) => clock.nowMs() - nowMs < TICK_WORK_MS)
   }
 
   #scrubDevices(): void {
@@ -72,11 +71,11 @@ export class ScrubDriver implements ScrubConditions {
         )
   }
 
-  #takeSteps(mayWork: () => boolean): void {
+  #takeSteps(mayWork: (member: ScrubbedMember) => boolean): void {
     for (const [chain, member] of this.#uncomparedMembers()) {
-      const reason = scrubOwnRows(member, mayWork)
+      const reason = scrubOwnRows(member, () => mayWork(member))
       if (reason !== null) this.#server.damage.report(chain, reason)
-      else if (isStepDue(member) && !mayWork()) this.#queue.wake()
+      else if (isStepDue(member) && !mayWork(member)) this.#queue.wake()
     }
   }
 
