@@ -17,7 +17,7 @@ import { Rows, type RowsSpec } from './rows.ts'
 export const SETTINGS = ['--silence-timeout', '3000', '--session-timeout', '6000', '--demote-slow', 'off']
 const POLL_MS = 200
 const CLIENT_TIMEOUT_MS = 120_000
-/** A step is given up if it takes longer than this, plus a second for each MB. */
+/** A step is given up if it takes longer than this, plus a second for each MB and for each 5,000 rows. */
 const PATIENCE_MS = 120_000
 
 /** The content of `measured.json`. */
@@ -195,7 +195,7 @@ export class MeasuredCluster {
   }
 
   get #patienceMs(): number {
-    return Math.ceil(PATIENCE_MS + this.rows.bytes / 1000)
+    return Math.ceil(PATIENCE_MS + this.rows.bytes / 1000 + this.rows.spec.count / 5)
   }
 
   async replicaAt(node: MeasuredNode): Promise<HostedReplicaStatus | null> {
