@@ -74,7 +74,11 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   }
 
   onDamagedRow(row: RowId, reason: string): void {
-    this.step({ type: 'damaged-row', row, reason })
+    const { damagedRows } = this.replica
+    if (damagedRows.has(row)) return
+    this.run({ type: 'damaged-row', row, reason })
+    // Every flush may meet the same row, such as a record of a slot move. So only a new mark causes a flush.
+    if (damagedRows.has(row)) this.touch()
   }
 
   /**

@@ -1,4 +1,5 @@
 /** Damages rows in the stores of data servers, and follows them until the damage is gone. */
+import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import { isRowLost } from '../../chain/recovery/damage.ts'
 import { findMember, lastMembersOf } from '../../protocol/chain-config.ts'
 import type { ChainId, RowId } from '../../protocol/ids.ts'
@@ -8,7 +9,7 @@ import type { RowDamageKind } from '../server/damageable-store.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 const LOOK_EVERY_US = 100_000
-/** Half of the damage hits one of the newest rows, because clients still use those. */
+/** Half of the damage hits one of the newest rows or a record of a slot move, because those are in use. */
 const NEWEST_ROWS = 8
 
 interface Damage {
@@ -66,8 +67,10 @@ export class DamagedRows {
     const rows: RowId[] = kind === 'session' ? store.sessionsToDamage.reverse() : store.keysToDamage(kind)
     const mayAdd = store.damage === 'item' && this.#cluster.atlas.isRepairedAlone(kind)
     if (rows.length === 0 || (store.damage !== null && !mayAdd)) return null
-    const row =
-      rows.find((one) => one === wanted) ?? rng.pick(rng.chance(0.5) ? rows.slice(0, NEWEST_ROWS) : rows)
+    const records = rows.filter((one) => one === SLOT_HANDOVER_KEY || one === SLOT_MOVE_STATE_KEY)
+    const likely =
+      kind === 'item' && records.length > 0 && rng.chance(0.5) ? records : rows.slice(0, NEWEST_ROWS)
+    const row = rows.find((one) => one === wanted) ?? rng.pick(rng.chance(0.5) ? likely : rows)
     server.process.note('damaged row', () => `${chain} ${kind} ${JSON.stringify(row)}`)
     store.wasTamperedWith = true
     if (kind === 'position') store.damageRow(kind)
