@@ -33,11 +33,11 @@ export const FAULT_KIND_DESCRIPTIONS = {
     'the disk of one data server, or of all, fills gradually into its reserve, and is freed later',
   'full-disk': 'there is no room on a disk, until it is freed and its process restarted',
   'bit-rot':
-    'a log does not hold what was written; a member of a chain is rebuilt by itself, and an operator empties any other disk, and later replaces an emptied coordinator',
+    'a log does not hold what was written; a member of a chain is rebuilt by itself, and an operator empties any other disk, and later replaces an emptied coordinator; retained logs are damaged, too',
   'lost-files':
     'the log or the stores of one data server are cut short, deleted or set back, often while all servers are down',
   'damaged-row':
-    'a row in the store of one data server is damaged or skipped: an item, all items, a session, an expiry or the position; or a value at each member; so is a file of each retained log',
+    'a row in the store of one data server is damaged or skipped: an item, all items, a session, an expiry or the position; or a value at each member',
   'clock-rate': 'a clock runs faster or slower, within driftBound of all others',
   'wall-jump': 'a wall clock jumps, up to a day, in either direction',
   'coordinator-outage': 'no coordinator is up for 1 to 30 s',

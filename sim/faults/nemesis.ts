@@ -375,8 +375,6 @@ export class NemesisFaultInjector {
       case 'bit-rot':
         return this.#bitRot(name, fault.downMs)
       case 'damaged-row':
-        for (const server of this.#cluster.view.servers)
-          this.#cluster.repairableServer(server.name)?.damageRetainedLog()
         return this.#damageRow(name, fault)
       case 'lost-files':
         return this.#lostFiles(name, fault)
@@ -492,6 +490,10 @@ export class NemesisFaultInjector {
     const untilUs = this.#downUntilUs.get(name)
     if (untilUs === undefined || untilUs > this.#cluster.scheduler.nowUs) return
     this.#downUntilUs.delete(name)
+    // A returning server is about to read the retained logs, so their damage shows now.
+    if (this.#plan.kinds.includes('bit-rot') && this.#rng('retained log').chance(0.5))
+      for (const server of this.#cluster.view.servers)
+        this.#cluster.repairableServer(server.name)?.damageRetainedLog()
     // The process tries to start and rejects its corrupt log. From then on it stays down.
     if (this.#cluster.process(name)?.alive === false) this.#cluster.start(name)
   }

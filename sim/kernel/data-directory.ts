@@ -198,16 +198,18 @@ export class SimDataDirectory {
     for (const path of [cut.file, wal.directory, '/']) files.open(path, 'to-sync').sync()
   }
 
-  /** Flips a bit in a file of the retained log, or deletes the file. The process may be running. */
+  /** Deletes some files of the retained log, and flips a bit in others. The process may be running. */
   damageRetainedLog(): void {
     const { files } = this.#atRest.environment
-    const names = namesIn(files, RETAINED)
-    if (names.length === 0) return
-    const file = joinPath(RETAINED, this.#rng.pick(names))
-    const bytes = files.read(file)
-    if (bytes.length === 0 || this.#rng.chance(0.3)) return files.remove(file)
-    const at = this.#rng.below(bytes.length)
-    files.open(file, 'existing').write([Uint8Array.of((bytes[at] ?? 0) ^ (1 << this.#rng.below(8)))], at)
+    for (const name of namesIn(files, RETAINED).filter(() => this.#rng.chance(0.5))) {
+      const file = joinPath(RETAINED, name)
+      const bytes = files.read(file).slice()
+      files.remove(file) // it may still be a hard link to a segment of the log, which must stay whole
+      if (bytes.length === 0 || this.#rng.chance(0.3)) continue
+      const at = this.#rng.below(bytes.length)
+      bytes[at] = (bytes[at] ?? 0) ^ (1 << this.#rng.below(8))
+      files.open(file, 'new').write([bytes], 0)
+    }
   }
 
   deleteLog(extent: 'kept' | 'lost'): void {
