@@ -2,10 +2,12 @@
  * Sends a snapshot: the rows that the receiver lacks, and then the client sessions. Pages are read from the
  * clean store when they are sent, a few at a time.
  */
+
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asMillis, asSessionId, type ServerId } from '../../protocol/ids.ts'
 import { peerMessageBytes } from '../../protocol/message-bytes.ts'
 import type { ReplicaOutbox } from '../events.ts'
+import { takeWhile } from '../log.ts'
 import type { Replica } from '../state.ts'
 import { findDifferingRows } from './compare-ranges.ts'
 import { isStoreDistrusted, orIfDamaged } from './damage.ts'
@@ -73,7 +75,6 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
       page: message.page,
       bytes: peerMessageBytes(message),
       sentAt: replica.nowMs,
-      requests: requestsOf(replica),
     })
     out.send(downstream.server, message)
   }
@@ -88,9 +89,8 @@ function readNextPage({ store, limits }: Replica, snapshot: OutgoingSnapshot): P
     snapshot.sent = sent
     return { items: [], sessions, done: isLast }
   }
-  // The sender finds out whether clients use this replica by counting their requests while a page is in
-  // flight. Until the first page has been confirmed, there is no such count, so assume that clients are
-  // active.
+  // The sender finds out whether clients use this replica by counting their requests between two
+  // confirmations. Before the first one, it assumes that they do.
   const isBusy = snapshot.isBusy || snapshot.nextPage === snapshot.unconfirmed.length
   const bounds = { limit: isBusy ? ROWS_WHILE_BUSY : ROWS_PER_PAGE, bytesMax }
   const range = ranges?.[0] ?? EMPTY_RANGE
@@ -117,10 +117,10 @@ export function onSnapshotReply(
     snapshot.ranges?.push(message)
     return
   }
-  for (let page = snapshot.unconfirmed[0]; page !== undefined && page.page <= message.page; ) {
-    snapshot.unconfirmed.shift()
-    pauseAfter(replica, snapshot, page)
-    page = snapshot.unconfirmed[0]
-  }
+  pauseAfter(
+    replica,
+    snapshot,
+    takeWhile(snapshot.unconfirmed, ({ page }) => page <= message.page),
+  )
   if (snapshot.sentLast && snapshot.unconfirmed.length === 0) downstream.snapshot = null
 }

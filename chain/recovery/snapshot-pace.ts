@@ -48,38 +48,45 @@ export const requestsOf = ({ counters, log }: Replica): number =>
 
 /** The longest pause between two pages of a snapshot. With a longer pause, the link would look stalled. */
 const PAUSE_MS_MAX = 500
-/** So many requests of clients earn a pause that is as long as the work on a page. */
-const REQUESTS_PER_PAUSE = 4
+/** Each request of a client earns a pause of this length. So 2,000 requests in a second leave no time. */
+const PAUSE_MS_PER_REQUEST = 0.5
 
 /**
- * Computes the pause after a page, which leaves time for clients. The page's round trip measures its cost at
- * this server, on the network, and at the joiner, which may run on the same machine. The distance is not
- * work. So a far joiner has several pages in flight, and gets as many in a second as a near one.
+ * Computes the pause after some pages were confirmed, which leaves time for clients. Each request since the
+ * previous confirmation makes it longer. Clients that could use more time fill a longer pause with more
+ * requests, so it grows until the snapshot has only `copyShare`.
  *
- * Each request since the previous page makes the pause longer. Clients that could use more time fill a longer
- * pause with more requests, so it grows until the snapshot has only `copyShare`. Few requests keep it short.
+ * A page's round trip measures its cost at this server, on the network, and at the joiner, which may run on the
+ * same machine. The distance is not work. So a far joiner has several pages in flight, and gets as many in a
+ * second as a near one.
  */
-export function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentSnapshotPage): void {
+export function pauseAfter(
+  replica: Replica,
+  snapshot: OutgoingSnapshot,
+  pages: readonly SentSnapshotPage[],
+): void {
   const { nowMs, limits } = replica
+  const page = pages.at(-1)
+  if (page === undefined) return
   const flightMs = nowMs - page.sentAt
   const distanceMs = Math.min(snapshot.distanceMs ?? 0, flightMs)
-  const served = requestsOf(replica) - snapshot.requestsAtConfirmation
-  const share = Math.max(limits.copyShare, REQUESTS_PER_PAUSE / (REQUESTS_PER_PAUSE + served))
-  let periodMs = flightMs / share
-  let requests = requestsOf(replica) - page.requests
+  const requests = (requestsOf(replica) - snapshot.requestsAtConfirmation) / pages.length
+  const periodFor = (workMs: number) =>
+    Math.min(workMs / limits.copyShare, workMs + requests * PAUSE_MS_PER_REQUEST)
+  let periodMs = periodFor(flightMs)
   snapshot.busyPagesMax = 1
   if (distanceMs >= FAR_MS) {
-    // The time that this page has waited behind the previous one is the previous page's work.
-    const workMs = Math.max(WORK_MS_MIN, nowMs - Math.max(page.sentAt + distanceMs, snapshot.confirmedAt))
+    // The time that these pages have waited behind the previous one is the previous page's work.
+    const begunAt = Math.max((pages[0] ?? page).sentAt + distanceMs, snapshot.confirmedAt)
+    const workMs = Math.max(WORK_MS_MIN, (nowMs - begunAt) / pages.length)
     snapshot.workMs = snapshot.workMs === 0 ? workMs : snapshot.workMs * 0.75 + workMs * 0.25
-    periodMs = snapshot.workMs / share
+    periodMs = periodFor(snapshot.workMs)
     snapshot.busyPagesMax = Math.ceil(distanceMs / periodMs)
-    // Only the requests that arrive during the work are delayed by it.
-    requests *= Math.min(1, snapshot.workMs / flightMs)
   }
-  snapshot.isBusy = requests >= 1
+  // A pause ends only with the next event. After a single request, that may be much later than it should.
+  snapshot.isBusy = requests > 1
   snapshot.confirmedAt = nowMs
-  snapshot.requestsAtConfirmation += served
+  snapshot.requestsAtConfirmation = requestsOf(replica)
   const nextAt = page.sentAt + periodMs * snapshot.busyPagesMax
   snapshot.pausedUntil = asMillis(Math.min(nextAt, nowMs + PAUSE_MS_MAX))
 }

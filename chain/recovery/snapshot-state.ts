@@ -31,7 +31,7 @@ export interface OutgoingSnapshot {
   readonly ranges: SnapshotRange[] | null
   nextRange: number
   unconfirmed: SentSnapshotPage[]
-  /** Whether clients used this replica during the work on the last confirmed page. */
+  /** Whether clients have made more than one request for each of the last confirmed pages. */
   isBusy: boolean
   /** When the last page was confirmed, and the replica's count of client requests at that time. */
   confirmedAt: Millis
@@ -57,11 +57,6 @@ export interface SentSnapshotPage {
   readonly page: number
   readonly bytes: number
   readonly sentAt: Millis
-  /**
-   * The replica's count of client requests (`requestsOf`) when the page was sent. If the count has changed
-   * when the page is confirmed, clients are using the replica.
-   */
-  readonly requests: number
 }
 
 /**
