@@ -98,7 +98,7 @@ export interface SimClusterAndWorkloadSpec {
   readonly listens: NonNullable<EarlyAnswerOptions['listens']>
   /** Whether scrubs run all the time. If not, the first one begins after minutes, as in production. */
   readonly scrubsOften: boolean
-  /** Number of clients of the coordinators' tree, and the range of their pause between two operations. */
+  /** Number of clients of the tree that `addZnodeClients` creates, and the range of their pauses. */
   readonly znodeClients: number
   readonly znodeThinkMs: readonly [number, number]
 }

@@ -20,7 +20,7 @@ import { SIM_VALUE_BYTES_MAX } from './client/boundary-values.ts'
 import type { PluggableSimClient } from './client/extra-client.ts'
 import { HistoryRecorder } from './client/history.ts'
 import { WorkloadKeyGroupPool } from './client/key-groups.ts'
-import { PipelinedWriteWorkload } from './client/pipelines.ts'
+import type { PipelinedWriteWorkload } from './client/pipelines.ts'
 import { SimClient } from './client/sim-client.ts'
 import { CommittedWritesByKey, WeakReadViolation } from './client/weak-reads.ts'
 import { KvClientWorkload } from './client/workload.ts'
@@ -58,7 +58,7 @@ import { RuleViolation } from './rules/violation.ts'
 import type { SimServerExtension } from './server/extension.ts'
 import { DEFAULT_SIM_CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
 import { createDatacenterDelayFunction, datacenterOfProcess, isChainOrderedByDatacenter } from './sites.ts'
-import { SharedZnodeWorkloadState, ZnodeWorkload } from './znode-client/znode-workload.ts'
+import type { ZnodeWorkload } from './znode-client/znode-workload.ts'
 
 const TICK_MS = 50
 const ZOOKEEPER_TICK_MS = 500
@@ -187,10 +187,9 @@ export class SimCluster extends SimWorld {
   readonly servers: SimDataServer[] = []
   readonly workloads: readonly KvClientWorkload[]
   readonly clients: readonly SimClient[]
-  /** The clients that also send pipelined writes: the last `shape.pipeliningClients` of `clients`. */
+  /** The pipelined writes that `simulate` gives to the last `shape.pipeliningClients` of `clients`. */
   readonly pipelines = new Map<SimClient, PipelinedWriteWorkload>()
-  readonly znodes: SharedZnodeWorkloadState
-  readonly znodeClients: readonly ZnodeWorkload[]
+  readonly znodeClients: ZnodeWorkload[] = []
   readonly furtherClients: PluggableSimClient[] = []
   readonly operator: SimHumanOperator
   readonly history: HistoryRecorder
@@ -235,7 +234,7 @@ export class SimCluster extends SimWorld {
     this.#dirtyMs = [0, (2 * shape.replicationFactor * latencyUs[0] + fsyncUs[0]) / 1000]
     this.coordinators = this.coordinatorNames.map((name) => this.#makeCoordinator(name))
     this.view = { coordinators: this.coordinators, servers: this.servers }
-    const { durability, clients, znodeClients } = shape
+    const { durability, clients } = shape
     this.observer = new ClusterInvariantObserver(this.view, {
       durability,
       leasesHold: options.leasesHold ?? true,
@@ -246,10 +245,6 @@ export class SimCluster extends SimWorld {
     this.groups = new WorkloadKeyGroupPool(this.chains, shape)
     this.clients = Array.from({ length: clients }, (_, i) => this.#makeClient(i))
     this.workloads = this.clients.map((client, i) => this.#makeWorkload(client, this.#caches(i)))
-    for (const client of this.clients.filter((_, i) => this.#pipelines(i)))
-      this.pipelines.set(client, new PipelinedWriteWorkload(client))
-    this.znodes = new SharedZnodeWorkloadState(new HistoryRecorder(this.scheduler), this.rng.fork('znodes'))
-    this.znodeClients = Array.from({ length: znodeClients }, (_, i) => this.#makeZnodeClient(i))
     this.operator = new SimHumanOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
   }
 
@@ -443,20 +438,6 @@ export class SimCluster extends SimWorld {
       committed: hasOneLog ? this.#committed : null,
       programs: this.#options.extend === undefined,
       caches,
-    })
-  }
-
-  #makeZnodeClient(index: number): ZnodeWorkload {
-    const { sessionTimeoutMs, znodeThinkMs } = this.shape
-    return new ZnodeWorkload({
-      process: this.addProcess(`znode-client-${index + 1}`),
-      network: this.network,
-      run: this.znodes,
-      coordinators: this.coordinatorNames,
-      sessionTimeoutMs,
-      thinkMs: znodeThinkMs,
-      writesConfiguration: index === 0,
-      observe: (name) => this.observer.session(name),
     })
   }
 

@@ -2,6 +2,7 @@ import { checkLinearizability } from './checker/check.ts'
 import { keyValueModel } from './checker/models/key-value.ts'
 import type { HistoryOperation } from './checker/operations.ts'
 import { combineVerdicts, type LinearizabilityVerdict } from './checker/verdict.ts'
+import type { HistoryRecorder } from './client/history.ts'
 import { eventsToOperations } from './client/history.ts'
 import type { SimCluster } from './cluster.ts'
 import { checkNoLeakedCollectionParts } from './rules/collection-parts.ts'
@@ -105,10 +106,13 @@ export function checkKvClientHistory(cluster: SimCluster): LinearizabilityVerdic
 }
 
 /** Checks the history of the coordinators' clients. Returns null if the run has already failed. */
-export function checkZnodeClientHistory(cluster: SimCluster): LinearizabilityVerdict | null {
+export function checkZnodeClientHistory(
+  cluster: SimCluster,
+  history: HistoryRecorder,
+): LinearizabilityVerdict | null {
   if (cluster.failure !== null) return null
   const limits = { configurationsMax: CONFIGURATIONS_MAX }
-  const operations = eventsToOperations(cluster.znodes.history.events)
+  const operations = eventsToOperations(history.events)
   return failWhereWrong(cluster, 'znodes', checkLinearizability(operations, { model: 'znodes', limits }))
 }
 

@@ -7,6 +7,7 @@ import {
   supportsFeature,
 } from '../protocol/replication.ts'
 import type { LinearizabilityVerdict } from './checker/verdict.ts'
+import { PipelinedWriteWorkload } from './client/pipelines.ts'
 import { checkHeadsHaveRightClocks, setWallClocks } from './clocks.ts'
 import { SimCluster } from './cluster.ts'
 import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
@@ -42,6 +43,8 @@ import type { SimReplicaHostFactory } from './replica-group-observer.ts'
 import type { RedisWorkloadResult, SimulationFailure, SimulationResult } from './result.ts'
 import { checkScrubRepairsRow } from './scrub.ts'
 import { generateDatacenterLayout } from './sites.ts'
+import { addZnodeClients } from './znode-client/add-clients.ts'
+import type { SharedZnodeWorkloadState } from './znode-client/znode-workload.ts'
 
 export interface SimulationOptions {
   readonly seed: number
@@ -116,6 +119,9 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     ...(options.makeHost === undefined ? {} : { makeHost: options.makeHost }),
     ...(usesRedis && { extend: createRedisExtensionFactory(isProxy) }),
   })
+  for (const client of cluster.clients.slice(Math.max(0, plan.clients - cluster.shape.pipeliningClients)))
+    cluster.pipelines.set(client, new PipelinedWriteWorkload(client))
+  const znodes = addZnodeClients(cluster)
   const redis = usesRedis ? new RedisWorkload(cluster, rng.fork('redis clients'), isProxy) : null
   const faults = { faultsDone: 0, faultsFromSeconds: 0 }
   await live(cluster, plan, redis, faults).catch((error) => {
@@ -126,9 +132,9 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   // The coordinators' history is always checked, even if the store's guarantees do not apply in this run.
   const verdicts = [
     leasesHold && writesStay ? checkKvClientHistory(cluster) : null,
-    checkZnodeClientHistory(cluster),
+    checkZnodeClientHistory(cluster, znodes.history),
   ]
-  return resultOf(cluster, plan, faults, verdicts, redis?.check(plan) ?? null)
+  return resultOf(cluster, plan, faults, verdicts, znodes, redis?.check(plan) ?? null)
 }
 
 /** Pauses of clients while the cluster recovers, which may take minutes. */
@@ -431,6 +437,7 @@ function resultOf(
   plan: FaultPlan,
   faults: FaultsDone,
   verdicts: readonly (LinearizabilityVerdict | null)[],
+  znodes: SharedZnodeWorkloadState,
   redis: RedisWorkloadResult | null,
 ): SimulationResult {
   const { scheduler, trace, history } = cluster
@@ -443,15 +450,15 @@ function resultOf(
     virtualSeconds: scheduler.nowUs / 1e6,
     events: scheduler.count,
     operations: { ...history.counts },
-    znodeOperations: { ...cluster.znodes.history.counts },
+    znodeOperations: { ...znodes.history.counts },
     redis,
-    readings: { ...cluster.znodes.readings },
+    readings: { ...znodes.readings },
     plan,
     ...faults,
     undecided:
       verdicts.flatMap((verdict) => verdict?.parts ?? []).filter(({ conclusion }) => conclusion === 'unknown')
         .length + (redis?.undecided ?? 0),
     history: history.events,
-    znodeHistory: cluster.znodes.history.events,
+    znodeHistory: znodes.history.events,
   }
 }

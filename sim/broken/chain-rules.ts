@@ -22,7 +22,6 @@ import {
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_CHAIN_RULES = {
-  // Rules about leases, which allow a replica to answer reads by itself (docs/architecture/leases.md).
   'no-lease-check': {
     rule: 'a replica answers strong reads by itself only while its lease is valid',
     replica: { ignoresLease: 'always' },
@@ -33,27 +32,14 @@ export const BREAKABLE_CHAIN_RULES = {
     replica: { ignoresLease: 'for-version-queries' },
     mutant: { change: 'remove', noticed: { seed: 26 } },
   },
-  'asker-does-not-look-again': {
-    rule: 'a replica that asked the tail looks at its lease again when the answer comes',
-    mutant: { change: () => true, noticed: { seed: 5 } },
-  },
   'session-before-lease': {
     rule: 'a member whose session has ended is dropped only after its lease',
     endsSessionsEarly: true,
   },
-  'new-leader-keeps-no-clocks': {
-    rule: 'a new leader of the coordinators gives every session its full time again',
-    mutant: { change: 'remove', noticed: { story: 'a new leader of the coordinators' } },
-  },
-  // Commit and durability (docs/architecture/chain.md).
   'own-durable-only': {
     rule: 'a tail commits what is durable at every member, not only at itself',
     replica: { step: stepAssumingUpstreamDurable },
     mutant: { change: (_real: unknown, replica: Replica) => localDurableSeq(replica), noticed: { seed: 2 } },
-  },
-  'log-stays-held': {
-    rule: 'a head that has collected writes lets them go to its disk when their batch starts',
-    mutant: { change: 'remove', noticed: { seed: 12 } },
   },
   'forget-upstream': {
     rule: 'a replica remembers across a reconfiguration what is durable above it',
@@ -65,44 +51,11 @@ export const BREAKABLE_CHAIN_RULES = {
     replica: { step: stepAssumingWholeLogDurable },
     mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { seed: 1 } },
   },
-  'new-tail-shows-first': {
-    rule: 'a new tail commits all that the dead one can have committed before it answers',
-    mutant: { change: 'remove', noticed: { seed: 14 } },
-  },
-  // Rules about the links between neighbouring replicas (docs/architecture/failover.md).
-  'no-truncation': {
-    rule: 'a successor drops what its predecessor does not hold',
-    mutant: { change: () => true, noticed: { seed: 9 } },
-  },
-  'index-keeps-dropped-entries': {
-    rule: 'the log on the disk never gives out an entry that was dropped',
-    mutant: { change: 'remove', noticed: { story: 'log-on-disk-after-truncation' } },
-  },
-  'index-joins-other-log': {
-    rule: 'the log on the disk does not reach back beyond a copy of the store',
-    mutant: { change: () => false, noticed: { story: 'log-on-disk-after-snapshot' } },
-  },
-  'writes-outrun-joiner': {
-    rule: 'a tail commits less than its lagging joiner confirms',
-    mutant: {
-      change: (_real: unknown, _replica: Replica, durable: number) => durable,
-      noticed: { story: 'joiner-sets-the-pace' },
-    },
-  },
   'no-fence': {
     rule: 'a message of an older epoch changes nothing',
     replica: { step: stepWithoutEpochFence },
     mutant: { change: exceptAcks, noticed: { seed: 5 } },
   },
-  'heir-not-told': {
-    rule: 'a new member serves only once it has heard what is durable above it',
-    mutant: { change: 'remove', noticed: { seed: 78 } },
-  },
-  'gap-ignored': {
-    rule: 'a replica links again when there is a gap in what arrives',
-    mutant: { change: 'remove', noticed: { seed: 2 } },
-  },
-  // Members that join and leave (docs/architecture/failover.md).
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
     replica: { sends: rewriteLinkAcceptToCommitSeq },
@@ -132,6 +85,62 @@ export const BREAKABLE_CHAIN_RULES = {
     manager: { proposes: withoutTheDead },
     mutant: { change: 'remove', noticed: { seed: 8 } },
   },
+  'dirty-reads': {
+    rule: 'a replica asks the tail before it answers a strong read of a dirty key',
+    replica: { step: stepReadingDirtyVersion },
+    mutant: { change: 'remove', noticed: { seed: 24 } },
+  },
+  'old-clean-value': {
+    rule: 'a replica does not answer a strong read of a dirty key with the newest clean version',
+    replica: { step: stepReadingStaleCleanVersion },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>
+
+/** Only a mutant can leave these rules out. They have a table of their own, which the page does not carry. */
+export const CHAIN_RULES_FOR_MUTANTS = {
+  'asker-does-not-look-again': {
+    rule: 'a replica that asked the tail looks at its lease again when the answer comes',
+    mutant: { change: () => true, noticed: { seed: 5 } },
+  },
+  'new-leader-keeps-no-clocks': {
+    rule: 'a new leader of the coordinators gives every session its full time again',
+    mutant: { change: 'remove', noticed: { story: 'a new leader of the coordinators' } },
+  },
+  'log-stays-held': {
+    rule: 'a head that has collected writes lets them go to its disk when their batch starts',
+    mutant: { change: 'remove', noticed: { seed: 12 } },
+  },
+  'new-tail-shows-first': {
+    rule: 'a new tail commits all that the dead one can have committed before it answers',
+    mutant: { change: 'remove', noticed: { seed: 14 } },
+  },
+  'no-truncation': {
+    rule: 'a successor drops what its predecessor does not hold',
+    mutant: { change: () => true, noticed: { seed: 9 } },
+  },
+  'index-keeps-dropped-entries': {
+    rule: 'the log on the disk never gives out an entry that was dropped',
+    mutant: { change: 'remove', noticed: { story: 'log-on-disk-after-truncation' } },
+  },
+  'index-joins-other-log': {
+    rule: 'the log on the disk does not reach back beyond a copy of the store',
+    mutant: { change: () => false, noticed: { story: 'log-on-disk-after-snapshot' } },
+  },
+  'writes-outrun-joiner': {
+    rule: 'a tail commits less than its lagging joiner confirms',
+    mutant: {
+      change: (_real: unknown, _replica: Replica, durable: number) => durable,
+      noticed: { story: 'joiner-sets-the-pace' },
+    },
+  },
+  'heir-not-told': {
+    rule: 'a new member serves only once it has heard what is durable above it',
+    mutant: { change: 'remove', noticed: { seed: 78 } },
+  },
+  'gap-ignored': {
+    rule: 'a replica links again when there is a gap in what arrives',
+    mutant: { change: 'remove', noticed: { seed: 2 } },
+  },
   'overtaken-head-serves': {
     rule: 'a head that becomes the tail while it has dirty entries takes no part',
     mutant: { change: () => false, noticed: { seed: 50, faults: 'reshape' } },
@@ -144,7 +153,6 @@ export const BREAKABLE_CHAIN_RULES = {
     rule: 'a leaving tail names no commit point',
     mutant: { change: 'remove', noticed: { seed: 42, faults: 'operator' } },
   },
-  // Reads (docs/architecture/chain.md).
   'share-query-in-flight': {
     rule: 'a read never joins a version query that is already on its way',
     mutant: { change: joiningTheQuery, noticed: { seed: 1 } },
@@ -157,16 +165,6 @@ export const BREAKABLE_CHAIN_RULES = {
     rule: 'acks answer a waiting read only once the newest version of each of its keys has committed',
     mutant: { change: 'remove', noticed: { seed: 1 } },
   },
-  'dirty-reads': {
-    rule: 'a replica asks the tail before it answers a strong read of a dirty key',
-    replica: { step: stepReadingDirtyVersion },
-    mutant: { change: 'remove', noticed: { seed: 24 } },
-  },
-  'old-clean-value': {
-    rule: 'a replica does not answer a strong read of a dirty key with the newest clean version',
-    replica: { step: stepReadingStaleCleanVersion },
-  },
-  // Rules that make a retried write take effect exactly once (docs/architecture/chain.md).
   'forget-dirty-requests': {
     rule: 'a retry of a write that is not committed yet waits for that entry',
     mutant: { change: () => null, noticed: { seed: 1 } },
@@ -203,8 +201,6 @@ export const BREAKABLE_CHAIN_RULES = {
     rule: 'a new head does not begin the timeout of an idle client session anew',
     mutant: { change: () => 0, noticed: { story: 'session-time-marks' } },
   },
-  // Rules that distinguish the incarnations of a server, such as its runs before and after a restart
-  // (docs/architecture/failover.md).
   'session-outlives-its-server': {
     rule: 'a server whose session is over serves nothing',
     mutant: { change: 'remove', noticed: { seed: 11 } },

@@ -21,10 +21,6 @@ export const BREAKABLE_RAFT_RULES = {
     raft: { hears: comparingLengths },
     mutant: { change: 'remove', noticed: { seed: 4 } },
   },
-  'truncates-what-matches': {
-    rule: 'an old message truncates nothing that it does not contradict (Raft §5.3)',
-    mutant: { change: countingOnlyTheSnapshot, noticed: { seed: 7 } },
-  },
   'counts-too-much': {
     rule: 'a reply counts for the entries that it names, not for the whole log (Raft §5.3)',
     raft: { hears: countingTheWholeLog },
@@ -37,6 +33,14 @@ export const BREAKABLE_RAFT_RULES = {
   'disk-lies': {
     rule: 'a disk reports a write only once the write would survive a power cut (Raft §5.1)',
     raft: { diskLies: true },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>
+
+/** Only a mutant can leave these rules out. They have a table of their own, which the page does not carry. */
+export const RAFT_RULES_FOR_MUTANTS = {
+  'truncates-what-matches': {
+    rule: 'an old message truncates nothing that it does not contradict (Raft §5.3)',
+    mutant: { change: countingOnlyTheSnapshot, noticed: { seed: 7 } },
   },
   'commits-older-terms': {
     rule: 'a leader counts replicas only for entries of its own term (Raft §5.4.2)',

@@ -22,6 +22,15 @@ const ALONE = '--members 1 --targets 1'
 const POWER_CUT = `${ALONE} --writes 0 --power-cuts 1`
 
 export const BREAKABLE_SLOT_MOVE_RULES = {
+  'writes-after-giving-up': {
+    rule: 'a chain takes no writes in slots that it has given up',
+    replica: { step: stepIgnoringSlotMove },
+    mutant: { change: orGivingUp, noticed: { seed: 54, faults: FAULTS } },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>
+
+/** Only a mutant can leave these rules out. They have a table of their own, which the page does not carry. */
+export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   'moved-before-whole': {
     rule: 'a chain gets slots only once all of its members hold them as they were given up',
     mutant: { change: () => true, noticed: { seed: 5, faults: FAULTS } },
@@ -29,11 +38,6 @@ export const BREAKABLE_SLOT_MOVE_RULES = {
   'whole-before-given-up': {
     rule: 'a copy of slots is whole only once the old chain has given them up for good',
     mutant: { change: () => true, noticed: { seed: 8, faults: FAULTS } },
-  },
-  'writes-after-giving-up': {
-    rule: 'a chain takes no writes in slots that it has given up',
-    replica: { step: stepIgnoringSlotMove },
-    mutant: { change: orGivingUp, noticed: { seed: 54, faults: FAULTS } },
   },
   'deleted-before-moved': {
     rule: 'a chain deletes slots that it has given up only once they belong to another chain',

@@ -5,7 +5,6 @@ import { ChainInvariantObserver } from './chain-observer.ts'
 import { LeaseInvariantObserver } from './lease-observer.ts'
 import { RaftInvariantObserver } from './raft-observer.ts'
 import { ReplicaRuleObserver } from './replica-observer.ts'
-import { SessionGuaranteeObserver } from './session-observer.ts'
 import { CommittedZnodeTreeObserver, type CoordinatorCommitCallbacks } from './tree-observer.ts'
 import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
@@ -109,14 +108,6 @@ export class ClusterInvariantObserver {
     this.raft.check()
     this.tree.check()
     this.chains.check()
-  }
-
-  /**
-   * Creates the observer for one incarnation of a ZooKeeper client. Wrap the client's platform with the
-   * observer's `watching` method.
-   */
-  session(name: string): SessionGuaranteeObserver {
-    return new SessionGuaranteeObserver(name, this.tree)
   }
 
   /** Called when a tail answers a version query with its commit point. `epoch` is the epoch of the reply. */

@@ -1,0 +1,29 @@
+import { HistoryRecorder } from '../client/history.ts'
+import type { SimCluster } from '../cluster.ts'
+import { SessionGuaranteeObserver } from '../observer/session-observer.ts'
+import { SharedZnodeWorkloadState, ZnodeWorkload } from './znode-workload.ts'
+
+/**
+ * Gives a cluster that has not started the clients of the tree that its shape names. The cluster does not
+ * create them itself, so that the teaching page need not carry their code.
+ *
+ * @returns the state that they share, with their history.
+ */
+export function addZnodeClients(cluster: SimCluster): SharedZnodeWorkloadState {
+  const { shape, network, observer } = cluster
+  const run = new SharedZnodeWorkloadState(new HistoryRecorder(cluster.scheduler), cluster.rng.fork('znodes'))
+  for (let index = 0; index < shape.znodeClients; index++)
+    cluster.znodeClients.push(
+      new ZnodeWorkload({
+        process: cluster.addProcess(`znode-client-${index + 1}`),
+        network,
+        run,
+        coordinators: cluster.coordinatorNames,
+        sessionTimeoutMs: shape.sessionTimeoutMs,
+        thinkMs: shape.znodeThinkMs,
+        writesConfiguration: index === 0,
+        observe: (name) => new SessionGuaranteeObserver(name, observer.tree),
+      }),
+    )
+  return run
+}
