@@ -260,15 +260,15 @@ const GATHER_MS = 25
 /**
  * Whether to delay entries for a joining replica that is receiving a snapshot, so that more entries share one
  * message. Each message costs CPU time on both servers, and a disk sync at the joiner. The delay is harmless,
- * because no write waits for a joiner. Entries are not delayed if the joiner lags behind, or if no clients
+ * because no write waits for these entries. Entries are not delayed if the joiner lags behind, or if no clients
  * use this replica.
  */
 const gathers = ({ nowMs }: Replica, { snapshot }: DownstreamLink): boolean =>
   snapshot?.isBusy === true && nowMs < Math.min(snapshot.pausedUntil, snapshot.gathersUntil)
 
 /**
- * Returns the size limits for appends. A joiner may lack many entries, but no write waits for it. So it gets
- * smaller appends, and this server can answer clients between them.
+ * Returns the size limits for appends. A joiner may lack many entries. It gets smaller appends, so that this
+ * server can answer clients between them.
  */
 function boundsOf(
   replica: Replica,
