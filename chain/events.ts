@@ -288,7 +288,9 @@ export interface ReplicaOutbox {
   reportDamage?(reason: string): void
   /** Clears the damage mark, because a checked snapshot has durably replaced the data. */
   reportRepair?(): void
-  /** Tells the operator that the repair of a row has begun or ended, and makes the store's changes durable. */
+  /**
+   * Tells the operator that the repair of a row has begun or ended, and makes the store's changes durable.
+   */
   reportRow?(row: RowId, state: 'damaged' | 'repaired'): void
   /** Writes one line to the operator's log. */
   note(text: string): void

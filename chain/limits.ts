@@ -61,8 +61,8 @@ interface CoreLimits {
   /** Most unconfirmed snapshot pages in flight to a near joiner. A far one gets a multiple. */
   readonly snapshotPagesInFlight: number
   /**
-   * Sending a snapshot takes the time that the replica's clients leave, but at least this fraction (above 0, up
-   * to 1).
+   * Sending a snapshot takes the time that the replica's clients leave, but at least this fraction (above 0,
+   * up to 1).
    */
   readonly copyShare: number
   /**

@@ -186,7 +186,8 @@ export function onLinkRequest(
     (log.commit.seq > REPLAYED_ENTRIES_MAX || log.base.seq > 0)
   const common = isLongReplay ? null : commonPosition(replica, message)
   const needsRows = common === null || message.transfer !== 0
-  // The receiver's store cannot go back, so an interrupted snapshot goes on only with pages of a later position.
+  // The receiver's store cannot go back, so an interrupted snapshot goes on only with pages of a later
+  // position.
   const mayContinue = common !== null && message.commit.seq <= log.commit.seq
   const rightUpTo = mayContinue ? (message.keptRows?.rightUpTo ?? null) : null
   const start = !needsRows || rightUpTo !== null ? (common ?? log.commit) : log.commit
@@ -260,8 +261,8 @@ const GATHER_MS = 25
 /**
  * Whether to delay entries for a joining replica that is receiving a snapshot, so that more entries share one
  * message. Each message costs CPU time on both servers, and a disk sync at the joiner. The delay is harmless,
- * because no write waits for these entries. Entries are not delayed if the joiner lags behind, or if no clients
- * use this replica.
+ * because no write waits for these entries. Entries are not delayed if the joiner lags behind, or if no
+ * clients use this replica.
  */
 const gathers = ({ nowMs }: Replica, { snapshot }: DownstreamLink): boolean =>
   snapshot?.isBusy === true && nowMs < Math.min(snapshot.pausedUntil, snapshot.gathersUntil)

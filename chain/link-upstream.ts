@@ -279,7 +279,8 @@ export function onSnapshotPage(
     !upstream.linked
   )
     return
-  // A page is missing, so the link must have broken. A new handshake goes on after the last page that is stored.
+  // A page is missing, so the link must have broken. A new handshake goes on after the last page that is
+  // stored.
   if (message.page !== incoming.nextPage || message.upTo < replica.log.commit.seq)
     return reconnectUpstream(replica, out)
   incoming.nextPage++

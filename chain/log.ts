@@ -49,8 +49,8 @@ const PIECES = { countMax: 4, idleTicksMax: 10 } as const
  * `commit`, and recent clean entries that a successor or joiner may still lack. The entries stay encoded.
  * Dirty entries are indexed by key lazily, because many entries commit before any lookup.
  *
- * The committed entries from `start` to `base` are only on the disk. Their positions are known at once, but the
- * entries must be read first (`log-reads.ts`).
+ * The committed entries from `start` to `base` are only on the disk. Their positions are known at once, but
+ * the entries must be read first (`log-reads.ts`).
  */
 export class InMemoryChainLog {
   /** The entries from `#base` to `#last`. No batch is empty. */

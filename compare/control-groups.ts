@@ -1,4 +1,6 @@
-/** Makes Linux control groups (cgroups, version 1 or 2), which limit the CPU time or the memory of processes. */
+/**
+ * Makes Linux control groups (cgroups, version 1 or 2), which limit the CPU time or the memory of processes.
+ */
 
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

@@ -1,6 +1,6 @@
 /**
- * Answers the checks at a server's http port until the real listener takes over, so that no liveness probe ends
- * a start. It runs in a thread of its own, because replaying the log holds the event loop.
+ * Answers the checks at a server's http port until the real listener takes over, so that no liveness probe
+ * ends a start. It runs in a thread of its own, because replaying the log holds the event loop.
  */
 import type * as Net from 'node:net'
 import type * as Threads from 'node:worker_threads'
@@ -29,7 +29,9 @@ export function openStartListener({ host, port }: Address): StartListener {
   }
 }
 
-/** The thread is started from this function's source text, so it must not refer to anything else in this file. */
+/**
+ * The thread is started from this function's source text, so it must not refer to anything else in this file.
+ */
 function serveChecks({ parentPort, workerData }: typeof Threads, net: typeof Net): void {
   /** An event loop that is held for this long is taken to be in an endless loop. */
   const HELD_MS_MAX = 15 * 60_000

@@ -37,8 +37,8 @@ export type ChainMessage =
       /**
        * Says whether the sender needs a snapshot:
        * - 0 means that its data is complete.
-       * - -1 means that it does, because it is damaged or its last one was interrupted. Release 0.3.0 may send
-       *   the number of that snapshot instead.
+       * - -1 means that it does, because it is damaged or its last one was interrupted. Release 0.3.0 may
+       * send   the number of that snapshot instead.
        * - -2 means that the receiver's last snapshot had the wrong number of rows, and that it needs a new one.
        */
       readonly transfer: number
@@ -49,8 +49,8 @@ export type ChainMessage =
    * The predecessor's reply to `link-request`. `from` is a position up to which both logs agree. The
    * successor drops its entries after `from`, and the next `append` starts at `from.seq + 1`.
    *
-   * If entries alone cannot bring the successor up to date, it also receives a snapshot. Unless that continues
-   * an interrupted one, the successor discards its log, and goes on after `from`.
+   * If entries alone cannot bring the successor up to date, it also receives a snapshot. Unless that
+   * continues an interrupted one, the successor discards its log, and goes on after `from`.
    */
   | {
       readonly type: 'link-accept'
@@ -140,8 +140,9 @@ export type ChainMessage =
       readonly items: readonly ({ readonly key: Key } & VersionedValue)[]
       readonly sessions: readonly SnapshotClientSession[]
       /**
-       * Set if the page answers the receiver's oldest open range. `kept` has a bit for each of its rows, which
-       * is set if this page has found the row equal. Unless it `endsRange`, it ends at its last such row or item.
+       * Set if the page answers the receiver's oldest open range. `kept` has a bit for each of its rows,
+       * which is set if this page has found the row equal. Unless it `endsRange`, it ends at its last such
+       * row or item.
        */
       readonly compared?: { readonly kept: Uint8Array; readonly endsRange: boolean }
       /** Whether this is the snapshot's last page. */

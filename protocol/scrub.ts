@@ -79,7 +79,7 @@ export const scrubProgressSchema = v.object({
   rows: countSchema,
   /** The members that have taken part. Absent before the first range, and in release 0.3.0. */
   readers: v.exactOptional(v.array(serverIdSchema)),
-  /** For each of the `readers` that has missed ranges, one span that encloses them. */
+  /** Each of the `readers` that has missed ranges has one span here, which encloses them. */
   gaps: v.exactOptional(
     v.array(v.object({ server: serverIdSchema, from: cursorSchema, to: v.nullable(cursorSchema) })),
   ),

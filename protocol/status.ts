@@ -88,7 +88,9 @@ const replicaStatusSchema = v.object({
   predecessor: optional(v.nullable(v.object({ server: serverIdSchema, linked: flag }))),
   /** The predecessor or successor with which replication has stalled, or null. */
   suspects: optional(v.nullable(serverIdSchema)),
-  /** Number of rows that wait for their repair, and of those among them of which no member has a sound copy. */
+  /**
+   * Number of rows that wait for their repair, and of those among them of which no member has a sound copy.
+   */
   damagedRows: optional(number),
   lostRows: optional(number),
   /** An entry that the replica cannot decode, with a text that names the sender and the reason. */

@@ -31,8 +31,10 @@ export interface StoreSnapshot {
    * Yields the items in byte order. It yields null for a key that was created later, so that the caller can
    * pause among many such keys.
    *
-   * @param prefix - only keys that begin with it are yielded. Default: all keys, whose number is then checked.
-   * @throws if the store was closed or emptied, if the disk has no room for the snapshot, or a `DamagedRowError`.
+   * @param prefix - only keys that begin with it are yielded. Default: all keys, whose number is then
+   * checked.
+   * @throws if the store was closed or emptied, if the disk has no room for the snapshot, or a
+   * `DamagedRowError`.
    */
   items(prefix?: Key): Generator<StoredItem | null, void>
   close(): void
@@ -66,8 +68,8 @@ export interface CompactableFile {
 /** Reads a file from its device once for each scrub of its rows, and compares that with the page cache. */
 export interface DeviceScrub {
   /**
-   * Begins a pass if `scrub` is a new one, and takes the steps that are due in the background. Call it at each
-   * tick. Damage that it cannot repair goes to the store's `onDamage`.
+   * Begins a pass if `scrub` is a new one, and takes the steps that are due in the background. Call it at
+   * each tick. Damage that it cannot repair goes to the store's `onDamage`.
    *
    * @param onRewritten - is called when pages on the device were repaired.
    */

@@ -51,7 +51,8 @@ export function describeNextRange(
 ): Pick<SnapshotRange, 'range' | 'until' | 'fingerprints'> {
   const rows: RowChecksum[] = []
   let until = described.after
-  // The message names the last key. A range with long keys has more rows, so that the key adds little to each.
+  // The message names the last key. A range with long keys has more rows, so that the key adds little to
+  // each.
   do {
     const found = store.checksums({ after: until, ...bounds })
     rows.push(...found)

@@ -2,9 +2,9 @@
  * What a replica does when its own data is damaged (docs/architecture/damage.md).
  *
  * A store throws `DamagedRowError` instead of returning a damaged row, and tells the server. The server sends
- * the event `damaged-row` if only a value is damaged, and `damaged` otherwise. So a reader need not report the
- * error. It catches it where nothing has changed yet: around one request, and around one piece of the replica's
- * own work. Both read first, and only then append or send.
+ * the event `damaged-row` if only a value is damaged, and `damaged` otherwise. So a reader need not report
+ * the error. It catches it where nothing has changed yet: around one request, and around one piece of the
+ * replica's own work. Both read first, and only then append or send.
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
@@ -100,7 +100,9 @@ export function failureForDamagedRow(replica: Replica, error: unknown): Failure 
   )
 }
 
-/** Returns what `read` returns, or `otherwise` if it meets a damaged row. A later try may find it repaired. */
+/**
+ * Returns what `read` returns, or `otherwise` if it meets a damaged row. A later try may find it repaired.
+ */
 export function orIfDamaged<Result, Other>(read: () => Result, otherwise: Other): Result | Other {
   try {
     return read()

@@ -4,8 +4,8 @@
  * stop its writes (docs/PROTOCOL.md, trap 14).
  *
  * A page is stored at exactly the position at which it was read. So the rows up to the last page are always
- * those of the chain at the commit point (invariant CopiedRowsAreRight). Any member that has the later entries
- * can continue the snapshot, also after a restart of either side.
+ * those of the chain at the commit point (invariant CopiedRowsAreRight). Any member that has the later
+ * entries can continue the snapshot, also after a restart of either side.
  */
 
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -52,7 +52,9 @@ export function rowsToKeep(replica: Replica): { readonly rightUpTo: Key | null }
 export const continuesSnapshot = ({ keptRows }: LinkAccept): boolean =>
   keptRows !== undefined && keptRows.rightUpTo !== null
 
-/** Prepares for the pages of a new link. Unless they continue a snapshot, no row counts as right from now on. */
+/**
+ * Prepares for the pages of a new link. Unless they continue a snapshot, no row counts as right from now on.
+ */
 export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: ReplicaOutbox): void {
   const { upstream, incoming: before, store } = replica
   if (upstream === null) return

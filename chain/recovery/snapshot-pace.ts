@@ -56,9 +56,9 @@ const PAUSE_MS_PER_REQUEST = 0.5
  * previous confirmation makes it longer. Clients that could use more time fill a longer pause with more
  * requests, so it grows until the snapshot has only `copyShare`.
  *
- * A page's round trip measures its cost at this server, on the network, and at the joiner, which may run on the
- * same machine. The distance is not work. So a far joiner has several pages in flight, and gets as many in a
- * second as a near one.
+ * A page's round trip measures its cost at this server, on the network, and at the joiner, which may run on
+ * the same machine. The distance is not work. So a far joiner has several pages in flight, and gets as many
+ * in a second as a near one.
  */
 export function pauseAfter(
   replica: Replica,

@@ -48,7 +48,7 @@ export interface StoredItem extends VersionedValue {
   readonly key: Key
 }
 
-/** What a store can tell about an item without reading a large value. */
+/** Describes an item, as far as a store can without reading a large value. */
 export interface RowChecksum {
   readonly key: Key
   readonly version: Seq

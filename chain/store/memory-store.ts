@@ -206,7 +206,8 @@ export class MemoryStore implements CleanStore {
 }
 
 /**
- * Copies a value if it is a part of a batch or a page, which would otherwise stay in memory for as long as the value.
+ * Copies a value if it is a part of a batch or a page, which would otherwise stay in memory for as long as
+ * the value.
  */
 const ownCopyOf = (value: Uint8Array): Uint8Array =>
   value.buffer.byteLength > 2 * value.length ? new Uint8Array(value) : value

@@ -170,8 +170,8 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
 }
 
 /**
- * Answers `/healthz` while a step of the start waits. A new node does so only once it has its number, so that a
- * script which starts the next node after that answer knows the names that the nodes get.
+ * Answers `/healthz` while a step of the start waits. A new node does so only once it has its number, so that
+ * a script which starts the next node after that answer knows the names that the nodes get.
  */
 async function answerChecksDuring(
   directory: NodeDirectory,

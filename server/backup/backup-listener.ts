@@ -27,7 +27,9 @@ import {
 } from './format.ts'
 import { itemsToBackUp } from './saved-items.ts'
 
-/** Most backups that may run at the same time. Each keeps the old values of the keys that change meanwhile. */
+/**
+ * Most backups that may run at the same time. Each keeps the old values of the keys that change meanwhile.
+ */
 const BACKUPS_MAX = 2
 /** A client that reads nothing for this long is disconnected. */
 const STALLED_MS = 30_000

@@ -196,7 +196,9 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     this.server.damage.onRepaired(this.chain)
   }
 
-  /** One batch is being written and the next one is filled, so a second batch that waits shows a slow disk. */
+  /**
+   * One batch is being written and the next one is filled, so a second batch that waits shows a slow disk.
+   */
   isStoreBehind(): boolean {
     this.#awaitsStore = this.store.waitingBatchCount > 1 || this.server.space.mustPause
     return this.#awaitsStore

@@ -265,7 +265,9 @@ export class DamageTracker {
   }
 }
 
-/** Returns the key that a client knows, for the log. For a part of a collection, that is the collection's key. */
+/**
+ * Returns the key that a client knows, for the log. For a part of a collection, that is the collection's key.
+ */
 function quotedKey(storedKey: Key): string {
   const key = decodeCollectionPartKey(storedKey)?.key ?? storedKey
   return JSON.stringify(new TextDecoder().decode(Uint8Array.from(key, (byte) => byte.charCodeAt(0))))

@@ -139,7 +139,9 @@ export interface ReplicaHost {
    * Begins or ends the early answers to a client. Absent unless the protocol has the trait `answersEarly`.
    */
   listen?(event: ListenEvent): void
-  /** Tells the replica of a row whose value is damaged. If it is absent, the whole store counts as damaged. */
+  /**
+   * Tells the replica of a row whose value is damaged. If it is absent, the whole store counts as damaged.
+   */
   onDamagedRow?(row: RowId, reason: string): void
   /** Answers strong reads without an event. Absent if every read needs one. */
   readonly fastPath?: FastReadPath | undefined

@@ -20,7 +20,7 @@ import type { ReplicaHost } from './replica-host.ts'
 
 /** A server counts as busy from this rate of its clients' requests. */
 const BUSY_REQUESTS_PER_SECOND = 200
-/** At one tick, a replica begins no further step after this long. The rest take turns with the clients. */
+/** A replica begins no further step after this much time of a tick. The scheduler runs the rest. */
 const TICK_WORK_MS = 10
 
 export interface DataServerForScrubs extends ServerContext {

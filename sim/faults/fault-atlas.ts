@@ -54,7 +54,9 @@ export class FaultAtlas {
     return (kind === 'item' || kind === 'session') && isChain && isUpgraded
   }
 
-  /** Whether the files of this server may be damaged now. @param kind - null unless a row is to be damaged. */
+  /**
+   * Whether the files of this server may be damaged now. @param kind - null unless a row is to be damaged.
+   */
   mayDamage(server: SimDataServer, kind: RowDamageKind | null = null): boolean {
     const { chains, servers } = this.#cluster
     const ignoresValues = this.isRepairedAlone(kind)

@@ -19,7 +19,9 @@ interface Bookmark {
 /** Finds the entries of one chain among the records of all chains. */
 export class EntryReader {
   readonly #source: SegmentSource
-  /** Where the newest reads have ended, so that the next ones need not search a segment from its beginning. */
+  /**
+   * Where the newest reads have ended, so that the next ones need not search a segment from its beginning.
+   */
   readonly #bookmarks: Bookmark[] = []
 
   constructor(source: SegmentSource) {

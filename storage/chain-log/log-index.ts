@@ -3,7 +3,9 @@ import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { EntryHeader } from '../../protocol/entry.ts'
 import { asSeq, type Epoch, type LogPosition, NO_EPOCH, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 
-/** Consecutive entries with one epoch and one shift. Each span begins after the last entry of the one before. */
+/**
+ * Consecutive entries with one epoch and one shift. Each span begins after the last entry of the one before.
+ */
 export interface EntrySpan {
   readonly epoch: Epoch
   readonly shift: number

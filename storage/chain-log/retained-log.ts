@@ -56,7 +56,7 @@ export class RetainedLog {
   readonly #unwanted: RetainedSegment[] = []
   #isDeleting = false
   #bytesMax = Number.POSITIVE_INFINITY
-  /** The reads of all chains take turns, so that they leave the disk and the CPU to clients. */
+  /** The reads of all chains run one by one, so that they leave the disk and the CPU to clients. */
   #lastRead: Promise<unknown> = Promise.resolve()
 
   constructor(options: RetainedLogOptions) {

@@ -26,8 +26,9 @@ export function reserveShares(reserveBytes: number) {
 }
 
 /**
- * Returns the most bytes of old log segments to keep. A log that is longer than the stores takes longer to send
- * than they do. And half of the room beyond two reserves stays really free, because a deletion takes time.
+ * Returns the most bytes of old log segments to keep. A log that is longer than the stores takes longer to
+ * send than they do. And half of the room beyond two reserves stays really free, because a deletion takes
+ * time.
  *
  * @param disk.freeBytes - includes the segments that are kept now.
  */

@@ -11,7 +11,9 @@ import { promisify } from 'node:util'
 
 /** A file is cut by this many bytes at a time, so that the syncs of the log get their turn in between. */
 const CUT_BYTES = 16 * 1024 * 1024
-/** A file of this size is freed in one piece. So a segment of the log stays whole for whoever still reads it. */
+/**
+ * A file of this size is freed in one piece. So a segment of the log stays whole for whoever still reads it.
+ */
 const UNCUT_BYTES = 128 * 1024 * 1024
 
 /** The files are freed one after the other, in one pool thread. This promise never rejects. */

@@ -145,7 +145,9 @@ export class CheckedDatabase {
     this.#checkIsLast(previous, transaction)
   }
 
-  /** Reads the rows on both sides of a key, so that LMDB meets the pages that a read or a write of it needs. */
+  /**
+   * Reads the rows on both sides of a key, so that LMDB meets the pages that a read or a write of it needs.
+   */
   readAround(key: PhysicalKey): void {
     this.get(key)
     let start = key
@@ -244,8 +246,9 @@ export const damagedValueError = (table: SubDatabaseName, row: RowId | null): Da
   )
 
 /**
- * Returns the error for a damaged value that was met outside its table, where only LMDB's key is known. Returns
- * null for the rows of long keys, whose whole key is not known there. Their next read or scrub finds them.
+ * Returns the error for a damaged value that was met outside its table, where only LMDB's key is known.
+ * Returns null for the rows of long keys, whose whole key is not known there. Their next read or scrub finds
+ * them.
  */
 export function damagedValueErrorAt(table: SubDatabaseName, key: PhysicalKey): DamagedRowError | null {
   if (table === 'state') return damagedValueError(table, null)

@@ -133,7 +133,8 @@ async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): P
  * Closes a replaced file that nobody reads any more. It is cut first, in the background. Otherwise closing it
  * would unmap all its pages at once, on the event loop.
  *
- * @param mayWait - false once the store is being closed, which must not wait for the disk to free a large file.
+ * @param mayWait - false once the store is being closed, which must not wait for the disk to free a large
+ * file.
  */
 export async function closeReplacedFile(old: OpenFile, fd: number, mayWait: () => boolean): Promise<void> {
   try {

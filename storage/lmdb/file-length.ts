@@ -3,7 +3,8 @@
  *
  * A short file alone proves nothing: LMDB does not write free pages at the end. So the file is padded after
  * each batch. The header describes the last two transactions, and the sync of the newer one has made the
- * padding of the older one durable. Therefore only the newer one can reach beyond a sound file, after a crash.
+ * padding of the older one durable. Therefore only the newer one can reach beyond a sound file, after a
+ * crash.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
@@ -14,7 +15,8 @@ const META_PAGE = { magicAt: 24, magic: 0xbeefc0de, lastPageAt: 144 }
 
 /**
  * - `unpadded`: the file lacks only pages of its last transaction, which may be free ones.
- * - `cut-short`: it lacks more, or its header is wrong. A sound file of release 0.3.0 may look like this, too.
+ * - `cut-short`: it lacks more, or its header is wrong. A sound file of release 0.3.0 may look like this,
+ * too.
  */
 export function checkFileLength(path: string): 'whole' | 'unpadded' | 'cut-short' {
   const fileBytes = storeFileBytes(path)

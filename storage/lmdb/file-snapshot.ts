@@ -2,9 +2,9 @@
  * Keeps the items of a store's file as they were at one moment, for as long as a backup takes.
  *
  * A read transaction would do that, too. But LMDB reuses no page while one is open, so the file would grow by
- * about a page for every write. Here the writer thread saves the old row of each changed key in a second file,
- * once (`old-rows.ts`). A reader lays those rows over the present ones. So a snapshot pins no page, and needs
- * about as much space as the old values of the keys that have changed.
+ * about a page for every write. Here the writer thread saves the old row of each changed key in a second
+ * file, once (`old-rows.ts`). A reader lays those rows over the present ones. So a snapshot pins no page, and
+ * needs about as much space as the old values of the keys that have changed.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
@@ -27,8 +27,8 @@ const FOLDER_PREFIX = 'snapshot-'
 const KEPT_TABLES: readonly SubDatabaseName[] = ['items', 'tails']
 const ABSENT_VERSION = -1
 /**
- * The limits on the second file, in reserves of the disk. A small one may use the reserve, so that a full disk
- * can be backed up. A larger one is given up before the room of the stores is low.
+ * The limits on the second file, in reserves of the disk. A small one may use the reserve, so that a full
+ * disk can be backed up. A larger one is given up before the room of the stores is low.
  */
 const RESERVES = { freelyUsed: 1 / 16, spare: 3 / 2 }
 

@@ -1,7 +1,7 @@
 /**
  * Notes the keys that LMDB is about to read or write, so that the next start can find out whether they have
- * ended the process. Each note costs a system call. So a store notes keys only while its directory has the file
- * for them, which the launcher creates when the server seems to be in a crash loop.
+ * ended the process. Each note costs a system call. So a store notes keys only while its directory has the
+ * file for them, which the launcher creates when the server seems to be in a crash loop.
  *
  * The file has a slot for each sub-database, first for the main thread and then for the writer thread. A slot
  * holds the length of its last key plus one (2 bytes), and that key. It is never synced.
@@ -43,8 +43,9 @@ export function takeLastKeys(path: string): LastKey[] {
 }
 
 /**
- * Opens the file, or returns null if the store does not note its keys. No failure reaches the caller. The writer
- * thread is started from this function's source text, so it must not refer to anything else in this file.
+ * Opens the file, or returns null if the store does not note its keys. No failure reaches the caller. The
+ * writer thread is started from this function's source text, so it must not refer to anything else in this
+ * file.
  */
 export function createKeyWriter(files: typeof fs, { file, slotBytes }: typeof LAST_KEYS, path: string) {
   if (!files.existsSync(`${path}/${file}`)) return null

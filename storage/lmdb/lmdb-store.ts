@@ -128,8 +128,9 @@ export class LmdbStore implements DurableStore {
   readonly #beginNewFile = new WeakSet<UnflushedWriteOverlay>()
   readonly #sessions = new SessionTable()
   /**
-   * The sessions whose rows were damaged when the file was opened. `#sessions` has an empty record for each, so
-   * that it is counted. That record is neither returned nor written, so the row stays damaged until its repair.
+   * The sessions whose rows were damaged when the file was opened. `#sessions` has an empty record for each,
+   * so that it is counted. That record is neither returned nor written, so the row stays damaged until its
+   * repair.
    */
   readonly #damagedSessions = new Set<SessionId>()
   /**
@@ -165,7 +166,9 @@ export class LmdbStore implements DurableStore {
   readonly #snapshots = new Set<() => void>()
   #closed = false
 
-  /** @throws {DamagedRowError} if LMDB cannot open the file, or its position or a session's key is damaged. */
+  /**
+   * @throws {DamagedRowError} if LMDB cannot open the file, or its position or a session's key is damaged.
+   */
   constructor(options: LmdbStoreOptions) {
     this.#options = options
     this.#batch = {

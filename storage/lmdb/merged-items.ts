@@ -44,7 +44,9 @@ export function scanOverlaysAndLmdb(
 
 export type RangeReader<Row> = (...range: Parameters<typeof scanOverlaysAndLmdb>) => Row[]
 
-/** Describes the items of a scan. It reads only the first page of a large row, so the row counts as one page. */
+/**
+ * Describes the items of a scan. It reads only the first page of a large row, so the row counts as one page.
+ */
 export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (layers, stored, options) => {
   const { after, limit, bytesMax = Infinity } = options
   const found: RowChecksum[] = []

@@ -36,7 +36,9 @@ export interface OldRowsWriter {
   onCleared(): void
 }
 
-/** The writer thread is started from this function's source text, so it must use nothing else of this file. */
+/**
+ * The writer thread is started from this function's source text, so it must use nothing else of this file.
+ */
 export function createOldRowsWriter(
   target: RawLmdbFile,
   { path, databases, absentRow, freelyUsedBytes, spareBytes, state }: OldRowsOptions,

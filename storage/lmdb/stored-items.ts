@@ -120,7 +120,9 @@ export function decodeItemRow({ key, value }: StoredRow, keysOnly: boolean): Sto
   }
 }
 
-/** Returns the checksum that a row has stored. A small row that fails it gets another one, so it is replaced. */
+/**
+ * Returns the checksum that a row has stored. A small row that fails it gets another one, so it is replaced.
+ */
 export function checksumOfRow({ key, value }: StoredRow): RowChecksum {
   const stored = storedRowChecksum(value)
   const checksum = isLargeRow(value) || hasSoundPayload(value) ? stored : ~stored

@@ -149,7 +149,9 @@ export function findValidRecordEnd(
   return crc32(bytes.subarray(offset + 12, end), salt) === readUint32(bytes, offset + 8) ? end : -1
 }
 
-/** Returns the size that the record at `offset` claims. If its length is cut off or invalid, that of a header. */
+/**
+ * Returns the size that the record at `offset` claims. If its length is cut off or invalid, that of a header.
+ */
 export function claimedRecordBytes(bytes: Uint8Array, offset: number, salt: number): number {
   const guarded = readUint32(bytes, offset)
   const isValid = (guarded ^ salt) >>> 0 === readUint32(bytes, offset + 4)

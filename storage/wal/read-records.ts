@@ -15,11 +15,13 @@ const CHUNK_BYTES = 512 * 1024
 export interface SegmentSource {
   readonly environment: StorageEnvironment
   readonly owner: string
-  /** Returns the newest segment that begins at this position or before it. Its path may change at any time. */
+  /**
+   * Returns the newest segment that begins at this position or before it. Its path may change at any time.
+   */
   segmentAt(position: number): Pick<Segment, 'file' | 'firstPosition'> | undefined
 }
 
-/** The place of the record with this position: an offset in the segment that begins at `segmentStart`. */
+/** The location of the record with this position: an offset in the segment that begins at `segmentStart`. */
 export interface RecordCursor {
   readonly position: number
   readonly segmentStart: number

@@ -220,7 +220,9 @@ test('a scrub begins by itself, goes on at a new head, and rests for a day', () 
   expect([chain.progress?.isRunning, chain.damaged.size]).toEqual([true, 0])
 })
 
-/** Runs the daily scrub. n3 is away during its steps from `from` to `to`. @returns the number of all steps. */
+/**
+ * Runs the daily scrub. n3 is away during its steps from `from` to `to`. @returns the number of all steps.
+ */
 function scrubWithAbsence(chain: ScrubbedChain, { from, to }: { from: number; to: number }): number {
   const { world } = chain
   const { members } = world.config
@@ -267,7 +269,9 @@ describe.each([
   ['large values', 27_000],
   ['small values', 100],
 ])('the scrub of 100 GB of %s', (_, valueBytes) => {
-  /** Returns how long a busy member would take, judged by its first steps. Its store only claims that size. */
+  /**
+   * Returns how long a busy member would take, estimated from its first steps. Its store only claims that size.
+   */
   function hoursFor({ tickMs, stepsPerTick }: { tickMs: number; stepsPerTick: number }): number {
     const item = { value: new Uint8Array(valueBytes), version: asSeq(1), expiresAtWallMs: asMillis(0) }
     const rowCount = 1e11 / (valueBytes + 16)

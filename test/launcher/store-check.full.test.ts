@@ -92,7 +92,8 @@ async function useStore(work: (store: LmdbStore) => unknown): Promise<void> {
   await store.close()
 }
 
-// A damaged key stands in for a page that crashes LMDB: the child's verdict shows whether it has read that row.
+// A damaged key stands in for a page that crashes LMDB: the child's verdict shows whether it has read that
+// row.
 test.each<[string, (store: LmdbStore, i: number) => unknown]>([
   ['read', (store, i) => store.get(keyOf(i))],
   ['scanned', (store, i) => store.scan({ prefix: asKey(''), after: keyOf(i - 1000), limit: 1000 })],

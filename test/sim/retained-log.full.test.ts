@@ -1,4 +1,7 @@
-/** A member of a simulated cluster returns after its neighbours have dropped what it has missed from their logs. */
+/**
+ * A member of a simulated cluster returns after its neighbours have dropped what it has missed from their
+ * logs.
+ */
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../sim/cluster.ts'
 import { stopClientsAndRunFinalChecks } from '../../sim/finish.ts'

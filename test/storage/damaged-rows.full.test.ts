@@ -142,7 +142,9 @@ test('100 random damaged rows are all found, and none is served or backed up', {
   }
 })
 
-/** Checks a store in which only a value is damaged. It stays damaged through a compaction, until its repair. */
+/**
+ * Checks a store in which only a value is damaged. It stays damaged through a compaction, until its repair.
+ */
 async function expectRepairedAlone(store: LmdbStore, path: string, rows: Set<RowId | null>, name: string) {
   await store.file.compact(() => {})
   expectRightOrRefused(store, name)

@@ -1,4 +1,6 @@
-/** Tests the device scrub on a loop device, whose bytes can be changed behind the page cache. That needs root. */
+/**
+ * Tests the device scrub on a loop device, whose bytes can be changed behind the page cache. That needs root.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'

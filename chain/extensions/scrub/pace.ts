@@ -1,7 +1,7 @@
 /**
- * The pace that the size of a store demands. Time adds to the bytes that a scrub *owes*, and each range that it
- * reads pays some of them. While it owes a whole step, it takes steps beyond those of `scrubPauseMs`, also beside
- * busy clients. The pace depends on nothing but the size, so a restart or a new head needs no history.
+ * The pace that the size of a store demands. Time adds to the bytes that a scrub *owes*, and each range that
+ * it reads pays some of them. While it owes a whole step, it takes steps beyond those of `scrubPauseMs`, also
+ * beside busy clients. The pace depends on nothing but the size, so a restart or a new head needs no history.
  */
 import type { ScrubbedMember } from './scrub-state.ts'
 

@@ -35,8 +35,8 @@ const RESULT_BYTES = 64
  * with equal rows end at the same row.
  *
  * @param isLost - whether a key's value is damaged at every member. Default: no key's is.
- * @returns null if the member's own rows are damaged. `scrub.damage` then says why, unless the damaged row can
- * be repaired alone.
+ * @returns null if the member's own rows are damaged. `scrub.damage` then says why, unless the damaged row
+ * can be repaired alone.
  */
 export function readScrubRange(
   member: ScrubbedMember,

@@ -82,8 +82,8 @@ function hasSkippedVoter(progress: ScrubProgress | undefined, voters: readonly S
 }
 
 /**
- * Lets a scrub that has ended go on with the ranges that voters have missed. Those voters cannot check their row
- * counts in this way, and so nobody may be accused. If the members differ, a whole scrub begins instead.
+ * Lets a scrub that has ended go on with the ranges that voters have missed. Those voters cannot check their
+ * row counts in this way, and so nobody may be accused. If the members differ, a whole scrub begins instead.
  */
 function goBack(member: ScrubbedMember, ended: ScrubProgress, voters: readonly ServerId[]): ScrubProgress {
   const span = findMissedSpan(ended, voters)
@@ -160,7 +160,9 @@ export function endScrubStep(
   return accused
 }
 
-/** Ends a scrub that has gone back where the gaps end. If it has found a difference, it reads all rows again. */
+/**
+ * Ends a scrub that has gone back where the gaps end. If it has found a difference, it reads all rows again.
+ */
 function endAtGap(progress: ScrubProgress): ScrubProgress {
   const { until, readers: _, gaps: __, ...whole } = progress
   if (until === undefined) return progress

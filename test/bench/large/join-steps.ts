@@ -32,7 +32,9 @@ async function copiedShare(cluster: MeasuredCluster): Promise<number> {
 const untilCopied = (cluster: MeasuredCluster, share: number): Promise<void> =>
   cluster.until('the joiner has more rows', async () => (await copiedShare(cluster)) > share)
 
-/** Returns the CPU time for each MB at the sender, which is the node that has sent most, and at the joiner. */
+/**
+ * Returns the CPU time for each MB at the sender, which is the node that has sent most, and at the joiner.
+ */
 function cpuMsPerMegabyte({ nodes }: Figures, bytes: number): { sender: number; joiner: number } {
   const [sender] = nodes.toSorted((a, b) => b.sentBytes - a.sentBytes)
   return { sender: (1e6 * (sender?.cpuMs ?? 0)) / bytes, joiner: (1e6 * (nodes[2]?.cpuMs ?? 0)) / bytes }

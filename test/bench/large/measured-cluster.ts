@@ -13,7 +13,7 @@ import { joinTokenIn } from '../../support/join-token.ts'
 import { MeasuredNode, PORTS } from './measured-node.ts'
 import { Rows, type RowsSpec } from './rows.ts'
 
-/** All nodes and their clients share one machine. With these settings, that costs no member its place. */
+/** All nodes and their clients share one machine. With these settings, that evicts no member. */
 export const SETTINGS = ['--silence-timeout', '3000', '--session-timeout', '6000', '--demote-slow', 'off']
 const POLL_MS = 200
 const CLIENT_TIMEOUT_MS = 120_000

@@ -16,7 +16,9 @@ const KILLS = 3
 const FLIP_ATTEMPTS = 10
 const HEAL_MS = 60_000
 
-/** Ends the third node, and starts it with an empty page cache. @returns the time until `/healthz` answers. */
+/**
+ * Ends the third node, and starts it with an empty page cache. @returns the time until `/healthz` answers.
+ */
 async function restart(cluster: MeasuredCluster, how: 'stop' | 'kill'): Promise<number> {
   const { third } = cluster
   await third.end(how)

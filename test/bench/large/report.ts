@@ -59,7 +59,7 @@ export class Report {
   }
 
   require({ text, holds, measured, unless = false }: Requirement): void {
-    const verdict = holds ? 'holds' : unless === false ? 'FAILS' : `not judged: ${unless}`
+    const verdict = holds ? 'holds' : unless === false ? 'FAILS' : `not checked: ${unless}`
     this.hasFailed ||= verdict === 'FAILS'
     this.#verdicts.push([text, measured, verdict])
     tell(`${text}: ${measured}: ${verdict}`)

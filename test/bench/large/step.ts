@@ -14,8 +14,10 @@ export interface StepContext {
 
 export type Step = (context: StepContext) => Promise<void>
 
-/** The requirements were stated for stores from this size on. A server reads a small store ahead, for example. */
-const JUDGED_BYTES_MIN = 1e9
+/**
+ * The requirements were stated for stores from this size on. A server reads a small store ahead, for example.
+ */
+const CHECKED_BYTES_MIN = 1e9
 
 export const unlessSmall = ({ rows }: MeasuredCluster): string | false =>
-  rows.bytes < JUDGED_BYTES_MIN && 'the store has less than 1 GB'
+  rows.bytes < CHECKED_BYTES_MIN && 'the store has less than 1 GB'
