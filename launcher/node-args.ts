@@ -20,5 +20,8 @@ export const NODEJS_MEMORY_FLAGS = {
  */
 export function leaveRoomForBuffers(): void {
   const flag = '--heap-growing-percent'
-  if (!process.execArgv.some((given) => given.startsWith(flag))) setFlagsFromString(`${flag}=300`)
+  if (process.execArgv.some((given) => given.startsWith(flag))) return
+  // Once a flag has changed, V8 refuses the code cache of Node.js, and each new thread takes twice as long to
+  // start. So this waits until the server's threads run.
+  setTimeout(() => setFlagsFromString(`${flag}=300`), 10_000).unref()
 }

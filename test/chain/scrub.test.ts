@@ -270,7 +270,8 @@ describe.each([
   ['small values', 100],
 ])('the scrub of 100 GB of %s', (_, valueBytes) => {
   /**
-   * Returns how long a busy member would take, estimated from its first steps. Its store only claims that size.
+   * Returns how long a busy member would take, estimated from its first steps. Its store only claims that
+   * size.
    */
   function hoursFor({ tickMs, stepsPerTick }: { tickMs: number; stepsPerTick: number }): number {
     const item = { value: new Uint8Array(valueBytes), version: asSeq(1), expiresAtWallMs: asMillis(0) }
