@@ -60,8 +60,11 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
     for (const server of cluster.servers)
       for (const chain of cluster.chains) {
         const copy = server.hosted(chain)
-        if (copy?.status.receivingSnapshot === false)
-          checkNoLeakedCollectionParts(copy.store, `${server.name} ${chain}`)
+        if (copy?.status.receivingSnapshot !== false) continue
+        // A member that has left during a slot move keeps the collections that were only half copied or
+        // deleted.
+        const hasLeftDuringMove = !copy.status.serving && copy.keyCount === null
+        if (!hasLeftDuringMove) checkNoLeakedCollectionParts(copy.store, `${server.name} ${chain}`)
       }
   } catch (error) {
     cluster.fail('invariant', error instanceof Error ? error.message : String(error))
