@@ -48,7 +48,7 @@ export interface StoredItem extends VersionedValue {
   readonly key: Key
 }
 
-/** Describes an item, as far as a store can without reading a large value. */
+/** Describes an item by the checksum that the store has kept for it. */
 export interface RowChecksum {
   readonly key: Key
   readonly version: Seq

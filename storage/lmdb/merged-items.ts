@@ -44,9 +44,7 @@ export function scanOverlaysAndLmdb(
 
 export type RangeReader<Row> = (...range: Parameters<typeof scanOverlaysAndLmdb>) => Row[]
 
-/**
- * Describes the items of a scan. It reads only the first page of a large row, so the row counts as one page.
- */
+/** Describes the items of a scan. A large row counts as one page, so that a range has dozens of rows. */
 export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (layers, stored, options) => {
   const { after, limit, bytesMax = Infinity } = options
   const found: RowChecksum[] = []
