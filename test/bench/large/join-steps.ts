@@ -13,6 +13,7 @@ import { loadRows } from './upkeep-steps.ts'
 const BACKLOG_BYTES_MAX = 192 * 1024 * 1024
 /** The joiner's thread that writes the store gets this percentage of a core, which stands for a slow disk. */
 const SLOW_WRITER_PERCENT = 1
+const WARMING_WINDOWS_MAX = 12
 
 /** Removes the third node. @returns a function that starts a new one. */
 async function prepareJoin(cluster: MeasuredCluster): Promise<() => void> {
@@ -109,12 +110,21 @@ export const slowJoin: Step = async ({ cluster, report, windowMs }) => {
   report.require({ text, holds, measured: `${formatDecimalBytes(backlogBytes)} of 192 MiB` })
 }
 
+/** Returns the rate of saturating clients, once it has twice failed to grow by a twentieth. */
+async function levelClientRate(cluster: MeasuredCluster, windowMs: number): Promise<number> {
+  let [best, levelWindows] = [0, 0]
+  for (let i = 0; i < WARMING_WINDOWS_MAX && levelWindows < 2; i++) {
+    const rate = (await measure(cluster, 'saturating', () => sleep(windowMs))).clients?.rate ?? 0
+    levelWindows = rate < 1.05 * best ? levelWindows + 1 : 0
+    best = Math.max(best, rate)
+  }
+  return best
+}
+
 /** Measures three parts of one join, each beside another load. A part is at most a quarter of the join. */
 async function measurePace(cluster: MeasuredCluster, windowMs: number) {
   const start = await prepareJoin(cluster)
-  const saturate = (ms: number) => measure(cluster, 'saturating', () => sleep(ms))
-  await saturate(windowMs / 2) // the code of the clients and the servers gets compiled
-  const calm = await saturate(windowMs)
+  const calmRate = await levelClientRate(cluster, windowMs)
   start()
   await untilCopied(cluster, 0.02)
   const part = async (load: LoadName) => {
@@ -131,7 +141,7 @@ async function measurePace(cluster: MeasuredCluster, windowMs: number) {
     return { ...figures, bytes, rate: bytes / figures.seconds, hasEnded: to === 1 }
   }
   const [steady, saturating, idle] = [await part('steady'), await part('saturating'), await part('none')]
-  const keptShare = (saturating.clients?.rate ?? 0) / (calm.clients?.rate ?? 0)
+  const keptShare = (saturating.clients?.rate ?? 0) / calmRate
   if (idle.hasEnded)
     throw new Error('the join has ended too soon: the store is too small to measure its pace')
   const cpu = cpuMsPerMegabyte(idle, idle.bytes)
