@@ -7,7 +7,7 @@
 
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { ChainMessage, SlotMoveKeyValue } from '../../../protocol/chain-messages.ts'
-import { type Entry, versionOfWrite } from '../../../protocol/entry.ts'
+import { versionOfWrite } from '../../../protocol/entry.ts'
 import { asKey, asMillis, asSeq, type Key, type LogPosition, type ServerId } from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
 import type { ReplicaOutbox } from '../../events.ts'
@@ -28,8 +28,6 @@ type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
  * keys, because most keys may be in slots that do not move.
  */
 const KEYS_LOOKED_AT = 512
-/** Approximate size of one item without its key and value. */
-const ITEM_BYTES = 32
 
 export function onSlotsPageRequest(
   replica: Replica,
@@ -240,26 +238,19 @@ function addChanges(
   isWanted: (key: Key) => boolean,
   items: Map<Key, SlotMoveKeyValue>,
 ) {
-  let bytes = 0
   let seq = asSeq(from)
   const budget = new BackgroundStepBudget(limits)
-  while (seq < log.commit.seq && bytes < limits.snapshotPageBytes && !budget.isSpent) {
+  while (seq < log.commit.seq && !budget.isSpent) {
     const entry = log.entryAt(asSeq(seq + 1))
     if (entry === null) break
     seq = entry.seq
     budget.skip(0)
-    for (const { key } of entry.writes) budget.skip(key.length)
-    bytes += addWrites(entry, isWanted, items)
+    for (const [i, { key, value, expiresAtWallMs }] of entry.writes.entries()) {
+      budget.skip(key.length)
+      if (!isWanted(key)) continue
+      items.set(key, { key, value, version: versionOfWrite(entry, i), expiresAtWallMs })
+      budget.spend(value?.length ?? 0, 0)
+    }
   }
   return seq
-}
-
-function addWrites(entry: Entry, isWanted: (key: Key) => boolean, items: Map<Key, SlotMoveKeyValue>): number {
-  let bytes = 0
-  for (const [i, { key, value, expiresAtWallMs }] of entry.writes.entries()) {
-    if (!isWanted(key)) continue
-    items.set(key, { key, value, version: versionOfWrite(entry, i), expiresAtWallMs })
-    bytes += ITEM_BYTES + key.length + (value?.length ?? 0)
-  }
-  return bytes
 }
