@@ -32,6 +32,7 @@ export async function rebuildZnodeTreeFromServers(
   const options = withChainCountCoveringKnownChains(newest, reports)
   const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
   const found = recoverChainConfigs(chainIdsForCount(options.chainCount), reports, kept)
+  if (found.unknown.length > 0 && heard.length < servers.length) return false
   // A server may have been assigned to a new chain without knowing it yet. Recovery then suspects that the
   // server has lost its disk, and retrying does not help. So once all servers have answered, ignore this
   // suspicion for chains that own no slots, as an operator would with `--force`.
