@@ -36,6 +36,7 @@ export const beginOutgoingSnapshot = (replica: Replica, { keptRows }: LinkAccept
   isBusy: false,
   confirmedAt: asMillis(0),
   requestsAtConfirmation: requestsOf(replica),
+  owedPauseMs: 0,
   distanceMs: null,
   workMs: 0,
   busyPagesMax: 1,

@@ -54,7 +54,8 @@ const PAUSE_MS_PER_REQUEST = 0.5
 /**
  * Computes the pause after some pages were confirmed, which leaves time for clients. Each request since the
  * previous confirmation makes it longer. Clients that could use more time fill a longer pause with more
- * requests, so it grows until the snapshot has only `copyShare`.
+ * requests, so it grows until the snapshot has only `copyShare`. The rest of what they have earned is owed to
+ * them after the next pages, because a busy client sends its reads to each replica in bursts.
  *
  * A page's round trip measures its cost at this server, on the network, and at the joiner, which may run on
  * the same machine. The distance is not work. So a far joiner has several pages in flight, and gets as many
@@ -70,21 +71,23 @@ export function pauseAfter(
   if (page === undefined) return
   const flightMs = nowMs - page.sentAt
   const distanceMs = Math.min(snapshot.distanceMs ?? 0, flightMs)
-  const requests = (requestsOf(replica) - snapshot.requestsAtConfirmation) / pages.length
-  const periodFor = (workMs: number) =>
-    Math.min(workMs / limits.copyShare, workMs + requests * PAUSE_MS_PER_REQUEST)
-  let periodMs = periodFor(flightMs)
+  const earnedMs = (requestsOf(replica) - snapshot.requestsAtConfirmation) * PAUSE_MS_PER_REQUEST
+  const owedMs = (snapshot.owedPauseMs + earnedMs) / pages.length
+  const periodFor = (workMs: number) => Math.min(workMs / limits.copyShare, workMs + owedMs)
+  let workMs = flightMs
   snapshot.busyPagesMax = 1
   if (distanceMs >= FAR_MS) {
     // The time that these pages have waited behind the previous one is the previous page's work.
     const begunAt = Math.max((pages[0] ?? page).sentAt + distanceMs, snapshot.confirmedAt)
-    const workMs = Math.max(WORK_MS_MIN, (nowMs - begunAt) / pages.length)
-    snapshot.workMs = snapshot.workMs === 0 ? workMs : snapshot.workMs * 0.75 + workMs * 0.25
-    periodMs = periodFor(snapshot.workMs)
-    snapshot.busyPagesMax = Math.ceil(distanceMs / periodMs)
+    const latestMs = Math.max(WORK_MS_MIN, (nowMs - begunAt) / pages.length)
+    workMs = snapshot.workMs === 0 ? latestMs : snapshot.workMs * 0.75 + latestMs * 0.25
+    snapshot.workMs = workMs
+    snapshot.busyPagesMax = Math.ceil(distanceMs / periodFor(workMs))
   }
+  const periodMs = periodFor(workMs)
+  snapshot.owedPauseMs = Math.min(PAUSE_MS_MAX, (workMs + owedMs - periodMs) * pages.length)
   // A pause ends only with the next event. After a single request, that may be much later than it should.
-  snapshot.isBusy = requests > 1
+  snapshot.isBusy = owedMs > PAUSE_MS_PER_REQUEST
   snapshot.confirmedAt = nowMs
   snapshot.requestsAtConfirmation = requestsOf(replica)
   const nextAt = page.sentAt + periodMs * snapshot.busyPagesMax

@@ -36,6 +36,8 @@ export interface OutgoingSnapshot {
   /** When the last page was confirmed, and the replica's count of client requests at that time. */
   confirmedAt: Millis
   requestsAtConfirmation: number
+  /** The part of the pauses that requests have earned, and that has not been made yet. */
+  owedPauseMs: number
   /** The shortest round trip that was measured while no page was in flight, or null before the first one. */
   distanceMs: number | null
   /** The time that a page costs, without the distance, as a moving average. */
