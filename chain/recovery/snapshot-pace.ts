@@ -20,6 +20,16 @@ export function mayCopy(
   return unconfirmed.length < pagesMax && pagesBytes(unconfirmed) < limits.inFlightBytesMax
 }
 
+/**
+ * Returns the time at which the replica must be flushed, because a pause of its snapshot ends, or null. A read
+ * on the fast path earns a pause, but causes no flush that could end it.
+ */
+export function endOfSnapshotPause({ downstream, nowMs }: Replica): Millis | null {
+  const snapshot = downstream?.snapshot
+  if (!snapshot?.isBusy || snapshot.pausedUntil <= nowMs) return null
+  return asMillis(Math.max(snapshot.pausedUntil, nowMs + 1)) // a timer cannot be shorter
+}
+
 /** A shorter round trip than this cannot be told from the time that a message waits in a busy server. */
 const FAR_MS = 10
 
@@ -86,7 +96,7 @@ export function pauseAfter(
   }
   const periodMs = periodFor(workMs)
   snapshot.owedPauseMs = Math.min(PAUSE_MS_MAX, (workMs + owedMs - periodMs) * pages.length)
-  // A pause ends only with the next event. After a single request, that may be much later than it should.
+  // A single request earns less than the shortest timer.
   snapshot.isBusy = owedMs > PAUSE_MS_PER_REQUEST
   snapshot.confirmedAt = nowMs
   snapshot.requestsAtConfirmation = requestsOf(replica)

@@ -6,7 +6,7 @@ import { countOwnedKeys, newestSlotHandover } from '../../chain/extensions/slots
 import { isReplicaIdle, replicaStatus } from '../../chain/extensions/status/replica-status.ts'
 import { queuedWriteCount } from '../../chain/extensions/waiting-requests.ts'
 import { orIfDamaged } from '../../chain/recovery/damage.ts'
-import { downstreamBytesInFlight } from '../../chain/recovery/snapshot-pace.ts'
+import { downstreamBytesInFlight, endOfSnapshotPause } from '../../chain/recovery/snapshot-pace.ts'
 import type { Replica } from '../../chain/state.ts'
 import { isServingHead } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
@@ -86,9 +86,9 @@ export class ChainHost extends ChainOutboxHost {
     this.server.log.hold(this.chain)
   }
 
-  /** Makes sure that the replica is flushed when the hold on its log ends. */
+  /** Makes sure that the replica is flushed when the hold on its log ends, or else a pause of its snapshot. */
   #setAlarm(): void {
-    const atMs = this.#heldUntilMs
+    const atMs = this.#heldUntilMs ?? endOfSnapshotPause(this.replica)
     // The time shifts a little with each flush. A timer cannot be more precise than 1 ms, so keep it then.
     if (atMs !== null && this.#alarm !== null && Math.abs(atMs - this.#alarm.atMs) < 1) return
     this.#alarm?.timer.cancel()
