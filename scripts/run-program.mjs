@@ -13,7 +13,6 @@ const PROGRAMS = {
       'large/main.js',
       'starts, repairs, scrubs and backups of a large store, on nodes with little memory',
     ],
-    memory: ['million-keys.js', 'import, memory and restart with many keys'],
     mirrors: ['mirrors.js', 'the reads of a mirror, and what mirrors and idle watches cost a write'],
     page: ['page-times.js', 'the size and the speed of the teaching page'],
     paired: ['paired/main.js', 'two builds, in alternating slices'],

@@ -21,8 +21,8 @@ export function mayCopy(
 }
 
 /**
- * Returns the time at which the replica must be flushed, because a pause of its snapshot ends, or null. A read
- * on the fast path earns a pause, but causes no flush that could end it.
+ * Returns the time at which the replica must be flushed, because a pause of its snapshot ends, or null. A
+ * read on the fast path earns a pause, but causes no flush that could end it.
  */
 export function endOfSnapshotPause({ downstream, nowMs }: Replica): Millis | null {
   const snapshot = downstream?.snapshot

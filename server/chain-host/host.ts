@@ -86,7 +86,7 @@ export class ChainHost extends ChainOutboxHost {
     this.server.log.hold(this.chain)
   }
 
-  /** Makes sure that the replica is flushed when the hold on its log ends, or else a pause of its snapshot. */
+  /** Makes sure that the replica is flushed when the hold on its log or a pause of its snapshot ends. */
   #setAlarm(): void {
     const atMs = this.#heldUntilMs ?? endOfSnapshotPause(this.replica)
     // The time shifts a little with each flush. A timer cannot be more precise than 1 ms, so keep it then.
