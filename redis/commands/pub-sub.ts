@@ -222,11 +222,12 @@ const publishLater =
 
 const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'serve' | 'run'> => ({
   serve: ({ listener }, args, reply, mayWait) => {
+    const { channels } = listener
     if (kind === 'shardChannels') checkShard(listener, args.text(1))
     const payload = encodePubSubMessageForServers(kind, args.text(1), args.bytes(2))
-    const delivered = mayWait ? listener.channels.publishSlowly(payload) : null
-    if (delivered === null) return reply.integer(listener.channels.publish(payload))
-    return delivered.then((count) => (later: ReplyWriter) => later.integer(count))
+    const receivers = mayWait ? channels.publishAndDeliver(payload) : channels.publish(payload)
+    if (typeof receivers === 'number') return reply.integer(receivers)
+    return receivers.then((count) => (later: ReplyWriter) => later.integer(count))
   },
   run: publishLater(kind),
 })

@@ -175,15 +175,15 @@ export class PubSubBroker {
   }
 
   /**
-   * Publishes a message whose delivery must be queued. The promise resolves only after the delivery, which
-   * slows the publisher down (backpressure). Its value is that of `publish`. Returns null and does nothing
-   * if `publish` would be quick.
+   * Acts like `publish`, but gives its result only after the delivery at this server. If that must be queued,
+   * the result is a promise, which slows the publisher down (backpressure).
    */
-  publishSlowly(payload: Uint8Array): Promise<number> | null {
+  publishAndDeliver(payload: Uint8Array): number | Promise<number> {
     const message = messageIn(payload)
-    if (message === null || !this.#mustWait(message)) return null
+    if (message === null) return 0
     this.#peers.tell(payload)
     const elsewhere = this.remote.receiversOf(message.kind, message.channel)
+    if (!this.#mustWait(message)) return finish(this.#deliver(message)) + elsewhere
     return new Promise((resolve) => this.#deliveries.add(message, (count) => resolve(count + elsewhere)))
   }
 

@@ -65,7 +65,10 @@ describe('channels', () => {
     one.close()
   })
 
-  test('a push comes behind the replies before it, over RESP3', async () => {
+  test.for([0, 20])('a push keeps its place over RESP3, if PUBLISH takes %i ms', async (busyMs) => {
+    // A slow call lets the connection's time slice end in the middle of the command.
+    solo.listener.store.peers.tell = () =>
+      void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, busyMs)
     const wire = await open()
     await wire.ask('HELLO', '3')
     wire.send(Buffer.from('SUBSCRIBE a\r\nPUBLISH a 1\r\nPING\r\n'))
@@ -73,6 +76,7 @@ describe('channels', () => {
     expect(words(await wire.reply())).toEqual(['message', 'a', '1'])
     expect(await wire.reply()).toBe(':1\r\n')
     expect(await wire.reply()).toBe('+PONG\r\n')
+    await wire.ask('UNSUBSCRIBE')
     wire.close()
   })
 
