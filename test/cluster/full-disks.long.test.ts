@@ -108,8 +108,12 @@ test.for(['craq', 'primary-backup'] as const)(
     context.onTestFinished(() => later.close())
     for (const key of stored) expect((await later.get(key))?.value.length).toBe(LARGE)
     for (const key of stored.slice(0, 20)) await later.delete(key)
-    await untilWritten(later, 'after deletes')
-    expect((await fillStore(later, 'again', LARGE, 8)).stored.length).toBeGreaterThan(8)
+    // Each flush of the stores frees the pages of the deletes before it, so the room may return in parts.
+    let again = 0
+    await until('the room of the deleted values is used again', async () => {
+      again += (await fillStore(later, 'again', LARGE, 8)).stored.length
+      return again > 12
+    })
     expectNoFailedWrite()
   },
 )
