@@ -3,6 +3,7 @@
  */
 
 import type { CoordinatorClient, CoordinatorOptions } from '../client/coordinator/api.ts'
+import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import { createNodejsSessionEnvironment } from '../client/coordinator/node-platform.ts'
 import type { CoordinatorSessionEnvironment } from '../client/coordinator/platform.ts'
 import { openCoordinatorClient } from '../client/coordinator/session-client.ts'
@@ -41,3 +42,10 @@ export function foreignCoordinatorRefusal(own: string | null, theirs: string | n
     ? 'it knows no cluster, or has another secret'
     : `it serves another cluster, "${theirs}"`
 }
+
+/** Waits for a request. @returns null if its znode does not exist. */
+export const nullIfNoNode = <Answer>(request: Promise<Answer>): Promise<Answer | null> =>
+  request.catch((error) => {
+    if (isCoordinatorError(error, 'NO_NODE')) return null
+    throw error
+  })

@@ -5,7 +5,9 @@ import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { CLUSTER_QUOTA_PATH } from '../../coordinator/manager-process/quota-guard.ts'
+import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { describeWaitForUpgrade, mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
+import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import {
   CLUSTER_ZNODE_PATHS,
   clusterOptionsFromJson,
@@ -14,8 +16,6 @@ import {
   zxidFloorFromText,
 } from '../../runtime/cluster-znodes.ts'
 import type { BackupHeader, SavedZnode } from '../../server/backup/format.ts'
-import { readClusterMetadata } from '../cluster/cluster-tree.ts'
-import { nullIfNoNode } from '../coordinators/znodes.ts'
 import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
 import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
 import { planSettings } from './restore-settings.ts'

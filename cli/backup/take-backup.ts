@@ -4,6 +4,7 @@
  */
 
 import type { IncomingMessage } from 'node:http'
+import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { countSlots, mergeRanges, SLOT_COUNT } from '../../protocol/slots.ts'
 import {
@@ -22,7 +23,6 @@ import {
 } from '../../server/backup/format.ts'
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
-import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
 import { BackupWriteError, BackupWriter } from './backup-writer.ts'
 import type { ZnodeBackup } from './znode-backup.ts'
 

@@ -1,6 +1,7 @@
 /** Combines the statuses of all servers into one view of the cluster. */
 
 import type { ServerStatus } from '../../client/index.ts'
+import { compareByTrailingNumber, formatChainMembers } from '../../launcher/cluster/cluster-tree.ts'
 import type { ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainStatusNote } from '../../protocol/orders.ts'
@@ -91,36 +92,13 @@ export function newestChainStatusNotes(servers: readonly ServerStatus[]): readon
 export const formatChainStatusNotes = (notes: readonly ChainStatusNote[]): string[] =>
   notes.map(({ reason, isProgress }) => (isProgress ? reason : `! ${reason}`))
 
-/** Sorts c2 before c10. */
-export const compareByTrailingNumber = (a: string, b: string): number =>
-  Number(/\d+$/.exec(a)?.[0] ?? 0) - Number(/\d+$/.exec(b)?.[0] ?? 0) || (a < b ? -1 : a > b ? 1 : 0)
-
-interface Marked {
-  readonly server: string
-  readonly serving: boolean
-  readonly leaving: boolean
-}
-
-/** Formats a chain's members: `n1 -> n2 (not serving) -> n3 (leaving)  <- n4 joining`. */
-export function formatChainMembers(
-  members: readonly Marked[],
-  joining: { readonly server: string } | null,
-): string {
-  const names = members.map(({ server, serving, leaving }) => {
-    const marks = [...(serving ? [] : ['not serving']), ...(leaving ? ['leaving'] : [])]
-    return marks.length === 0 ? server : `${server} (${marks.join(', ')})`
-  })
-  const chain = names.length === 0 ? '(no members)' : names.join(' -> ')
-  return joining === null ? chain : `${chain}  <- ${joining.server} joining`
-}
-
 export const formatChainStatusLine = ({ chain, epoch, members, joining, wanted }: ReportedChain): string =>
   epoch === 0
     ? `${chain}: these servers do not know its members yet`
     : `${chain}, epoch ${epoch}: ${formatChainMembers(members, joining)}${progressText(members, wanted)}`
 
 /** Describes how the number of members differs from the wanted number. Empty if they are equal. */
-function progressText(members: readonly Marked[], wanted: number | null): string {
+function progressText(members: ReportedChain['members'], wanted: number | null): string {
   const serving = members.filter((member) => member.serving && !member.leaving).length
   return wanted === null || serving === wanted ? '' : `; ${serving} of ${wanted} members serve`
 }

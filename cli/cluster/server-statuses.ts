@@ -3,13 +3,13 @@
 import { type ServerStatus, StoreError } from '../../client/index.ts'
 import type { SurveyedServer } from '../../client/survey.ts'
 import { askServersForStatus } from '../../client/survey-statuses.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { withCoordinatorSession } from '../target/connect-coordinators.ts'
 import { withStoreClientForTarget } from '../target/connect-store.ts'
 import { discoverCluster } from '../target/discover-cluster.ts'
 import { type ClusterTarget, RefusedError, toConnectOptions } from '../target/target.ts'
 import { collectReportedChains, formatChainStatusNotes } from './cluster-status.ts'
-import { type ClusterMetadata, readClusterMetadata } from './cluster-tree.ts'
 
 /** @throws if no server answers, or {@link RefusedError} if they do not accept the login. */
 export async function fetchServerStatuses(given: ClusterTarget): Promise<readonly ServerStatus[]> {

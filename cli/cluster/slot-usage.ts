@@ -1,6 +1,7 @@
 /** Asks the data servers how much data each slot has, and how many requests it gets. */
 
 import { text } from 'node:stream/consumers'
+import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { parseJsonOrThrow, type Schema } from '../../protocol/json.ts'
 import { rangesContainSlot } from '../../protocol/slots.ts'
 import {
@@ -10,10 +11,8 @@ import {
   slotSizesSchema,
   zeroForEachSlot,
 } from '../../server/status/slot-usage.ts'
-
 import { httpRequestToDataServer, listBackupSourceServers } from '../backup/take-backup.ts'
 import { type DiscoveredClusterTarget, toHttpCredentials } from '../target/discover-cluster.ts'
-import type { ClusterMetadata } from './cluster-tree.ts'
 
 async function ask<Answer>(
   target: DiscoveredClusterTarget,

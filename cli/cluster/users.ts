@@ -2,6 +2,7 @@
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { type AccessGrant, grantFromText, grantToText } from '../../protocol/access.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
 import { describeWaitForUpgrade, mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
@@ -22,7 +23,6 @@ import {
 } from '../target/connect-coordinators.ts'
 import { discoverCluster } from '../target/discover-cluster.ts'
 import { resolveClusterTarget } from '../target/target.ts'
-import { readClusterMetadata } from './cluster-tree.ts'
 
 export const userPositional = {
   user: requiredStringOption('Name of the user, such as ann'),

@@ -1,7 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import {
+  type ClusterMetadata,
+  describeRegisteredServers,
+  readClusterMetadata,
+  requireChainByName,
+} from '../../launcher/cluster/cluster-tree.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
+import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS, incarnationPath } from '../../runtime/cluster-znodes.ts'
 import {
   type CompactionReport,
@@ -9,14 +16,7 @@ import {
   compactionReportFromJson,
 } from '../../runtime/compaction-znodes.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
-import {
-  type ClusterMetadata,
-  describeRegisteredServers,
-  readClusterMetadata,
-  requireChainByName,
-} from '../cluster/cluster-tree.ts'
 import { defineCommand } from '../command.ts'
-import { nullIfNoNode } from '../coordinators/znodes.ts'
 import { stringOption } from '../options/option-kinds.ts'
 import { parseDurationMs } from '../options/parse-values.ts'
 import {

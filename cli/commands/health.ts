@@ -1,6 +1,6 @@
+import { nodeNameOfCoordinator } from '../../launcher/cluster/nodes.ts'
 import type { LiveHealthReport } from '../../learn/live/snapshot.ts'
 import { MIB } from '../cluster/cluster-status.ts'
-import { nodeNameOfCoordinator } from '../cluster/nodes.ts'
 import { defineCommand } from '../command.ts'
 import { collectClusterState } from '../health/collect-findings.ts'
 import { describeRepairsAndScrubs } from '../health/damage-findings.ts'

@@ -1,15 +1,15 @@
 import type { InferredOptionTypes } from 'yargs'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
-import { type ClusterOptions, desiredChainLength } from '../../protocol/cluster.ts'
-import { asChainId } from '../../protocol/ids.ts'
-import { hasFixedMembers } from '../../protocol/replication.ts'
 import {
   type ClusterMetadata,
   describeChainProgress,
   readClusterMetadata,
   requireChainByName,
-} from '../cluster/cluster-tree.ts'
+} from '../../launcher/cluster/cluster-tree.ts'
+import { type ClusterOptions, desiredChainLength } from '../../protocol/cluster.ts'
+import { asChainId } from '../../protocol/ids.ts'
+import { hasFixedMembers } from '../../protocol/replication.ts'
 import { createPendingSlotMovesDescriber, requestChainCount } from '../cluster/scale-chains.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'

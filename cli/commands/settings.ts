@@ -1,5 +1,6 @@
 import { underfilledSites } from '../../coordinator/manager/choose/sites.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { toServerIds } from '../../protocol/chain-config.ts'
 import {
   type ClusterOptions,
@@ -11,7 +12,6 @@ import {
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../cluster/cluster-tree.ts'
 import { buildChainManagerView } from '../cluster/manager-view.ts'
 import { describeSessionTimeoutMismatches } from '../cluster/session-timeouts.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'

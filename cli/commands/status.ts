@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
 import type { ServerStatus } from '../../client/index.ts'
+import { readClusterNodes } from '../../launcher/cluster/nodes.ts'
 import {
   clusterStatusToJson,
   collectReportedChains,
@@ -11,7 +12,6 @@ import {
   listClusterAlarms,
   newestChainStatusNotes,
 } from '../cluster/cluster-status.ts'
-import { readClusterNodes } from '../cluster/nodes.ts'
 import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption } from '../options/option-kinds.ts'

@@ -9,7 +9,7 @@ import {
   parseEnsembleConfig,
   placeholderElectionPort,
 } from '../../coordinator/znodes/ensemble-rows.ts'
-import { bracketedHost, unbracketedHost } from '../../protocol/address.ts'
+import { bracketedHost } from '../../protocol/address.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { parseAddress, splitCommaList } from '../options/shared-options.ts'
 import { formatTable } from '../output/print.ts'
@@ -92,9 +92,6 @@ export const ensembleConfigToJson = ({ rows, version }: EnsembleConfig) => ({
     client: `${clientHost}:${clientPort}`,
   })),
 })
-
-export const ensembleClientAddresses = ({ rows }: EnsembleConfig) =>
-  rows.map(({ clientHost, clientPort }) => ({ host: unbracketedHost(clientHost), port: clientPort }))
 
 /**
  * Formats the list of coordinators for the terminal.

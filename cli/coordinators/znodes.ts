@@ -73,13 +73,6 @@ export const znodeToJson = (path: string, { data, stat }: Znode) => ({
 export const parseDataVersionOption = (text: string | undefined): number =>
   text === undefined ? -1 : parseWholeNumber(text, '--version', 0)
 
-/** Waits for a request. @returns null if its znode does not exist. */
-export const nullIfNoNode = <Answer>(request: Promise<Answer>): Promise<Answer | null> =>
-  request.catch((error) => {
-    if (isCoordinatorError(error, 'NO_NODE')) return null
-    throw error
-  })
-
 /** Lists all znodes below a path, parents before children. Those that are deleted meanwhile are left out. */
 export async function* listDescendants(
   client: CoordinatorClient,

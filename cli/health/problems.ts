@@ -2,6 +2,8 @@
 
 import type { ServerStatus } from '../../client/index.ts'
 import { describeAdmissionProblem } from '../../coordinator/process/status.ts'
+import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
+import { type ClusterNode, nodeNameOfCoordinator } from '../../launcher/cluster/nodes.ts'
 import type { CoordinatorProbeResult } from '../../launcher/coordinator-probe.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
@@ -12,8 +14,6 @@ import {
   replicaLagInEntries,
   statusesOfAnsweringServers,
 } from '../cluster/cluster-status.ts'
-import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
-import { type ClusterNode, nodeNameOfCoordinator } from '../cluster/nodes.ts'
 import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
 import { describeDamageProblems } from './damage-findings.ts'
 

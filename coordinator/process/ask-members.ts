@@ -6,7 +6,7 @@
 import { coordinator } from '../../client/coordinator/client.ts'
 import { unbracketedHost } from '../../protocol/address.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
-import { type EnsembleConfigLine, parseEnsembleConfig } from '../znodes/ensemble-rows.ts'
+import { type EnsembleConfig, type EnsembleConfigLine, parseEnsembleConfig } from '../znodes/ensemble-rows.ts'
 import type { EnsembleMember } from './options.ts'
 
 const PATIENCE_MS = 10_000
@@ -57,6 +57,9 @@ export const configLineToEnsembleMember = ({
   peerPort,
   clientPort,
 })
+
+export const ensembleClientAddresses = ({ rows }: EnsembleConfig) =>
+  rows.map(({ clientHost, clientPort }) => ({ host: unbracketedHost(clientHost), port: clientPort }))
 
 async function read(client: ReturnType<typeof coordinator>) {
   for (;;) {

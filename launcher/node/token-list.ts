@@ -1,8 +1,10 @@
 /** The tokens that are valid. Each has a znode, so deleting that revokes it. No znode has a token's key. */
+
 import * as v from 'valibot'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { parseJsonWithSchema, type SchemaOutput } from '../../protocol/json.ts'
+import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { hasExpired, type TokenRecord, tokenRecordSchema } from './token.ts'
 
@@ -11,11 +13,6 @@ export type ListedToken = SchemaOutput<typeof listedSchema>
 const listedSchema = v.object({ ...tokenRecordSchema.entries, host: v.string() })
 
 const pathOf = (id: string) => `${CLUSTER_ZNODE_PATHS.tokens}/${id}`
-
-const nullIfMissing = (error: unknown): null => {
-  if (isCoordinatorError(error, 'NO_NODE')) return null
-  throw error
-}
 
 /** Makes a token valid, and deletes the records of those that have expired. The call may be repeated. */
 export async function recordToken(client: CoordinatorClient, token: ListedToken): Promise<void> {
@@ -32,7 +29,7 @@ export const listTokens = async (client: CoordinatorClient): Promise<ListedToken
 
 /** Returns false if there is no such token. */
 export const revokeToken = async (client: CoordinatorClient, id: string): Promise<boolean> =>
-  (await client.delete(pathOf(id)).catch(nullIfMissing)) !== null
+  (await nullIfNoNode(client.delete(pathOf(id)))) !== null
 
 /** Whether a token has its record. The answer takes account of every revocation before the call. */
 export async function isTokenRecorded(client: CoordinatorClient, { id }: TokenRecord): Promise<boolean> {
@@ -42,8 +39,8 @@ export async function isTokenRecorded(client: CoordinatorClient, { id }: TokenRe
 
 async function readTokens(client: CoordinatorClient): Promise<ListedToken[]> {
   await client.sync(CLUSTER_ZNODE_PATHS.tokens)
-  const ids = (await client.getChildren(CLUSTER_ZNODE_PATHS.tokens).catch(nullIfMissing)) ?? []
-  const znodes = await Promise.all(ids.map((id) => client.getData(pathOf(id)).catch(nullIfMissing)))
+  const ids = (await nullIfNoNode(client.getChildren(CLUSTER_ZNODE_PATHS.tokens))) ?? []
+  const znodes = await Promise.all(ids.map((id) => nullIfNoNode(client.getData(pathOf(id)))))
   return znodes.flatMap(
     (znode) => parseJsonWithSchema(listedSchema, new TextDecoder().decode(znode?.data)) ?? [],
   )

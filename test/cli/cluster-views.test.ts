@@ -6,11 +6,9 @@ import {
   formatReplicaTable,
   listClusterAlarms,
 } from '../../cli/cluster/cluster-status.ts'
-import type { ClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
 import { createPendingSlotMovesDescriber } from '../../cli/cluster/scale-chains.ts'
 import { describeSessionTimeoutMismatches } from '../../cli/cluster/session-timeouts.ts'
 import { describePendingJoin } from '../../cli/commands/chain/add.ts'
-import { describeChainsLeftToDrain } from '../../cli/commands/chain/drain.ts'
 import { formatChainResetCandidates, predictChainReset } from '../../cli/commands/chain/reset.ts'
 import { formatRebalancePlan } from '../../cli/commands/rebalance.ts'
 import { describePendingReplicaScaling, withReplicationFactor } from '../../cli/commands/scale.ts'
@@ -22,6 +20,8 @@ import {
 } from '../../cli/options/weaker-durability.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import { NO_OPERATOR_ORDERS } from '../../coordinator/manager/view.ts'
+import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
+import { describeChainsLeftToDrain } from '../../launcher/cluster/cluster-tree.ts'
 import type { Member } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { ClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
 import { describeServer } from '../../cli/commands/node/list.ts'
 import { checkOtherCopies, requireMajority } from '../../cli/commands/node/remove.ts'
+import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { redundancyText } from '../../launcher/node/redundancy-text.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { statusOfServer } from '../support/statuses.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { readClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
+import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { membersOf, until } from '../support/cluster.ts'
 import { withMemberFaults } from '../support/member-faults.ts'

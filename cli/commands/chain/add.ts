@@ -1,22 +1,22 @@
+import {
+  type ClusterMetadata,
+  chainsWithServer,
+  describeRegisteredServers,
+  formatChainMembers,
+  readClusterMetadata,
+  underReplicatedChainNames,
+} from '../../../launcher/cluster/cluster-tree.ts'
+import { submitChainManagerOrder } from '../../../launcher/cluster/manager-orders.ts'
+import { readClusterNodes } from '../../../launcher/cluster/nodes.ts'
 import { asServerId } from '../../../protocol/ids.ts'
+import { nullIfNoNode } from '../../../runtime/cluster-session.ts'
 import {
   CLUSTER_ZNODE_PATHS,
   drainOrderPath,
   liftProbationOrderPath,
 } from '../../../runtime/cluster-znodes.ts'
-import { formatChainMembers } from '../../cluster/cluster-status.ts'
-import {
-  type ClusterMetadata,
-  chainsWithServer,
-  describeRegisteredServers,
-  readClusterMetadata,
-  underReplicatedChainNames,
-} from '../../cluster/cluster-tree.ts'
-import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
-import { readClusterNodes } from '../../cluster/nodes.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { nullIfNoNode } from '../../coordinators/znodes.ts'
 import { flagOptionDefaultOn, requiredStringListOption } from '../../options/option-kinds.ts'
 import { printToStdout } from '../../output/print.ts'
 import {

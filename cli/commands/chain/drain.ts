@@ -1,12 +1,11 @@
-import { hasFixedMembers } from '../../../protocol/replication.ts'
 import {
-  type ClusterMetadata,
   chainsWithServer,
-  describeChainProgress,
+  describeChainsLeftToDrain,
   describeRegisteredServers,
   readClusterMetadata,
-} from '../../cluster/cluster-tree.ts'
-import { submitDrainOrder } from '../../cluster/manager-orders.ts'
+} from '../../../launcher/cluster/cluster-tree.ts'
+import { submitDrainOrder } from '../../../launcher/cluster/manager-orders.ts'
+import { hasFixedMembers } from '../../../protocol/replication.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, flagOptionDefaultOn, requiredStringOption } from '../../options/option-kinds.ts'
@@ -57,10 +56,3 @@ export const drainCommand = defineCommand({
     })
   },
 })
-
-/** Describes which chains the server is still in, or returns null if it is in none. */
-export function describeChainsLeftToDrain(metadata: ClusterMetadata, server: string): string | null {
-  const chains = chainsWithServer(metadata, server)
-  if (chains.length === 0) return null
-  return `${server} is in ${chains.map((config) => describeChainProgress(metadata, config)).join('; ')}`
-}

@@ -1,10 +1,15 @@
 import type { ChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
+import {
+  type ClusterMetadata,
+  chainsWithServer,
+  formatChainMembers,
+  readClusterMetadata,
+} from '../../../launcher/cluster/cluster-tree.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { awaitsSecondMember } from '../../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { desiredChainLength } from '../../../protocol/cluster.ts'
-import { formatChainMembers, formatChainStatusNotes } from '../../cluster/cluster-status.ts'
-import { type ClusterMetadata, chainsWithServer, readClusterMetadata } from '../../cluster/cluster-tree.ts'
+import { formatChainStatusNotes } from '../../cluster/cluster-status.ts'
 import { defineCommand } from '../../command.ts'
 import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import {

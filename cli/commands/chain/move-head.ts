@@ -1,4 +1,13 @@
 import { whyCannotBeHead } from '../../../coordinator/manager/step/reordering.ts'
+import {
+  type ClusterMetadata,
+  describeChainProgress,
+  formatChainMembers,
+  readClusterMetadata,
+  requireChainByName,
+  textAt,
+} from '../../../launcher/cluster/cluster-tree.ts'
+import { submitChainManagerOrder } from '../../../launcher/cluster/manager-orders.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import { hasFixedMembers } from '../../../protocol/replication.ts'
@@ -8,15 +17,6 @@ import {
   healthReportFromJson,
   healthReportPath,
 } from '../../../runtime/cluster-znodes.ts'
-import { formatChainMembers } from '../../cluster/cluster-status.ts'
-import {
-  type ClusterMetadata,
-  describeChainProgress,
-  readClusterMetadata,
-  requireChainByName,
-  textAt,
-} from '../../cluster/cluster-tree.ts'
-import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
 import { buildChainManagerView } from '../../cluster/manager-view.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'

@@ -4,6 +4,15 @@ import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { lastEntryOf } from '../../../coordinator/manager/restore/last-member.ts'
 import { planForcedChainReset } from '../../../coordinator/manager/restore/reset.ts'
 import { type ChainZnode, readChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
+import {
+  type ClusterMetadata,
+  describeRegisteredServers,
+  formatChainMembers,
+  readClusterMetadata,
+  requireChainByName,
+  textAt,
+} from '../../../launcher/cluster/cluster-tree.ts'
+import { submitChainManagerOrder } from '../../../launcher/cluster/manager-orders.ts'
 import { findMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
 import type { StoredChainData } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'
@@ -14,15 +23,6 @@ import {
   healthReportFromJson,
   healthReportPath,
 } from '../../../runtime/cluster-znodes.ts'
-import { formatChainMembers } from '../../cluster/cluster-status.ts'
-import {
-  type ClusterMetadata,
-  describeRegisteredServers,
-  readClusterMetadata,
-  requireChainByName,
-  textAt,
-} from '../../cluster/cluster-tree.ts'
-import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
 import { buildChainManagerView } from '../../cluster/manager-view.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'

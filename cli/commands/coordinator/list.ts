@@ -1,11 +1,11 @@
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
+import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
+import { type ClusterNode, nodeNameOfCoordinator, readClusterNodes } from '../../../launcher/cluster/nodes.ts'
 import { type CoordinatorProbeResult, probeCoordinators } from '../../../launcher/coordinator-probe.ts'
 import { formatAddress } from '../../../protocol/address.ts'
-import { type ClusterNode, nodeNameOfCoordinator, readClusterNodes } from '../../cluster/nodes.ts'
 import { defineCommand } from '../../command.ts'
 import {
-  ensembleClientAddresses,
   ensembleCommandOptions,
   ensembleConfigToJson,
   formatEnsembleConfig,

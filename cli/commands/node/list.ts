@@ -1,8 +1,13 @@
+import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
+import {
+  type ClusterMetadata,
+  chainsWithServer,
+  readClusterMetadata,
+} from '../../../launcher/cluster/cluster-tree.ts'
+import { readClusterNodes } from '../../../launcher/cluster/nodes.ts'
 import { type CoordinatorProbeResult, probeCoordinators } from '../../../launcher/coordinator-probe.ts'
-import { type ClusterMetadata, chainsWithServer, readClusterMetadata } from '../../cluster/cluster-tree.ts'
-import { readClusterNodes } from '../../cluster/nodes.ts'
 import { defineCommand } from '../../command.ts'
-import { ensembleClientAddresses, readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
+import { readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
 import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
 import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import {

@@ -1,17 +1,23 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
+import {
+  type ClusterMetadata,
+  chainsWithServer,
+  describeChainsLeftToDrain,
+  readClusterMetadata,
+} from '../../../launcher/cluster/cluster-tree.ts'
+import { submitDrainOrder } from '../../../launcher/cluster/manager-orders.ts'
+import { type ClusterNode, readClusterNodes } from '../../../launcher/cluster/nodes.ts'
 import { type CoordinatorProbeResult, probeCoordinators } from '../../../launcher/coordinator-probe.ts'
 import { ENSEMBLE_SIZE } from '../../../launcher/node/ensemble-step.ts'
 import { markRemovedInRoster, readEnsembleAndRoster } from '../../../launcher/node/roster.ts'
 import { retryOnSessionLossOrMissingZnode } from '../../../launcher/node/sessions.ts'
 import { lastMembersOf, servingMembers } from '../../../protocol/chain-config.ts'
 import { desiredChainLength } from '../../../protocol/cluster.ts'
-import { type ClusterMetadata, chainsWithServer, readClusterMetadata } from '../../cluster/cluster-tree.ts'
-import { submitDrainOrder } from '../../cluster/manager-orders.ts'
-import { type ClusterNode, readClusterNodes } from '../../cluster/nodes.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { ensembleClientAddresses, readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
+import { readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
 import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
 import { requiredStringOption } from '../../options/option-kinds.ts'
 import { confirmWeakerDurabilityOption } from '../../options/weaker-durability.ts'
@@ -21,7 +27,6 @@ import {
   withDiscoveredCoordinatorSession,
 } from '../../target/connect-coordinators.ts'
 import type { DiscoveredClusterTarget } from '../../target/discover-cluster.ts'
-import { describeChainsLeftToDrain } from '../chain/drain.ts'
 
 export const removeNodeCommand = defineCommand({
   command: 'remove <node>',

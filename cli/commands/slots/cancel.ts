@@ -1,6 +1,6 @@
 import { cancelSlotMoveOrders } from '../../../coordinator/manager-process/chain-orders.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
 import { formatSlotRanges } from '../../../protocol/slots.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../cluster/cluster-tree.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption } from '../../options/option-kinds.ts'

@@ -1,3 +1,4 @@
+import { readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
 import {
   countSlots,
   formatSlotRanges,
@@ -6,7 +7,6 @@ import {
   sumOverSlots,
 } from '../../../protocol/slots.ts'
 import { formatChainStatusNotes } from '../../cluster/cluster-status.ts'
-import { readClusterMetadata } from '../../cluster/cluster-tree.ts'
 import { fetchChainSlotSizes } from '../../cluster/slot-usage.ts'
 import { defineCommand } from '../../command.ts'
 import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'

@@ -1,12 +1,12 @@
 /** Commands that change znodes. */
 
 import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/new-znodes.ts'
+import { nullIfNoNode } from '../../../runtime/cluster-session.ts'
 import { isClusterOwnedZnodePath } from '../../../runtime/cluster-znodes.ts'
 import { defineCommand } from '../../command.ts'
 import { formatAcl, formatPermissions, parseAclText } from '../../coordinators/acl-text.ts'
 import {
   listDescendants,
-  nullIfNoNode,
   parseDataVersionOption,
   parseZnodePath,
   statToJson,

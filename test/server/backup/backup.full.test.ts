@@ -13,10 +13,10 @@ import { resolveBackupPath } from '../../../cli/backup/backup-writer.ts'
 import { LegacyBackupItemConverter } from '../../../cli/backup/legacy-item-converter.ts'
 import { restoreBackup } from '../../../cli/backup/restore-backup.ts'
 import { takeBackup } from '../../../cli/backup/take-backup.ts'
-import type { ClusterMetadata } from '../../../cli/cluster/cluster-tree.ts'
 import { flipBitInStore } from '../../../cli/demo/flip-bit.ts'
 import { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/index.ts'
+import type { ClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import {
   collectionPartKeyPrefix,

@@ -1,4 +1,4 @@
-import { readClusterMetadata } from '../../../cli/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
 import type { NodeDirectory } from '../../../launcher/node/node-directory.ts'
 import { readEnsembleAndRoster, serverIdForNode } from '../../../launcher/node/roster.ts'
 import { withTemporarySession } from '../../../launcher/node/sessions.ts'

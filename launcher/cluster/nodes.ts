@@ -1,9 +1,9 @@
 /** Says which server and which coordinator belong to each machine that runs `catenary node`. */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { isCoordinatorInRoster } from '../../launcher/node/ensemble-step.ts'
-import { readEnsembleAndRoster, serverIdForNode } from '../../launcher/node/roster.ts'
+import { ensembleClientAddresses } from '../../coordinator/process/ask-members.ts'
 import { formatAddress } from '../../protocol/address.ts'
-import { ensembleClientAddresses } from '../coordinators/ensemble-members.ts'
+import { isCoordinatorInRoster } from '../node/ensemble-step.ts'
+import { readEnsembleAndRoster, serverIdForNode } from '../node/roster.ts'
 
 export interface ClusterNode {
   /** The node's name, which is also the id of its data server. */

@@ -7,6 +7,7 @@ import { type ClusterOptions, desiredChainLength, type ServerRegistration } from
 import { asChainId } from '../../protocol/ids.ts'
 import type { ChainStatusNote, OperatorOrders, SlotMoveOrder } from '../../protocol/orders.ts'
 import type { ServerDemotionRecord } from '../../protocol/probation.ts'
+import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import {
   CLUSTER_ZNODE_PATHS,
   chainStatusNotesFromJson,
@@ -18,8 +19,6 @@ import {
   slotMoveOrderFromJson,
   slotMoveOrderPath,
 } from '../../runtime/cluster-znodes.ts'
-import { nullIfNoNode } from '../coordinators/znodes.ts'
-import { compareByTrailingNumber, formatChainMembers } from './cluster-status.ts'
 
 export interface ClusterMetadata {
   readonly options: ClusterOptions
@@ -135,3 +134,33 @@ export const describeRegisteredServers = (metadata: ClusterMetadata): string =>
   metadata.servers.size === 0
     ? 'no servers are registered'
     : `registered servers: ${[...metadata.servers.keys()].join(', ')}`
+
+/** Sorts c2 before c10. */
+export const compareByTrailingNumber = (a: string, b: string): number =>
+  Number(/\d+$/.exec(a)?.[0] ?? 0) - Number(/\d+$/.exec(b)?.[0] ?? 0) || (a < b ? -1 : a > b ? 1 : 0)
+
+interface Marked {
+  readonly server: string
+  readonly serving: boolean
+  readonly leaving: boolean
+}
+
+/** Formats a chain's members: `n1 -> n2 (not serving) -> n3 (leaving)  <- n4 joining`. */
+export function formatChainMembers(
+  members: readonly Marked[],
+  joining: { readonly server: string } | null,
+): string {
+  const names = members.map(({ server, serving, leaving }) => {
+    const marks = [...(serving ? [] : ['not serving']), ...(leaving ? ['leaving'] : [])]
+    return marks.length === 0 ? server : `${server} (${marks.join(', ')})`
+  })
+  const chain = names.length === 0 ? '(no members)' : names.join(' -> ')
+  return joining === null ? chain : `${chain}  <- ${joining.server} joining`
+}
+
+/** Describes which chains the server is still in, or returns null if it is in none. */
+export function describeChainsLeftToDrain(metadata: ClusterMetadata, server: string): string | null {
+  const chains = chainsWithServer(metadata, server)
+  if (chains.length === 0) return null
+  return `${server} is in ${chains.map((config) => describeChainProgress(metadata, config)).join('; ')}`
+}
