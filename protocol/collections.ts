@@ -149,6 +149,14 @@ export function encodeSortableNumber(number: number): string {
  */
 export const collectionPartKeyPrefix = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key, born))
 
+/** Returns the common prefix of the parts of every collection that has ever been stored under this key. */
+export const partKeyPrefixOfAnyCollection = (key: Key): Key =>
+  asKey(collectionPartKeyPrefix(key, asSeq(0)).slice(0, -NUMBER_BYTES))
+
+/** Given the key of a part, returns that of its collection's tombstone. */
+export const tombstoneKeyForPart = ({ siblings }: DecodedCollectionPartKey): Key =>
+  asKey(TOMBSTONE_PREFIX + siblings.slice(PART.length))
+
 /**
  * Returns the key of a tombstone: the record that a collection was deleted, and that its members still have
  * to be removed from the store.

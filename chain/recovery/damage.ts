@@ -129,7 +129,8 @@ export function runUnlessDamaged(
   }
 }
 
-const UNKNOWN_VERSION: VersionedValue = {
+/** What stands in for a value of which no sound copy is left. */
+export const UNKNOWN_VERSION: VersionedValue = {
   value: new Uint8Array(0),
   version: NO_SEQ,
   expiresAtWallMs: asMillis(0),

@@ -75,6 +75,22 @@ test('a plain SET heals a damaged key, also in a store that has collections', as
   await expect.poll(() => server.status().damage).toMatchObject({ marks: [], found: 1, repairs: 1 })
 })
 
+test('a SET of a hash whose root is lost leaves none of its fields behind', async () => {
+  const { redis, damage, store, server } = await start()
+  const storedKeys = () => {
+    server.replicas.stepAll({ type: 'tick' })
+    server.hosted(CHAIN)?.store.catchUp()
+    return store.keysToDamage('item').filter((key) => key.includes('field'))
+  }
+  for (const key of ['hash', 'hash2'])
+    await redis.ask('HSET', key, ...Array.from({ length: 600 }, (_, i) => `field ${i}`))
+  damage('hash')
+  damage(storedKeys().find((key) => !key.includes('hash2')) ?? '')
+  expect(await redis.ask('SET', 'hash', 'plain')).toBe('+OK\r\n')
+  await expect.poll(() => storedKeys().length).toBe(300)
+  expect(await redis.ask('HGET', 'hash2', 'field 2')).toBe('$7\r\nfield 3\r\n')
+})
+
 test('a damaged field fails the reads that need it, and the cleanup of its hash stops nothing else', async () => {
   const { redis, damage, store, server } = await start()
   await redis.ask('HSET', 'hash', ...Array.from({ length: 600 }, (_, i) => `field ${i}`))

@@ -6,9 +6,10 @@
 
 import { isChangefeedHintKey, isReservedKey } from '../../../protocol/collections.ts'
 import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
-import { asMillis } from '../../../protocol/ids.ts'
+import { asMillis, type Key } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import type { ProposedEntry } from '../../hooks.ts'
+import { UNKNOWN_VERSION } from '../../recovery/damage.ts'
 import type { Replica } from '../../state.ts'
 import { appendAtHead, versionToOverwrite } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
@@ -17,6 +18,7 @@ import {
   findPurgeablePartsAndTombstones,
   type TombstoneCleanupCursor,
   tombstonesForDeletedCollections,
+  tombstonesForStoredParts,
 } from './tombstones.ts'
 
 interface Collections {
@@ -64,7 +66,13 @@ export function withCollectionTombstones(
     copied === undefined &&
     (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(isInternal))
   if (!mayEndCollections) return writes
-  const tombstones = tombstonesForDeletedCollections(writes, (key) => versionToOverwrite(replica, key))
+  const lostKeys: Key[] = []
+  const tombstones = tombstonesForDeletedCollections(writes, (key) => {
+    const before = versionToOverwrite(replica, key)
+    if (before === UNKNOWN_VERSION) lostKeys.push(key)
+    return before
+  })
+  for (const key of lostKeys) tombstones.push(...tombstonesForStoredParts(replica.store, key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 

@@ -9,13 +9,15 @@ import {
   decodeCollectionPartKey,
   decodeCollectionRoot,
   isReservedKey,
+  partKeyPrefixOfAnyCollection,
   partPrefixOfTombstoneOrTrim,
   TOMBSTONE_KEY_PREFIX,
   tombstoneKey,
+  tombstoneKeyForPart,
 } from '../../../protocol/collections.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
-import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { asKey, asMillis, type Key } from '../../../protocol/ids.ts'
 import { type CleanStore, DamagedRowError } from '../../store/clean-store.ts'
 import type { BackgroundStepBudget } from '../background/budget.ts'
 
@@ -58,6 +60,29 @@ export function tombstonesForDeletedCollections(
         expiresAtWallMs: NEVER,
       })
   }
+  return tombstones
+}
+
+/**
+ * Returns a tombstone for each collection that has parts under this key. It is for a key whose value is lost:
+ * nothing else tells whether that value was a root, and of which collection.
+ */
+export function tombstonesForStoredParts(store: CleanStore, key: Key): KeyWrite[] {
+  const prefix = partKeyPrefixOfAnyCollection(key)
+  const partAfter = (after: Key | null) => {
+    let found: Key | null | undefined
+    try {
+      found = store.scan({ prefix, after, limit: 1, keysOnly: true })[0]?.key
+    } catch (error) {
+      if (!(error instanceof DamagedRowError && error.key?.startsWith(prefix))) throw error
+      found = error.key
+    }
+    return found === undefined ? null : decodeCollectionPartKey(found)
+  }
+  const tombstones: KeyWrite[] = []
+  // In the key of a part, a letter follows the prefix that it shares with its siblings.
+  for (let part = partAfter(null); part !== null; part = partAfter(asKey(`${part.siblings}\xff`)))
+    tombstones.push({ key: tombstoneKeyForPart(part), value: EMPTY, expiresAtWallMs: NEVER })
   return tombstones
 }
 
