@@ -6,7 +6,12 @@
 import { awaitsSecondMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
 import { SERVING_MEMBERS_MIN } from '../chain-context.ts'
-import { countMembersMissingInSites, countMembersOutOfSiteOrder, isInSiteOrder } from './sites.ts'
+import {
+  countAvoidablySharedHosts,
+  countMembersMissingInSites,
+  countMembersOutOfSiteOrder,
+  isInSiteOrder,
+} from './sites.ts'
 
 /** The members of a possible chain, head first. */
 export type Lineup = readonly AssessedServer[]
@@ -40,6 +45,8 @@ export const MEMBER_AIMS: readonly Aim[] = [
   (members) => !members.some(({ mayBeHead }) => mayBeHead),
   // Each site has the members that the placement asks for.
   (members, { view }) => countMembersMissingInSites(view, toServerIds(members)),
+  // No two members are on one machine, if the cluster has enough machines.
+  (members, { view }) => countAvoidablySharedHosts(view, toServerIds(members)),
 ]
 
 /** The aims that decide the order of the members. They count once the members are settled. */

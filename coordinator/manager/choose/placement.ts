@@ -97,8 +97,8 @@ export function zoneSpreadWarning(view: ManagerClusterView, config: ChainConfig)
 
 /**
  * Builds the first configuration of chain number `index`. It has epoch 1, and all members serve at once,
- * because all are empty. Servers are chosen by the placement first, and then to spread zones, heads and
- * tails, and members. Ties are broken round-robin, so that different chains have different neighbours.
+ * because all are empty. Servers are chosen by the placement first, and then to spread machines, zones,
+ * heads and tails, and members. Ties are broken round-robin, so that chains have different neighbours.
  */
 export function buildInitialChainConfig(
   view: ManagerClusterView,
@@ -116,6 +116,7 @@ export function buildInitialChainConfig(
         return [
           rankSiteForTail(view, toServerIds(chosen), one.site),
           Number(position === 0 && !mayBeHead(view, one.server)),
+          chosen.filter(({ host }) => host === one.host).length,
           countInZoneOf(view, one.server, toServerIds(chosen)),
           position === 0 ? heads : position === size - 1 ? tails : 0,
           replicas,

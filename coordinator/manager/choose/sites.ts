@@ -13,6 +13,16 @@ import type { ManagerClusterView } from '../view.ts'
 export const siteOfServer = (view: ManagerClusterView, server: ServerId): string | undefined =>
   view.servers.get(server)?.site
 
+/** Returns how many more machines these servers could use. Servers with the same `host` share a machine. */
+export function countAvoidablySharedHosts(view: ManagerClusterView, servers: readonly ServerId[]): number {
+  const countHosts = (ids: Iterable<ServerId>) =>
+    new Set(Array.from(ids, (server) => view.servers.get(server)?.host ?? server)).size
+  const used = countHosts(servers)
+  return used === servers.length
+    ? 0
+    : Math.max(0, Math.min(servers.length, countHosts(view.servers.keys())) - used)
+}
+
 /** Returns a server's failure domain. Zones of different sites differ, even if they have the same name. */
 export const failureDomain = ({ site, zone }: Pick<ServerRegistration, 'site' | 'zone'>): string =>
   site === undefined ? zone : `${site}/${zone}`
