@@ -1,7 +1,7 @@
-# One image for nodes, coordinators, data servers and all commands:
+# One image for nodes and all commands:
 #   docker build -t catenary -f Containerfile .
 #   docker run --rm catenary --help
-FROM node:20-slim AS build
+FROM node:26-slim AS build
 WORKDIR /catenary
 # This layer is only made again when the dependencies change. Their native parts come as they are, without scripts.
 COPY package.json package-lock.json ./
@@ -10,7 +10,8 @@ RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
 RUN npm run build && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
-FROM node:20-slim
+FROM node:26-slim
+RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 WORKDIR /catenary
 COPY --from=build /catenary/package.json /catenary/LICENSE /catenary/NOTICE ./
 COPY --from=build /catenary/node_modules ./node_modules
@@ -20,4 +21,6 @@ RUN mkdir /data /join && chown node:node /data /join && chmod 700 /data /join
 RUN chmod +x dist/cli/main.js && ln -s /catenary/dist/cli/main.js /usr/local/bin/catenary
 USER node
 VOLUME /data
-ENTRYPOINT ["node", "dist/cli/main.js"]
+# tini passes signals on, and reaps the processes that probes and commands leave behind.
+# The flags are those of launcher/node-args.ts, for shorter pauses.
+ENTRYPOINT ["tini", "--", "node", "--max-semi-space-size=8", "--no-allocation-site-pretenuring", "--no-parallel-scavenge", "dist/cli/main.js"]

@@ -2,7 +2,7 @@ import yargs, { type CommandModule } from 'yargs'
 import { packageVersion } from '../runtime/package-version.ts'
 import { setPrivateUmask } from '../storage/files/private-files.ts'
 import { escapeDashArguments, unescapeDashArguments } from './options/dash-arguments.ts'
-import { ignoreUnrelatedEnvVariables } from './options/foreign-variables.ts'
+import { deleteServiceLinkVariables, ignoreUnrelatedEnvVariables } from './options/foreign-variables.ts'
 import { addNatsOptionsToTransportUrl, refuseUnusedNatsOptions } from './options/nats-options.ts'
 import { validateNumericOptions } from './options/number-ranges.ts'
 import { HELP_ALL_FLAG } from './options/option-groups.ts'
@@ -15,6 +15,7 @@ import { exitOnBrokenPipe } from './output/print.ts'
 export async function runCommandLine(given: readonly string[], commands: CommandModule[]): Promise<void> {
   setPrivateUmask()
   exitOnBrokenPipe()
+  deleteServiceLinkVariables()
 
   const words = escapeDashArguments(given).map((word) => (word === HELP_ALL_FLAG ? '--help' : word))
   const parser = yargs(words)

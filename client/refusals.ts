@@ -15,36 +15,36 @@ export interface Refusal {
 /** The refusals of the peers that a client was told to try. */
 export class Refusals {
   readonly #peers: ReadonlySet<string>
-  readonly #byPeer = new Map<string, Refusal>()
+  readonly byPeer = new Map<string, Refusal>()
 
   constructor(peers: Iterable<string>) {
     this.#peers = new Set(peers)
   }
 
   add(peer: string, refusal: Refusal): void {
-    if (this.#peers.has(peer)) this.#byPeer.set(peer, refusal)
+    if (this.#peers.has(peer)) this.byPeer.set(peer, refusal)
   }
 
   /** Notes that a peer has accepted us after all. */
   delete(peer: string): void {
-    this.#byPeer.delete(peer)
+    this.byPeer.delete(peer)
   }
 
   /** The error if waiting cannot help: every peer has refused, or a proved one has. Otherwise null. */
   get final(): StoreError | null {
-    return this.#errorIf(this.#byPeer.size === this.#peers.size)
+    return this.#errorIf(this.byPeer.size === this.#peers.size)
   }
 
   /**
    * The error after the time has run out. It is null unless a proved peer has refused, or most peers have.
    */
   get atTimeout(): StoreError | null {
-    return this.#errorIf(this.#byPeer.size > this.#peers.size / 2)
+    return this.#errorIf(this.byPeer.size > this.#peers.size / 2)
   }
 
   /** Says who has refused, and why. Empty if nobody has. */
   get text(): string {
-    return [...this.#byPeer]
+    return [...this.byPeer]
       .map(([peer, { reason }]) => {
         const name = peer.replace(/^@/, '')
         return reason.startsWith(name) ? reason : `${name}: ${reason}`
@@ -54,7 +54,7 @@ export class Refusals {
   }
 
   #errorIf(areEnough: boolean): StoreError | null {
-    const all = [...this.#byPeer.values()]
+    const all = [...this.byPeer.values()]
     const proved = all.find(({ isProved }) => isProved)
     if (proved !== undefined) return new StoreError(proved.code, proved.reason)
     const [first] = all

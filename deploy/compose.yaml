@@ -1,5 +1,5 @@
 # Three nodes on one machine, in the image that Containerfile makes:
-#   docker compose -f deploy/compose.yaml run --rm n1 init --host=n1    (once: it founds the cluster)
+#   docker compose -f deploy/compose.yaml run --rm n1 node init --host=n1    (once: it founds the cluster)
 #   docker compose -f deploy/compose.yaml up -d
 #   docker compose -f deploy/compose.yaml exec n1 catenary health
 #   docker compose -f deploy/compose.yaml exec n1 catenary user add ann write:users/
@@ -11,16 +11,9 @@ x-node: &node
   build:
     context: ..
     dockerfile: Containerfile
-  entrypoint:
-    - node
-    - --max-semi-space-size=8
-    - --no-allocation-site-pretenuring
-    - --no-parallel-scavenge
-    - dist/cli/main.js
-    - node
-    - --data=/data
-  # These variables are for the commands that you run inside a container.
   environment:
+    CATENARY_DATA: /data
+    # These two are for the commands that you run inside a container.
     CATENARY_URL: catenarys://n1,n2,n3
     CATENARY_SECRET_FILE: /data/cluster.secret
   # The check does not ask /syncedz: after a restart of all nodes, n1 is not ready until n2 runs, which waits for n1.
@@ -41,12 +34,12 @@ services:
   n1:
     <<: *node
     hostname: n1
-    command: [--host=n1, --token-file=/join/token]
+    command: [node, --host=n1, --token-file=/join/token]
     volumes: [n1:/data, join:/join]
   n2:
     <<: *node
     hostname: n2
-    command: [--host=n2, --join-file=/join/token]
+    command: [node, --host=n2, --join-file=/join/token]
     volumes: [n2:/data, join:/join:ro]
     depends_on:
       n1:
@@ -54,7 +47,7 @@ services:
   n3:
     <<: *node
     hostname: n3
-    command: [--host=n3, --join-file=/join/token]
+    command: [node, --host=n3, --join-file=/join/token]
     volumes: [n3:/data, join:/join:ro]
     depends_on:
       n2:

@@ -13,6 +13,8 @@ import type { TlsSource } from '../transport/tls-options.ts'
 const ANSWER_MS = 2000
 const ANSWER_BYTES_MAX = 4096
 
+class LateError extends Error {}
+
 export interface CoordinatorProbeResult {
   /** `host:port` for clients. */
   readonly client: string
@@ -20,25 +22,34 @@ export interface CoordinatorProbeResult {
   /** Whether this coordinator knows a Raft leader, which means that a majority of the coordinators is up. */
   readonly serves: boolean
   readonly state: string
+  /** Set if only the time has run out. The coordinator may then run, and be busy or far away. */
+  readonly isLate?: true
   /** Why it neither votes nor acknowledges. Absent if it does, or does not say. */
   readonly admission?: AdmissionProblem
 }
 
-/** Asks all addresses. @returns their states in the same order. Each answer may take two seconds. */
+/** Asks all addresses. @returns their states in the same order. Each answer may take `answerMs`. */
 export const probeCoordinators = (
   addresses: readonly Address[],
   tls: TlsSource | null,
-): Promise<CoordinatorProbeResult[]> => Promise.all(addresses.map((address) => lookAt(address, tls)))
+  answerMs = ANSWER_MS,
+): Promise<CoordinatorProbeResult[]> =>
+  Promise.all(addresses.map((address) => lookAt(address, tls, answerMs)))
 
-async function lookAt(address: Address, tls: TlsSource | null): Promise<CoordinatorProbeResult> {
+async function lookAt(
+  address: Address,
+  tls: TlsSource | null,
+  answerMs: number,
+): Promise<CoordinatorProbeResult> {
   const client = formatAddress(address)
-  const said = await ask(address, tls, 'srvr')
+  const said = await ask(address, tls, 'srvr', answerMs)
   if (said instanceof Error)
     return {
       client,
       answers: false,
       serves: false,
       state: `does not answer: ${outboundTlsFailureText(said)}`,
+      ...(said instanceof LateError && { isLate: true }),
     }
   const mode = /^Mode: (\w+)/m.exec(said)?.[1]
   if (mode !== undefined) return { client, answers: true, serves: true, state: mode }
@@ -67,7 +78,12 @@ export async function fetchCoordinatorEnvironment(
   return new Map([...pairs].map(([, name = '', value = '']) => [name, value]))
 }
 
-function ask(address: Address, tls: TlsSource | null, word: 'srvr' | 'envi'): Promise<string | Error> {
+function ask(
+  address: Address,
+  tls: TlsSource | null,
+  word: 'srvr' | 'envi',
+  answerMs = ANSWER_MS,
+): Promise<string | Error> {
   return new Promise((resolve) => {
     const socket = dialSocket(address, tls)
     let said = ''
@@ -76,7 +92,7 @@ function ask(address: Address, tls: TlsSource | null, word: 'srvr' | 'envi'): Pr
       socket.destroy()
       resolve(result)
     }
-    const timer = setTimeout(() => end(new Error(`no answer in ${ANSWER_MS / 1000} s`)), ANSWER_MS)
+    const timer = setTimeout(() => end(new LateError(`no answer in ${answerMs / 1000} s`)), answerMs)
     socket.on('error', end)
     socket.on('close', () => end(said === '' ? new Error('it closed the connection') : said))
     socket.on('data', (bytes) => {

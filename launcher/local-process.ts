@@ -77,7 +77,7 @@ export class LocalProcess {
     ]
     const child = spawn(program, words, {
       stdio: ['ignore', descriptor, descriptor, 'ipc'],
-      env: { ...inherited(), ...this.#env },
+      env: { ...inheritedVariables(), ...this.#env },
     })
     closeSync(descriptor)
     this.#child = child
@@ -126,7 +126,7 @@ export class LocalProcess {
  * Variables that children must not inherit. They may hold the caller's credentials for another cluster, which
  * the children would then join.
  */
-const CREDENTIALS = /^CATENARY_((FORMER_)?SECRET_FILE|USER|PASSWORD_FILE|TLS_\w+)$/
+const CREDENTIALS = /^CATENARY_((FORMER_)?SECRET_FILE|USER|PASSWORD_FILE|TLS_\w+|PEERS|JOIN(_FILE)?)$/
 
-const inherited = () =>
+export const inheritedVariables = () =>
   Object.fromEntries(Object.entries(process.env).filter(([name]) => !CREDENTIALS.test(name)))

@@ -75,6 +75,8 @@ interface ServerProcessOptions {
   readonly binding?: Binding
   /** Handlers of POST requests at the http port, by path. They get every caller, also without a login. */
   readonly posts?: Readonly<Record<string, RouteHandler>>
+  /** The answer to `/syncedz`. Default: that of a data server alone. */
+  readonly unsynced?: (status: DataServerStatus) => string | null
   readonly zone: string
   readonly site?: string | undefined
   /** The timeout of the coordinator session. If null, the server uses the cluster's options. */
@@ -112,6 +114,8 @@ interface ServerProcessOptions {
   readonly secret?: ClusterSecret | null
   /** Default: null, no listener and no link uses TLS, unless the secret asks for it. */
   readonly tls?: TlsFilePaths | null
+  /** Further names for a certificate of the cluster's own CA. Default: none. */
+  readonly tlsNames?: readonly string[]
   /** Whether the server is part of a node. Its Redis port then takes plain connections beside TLS. */
   readonly isNode?: boolean
   /** Version of this program, which the listeners report. */
@@ -170,7 +174,12 @@ async function startParts(
   checkIsNoClone(options.dataPath)
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
-  const tls = await openProcessTls(options.tls ?? null, { secret, host: options.host, logger })
+  const tls = await openProcessTls(options.tls ?? null, {
+    secret,
+    host: options.host,
+    names: options.tlsNames,
+    logger,
+  })
   const guard = createAccessControl({ secret, tls, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
@@ -234,6 +243,7 @@ async function startParts(
     listen: { host: options.host, port: options.httpPort },
     binding,
     posts: options.posts,
+    unsynced: options.unsynced,
     guard,
     tls,
     syncTimes,

@@ -50,6 +50,11 @@ export interface ClusterOptions {
    * missing copies. Absent or empty: members may be in any site.
    */
   readonly placement?: SitePlacement
+  /**
+   * How many nodes run a coordinator. If it is absent, three do, and no node removes a further coordinator that
+   * an operator has added.
+   */
+  readonly coordinators?: (typeof COORDINATOR_COUNTS)[number]
   readonly durability: Durability
   readonly replication: ReplicationProtocolName
   /** Whether the manager moves replicas automatically to balance the load of the servers. Default: false. */
@@ -102,6 +107,8 @@ export interface ClusterOptions {
   readonly protocolVersion?: number
 }
 
+export const COORDINATOR_COUNTS = [3, 5] as const
+
 export const ZOOKEEPER_APPS = ['off', 'tls', 'plain'] as const
 export type ZookeeperApps = (typeof ZOOKEEPER_APPS)[number]
 
@@ -122,6 +129,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   unwantedChains: optionalIfValid(lenientArraySchema(v.pipe(v.string(), v.transform(asChainId)))),
   chainReplicas: optionalIfValid(v.pipe(lenientRecordSchema(positiveCountSchema), v.minEntries(1))),
   placement: optionalIfValid(placementSchema),
+  coordinators: optionalIfValid(v.picklist(COORDINATOR_COUNTS)),
   generation: optionalIfValid(positiveCountSchema),
   revision: optionalIfValid(positiveCountSchema),
   replaced: optionalIfValid(v.string()),

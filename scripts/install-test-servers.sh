@@ -31,6 +31,7 @@ LONG=(
   command:podman:podman
   command:podman-compose:podman-compose
   command:runc:runc
+  command:tini:tini
   command:iptables:iptables
   command:debootstrap:debootstrap
   file:/usr/lib/podman/netavark:netavark
@@ -76,7 +77,7 @@ Needs a Debian or Ubuntu system and the right to install packages (root, or sudo
 
   --peers     only the peers of the comparison
   --long      also what `npm run test:long` needs: PostgreSQL and Patroni, Apache Curator and a Java compiler, promtool,
-              Go for the labs, podman, tcpdump, HAProxy, faketime, the tools for network namespaces and disk images, and
+              Go for the labs, podman, tini, tcpdump, HAProxy, faketime, the tools for network namespaces and disk images, and
               applications in PHP and Python
   --check     install nothing: name what is missing, and fail if anything is
   --help      show this

@@ -22,6 +22,8 @@ export class ClusterView {
    * because the requests of all client protocols pass through its `refusalOf`.
    */
   readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
+  /** Addresses of the http listeners. */
+  readonly httpListeners = new Map<ServerId, Address>()
   readonly protocol: ReplicationProtocolTraits
   /** Counts the configurations that have changed the head or the tail of a chain. */
   endChanges = 0
@@ -98,6 +100,7 @@ export class ClusterView {
    */
   learnServer(registration: ServerRegistration): boolean {
     const { server, host, port, zone, site, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration
+    this.httpListeners.set(server, { host, port: registration.httpPort })
     const known = this.#addresses.get(server)
     const listener = this.#redis.get(server)
     const sameListener = (listener?.port ?? 0) === redisPort && (listener?.replicaPort ?? 0) === replicaPort

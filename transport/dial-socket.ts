@@ -1,4 +1,5 @@
 import { connect, isIP, type Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import {
   checkServerIdentity,
   createSecureContext,
@@ -38,6 +39,12 @@ export function cachedTlsContext(options: TlsOptions): SecureContext {
 }
 
 /**
+ * A command may set `open` to give the TLS connections of its process another way to their addresses.
+ * @internal
+ */
+export const dialRoute: { open?: (address: Address) => Duplex | undefined } = {}
+
+/**
  * Opens a connection. With TLS, the server's certificate must be signed by the `ca` and contain the host's
  * name or address (RFC 9525), or be signed by the CA of the `fingerprint`. Otherwise the socket fails before
  * any data is sent. Data written before the connection is established is buffered.
@@ -60,6 +67,7 @@ export function dialSocket(
     host,
     port,
     lookup,
+    socket: dialRoute.open?.({ host, port }),
     secureContext,
     // This also overrides NODE_TLS_REJECT_UNAUTHORIZED, which would give a login to anybody.
     rejectUnauthorized: fingerprint === undefined ? !acceptsUnverified : ca !== undefined,

@@ -6,13 +6,15 @@ import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output
 
 const LOOK_EVERY_MS = 250
 
+type DescribeWait = (metadata: ClusterMetadata) => string | null | Promise<string | null>
+
 /**
  * Polls the cluster's state until `reason` returns null. Until then, `reason` says what we are waiting for,
  * and each new text is printed. Ctrl-C prints `ifInterrupted` and ends the process.
  */
 export async function waitForClusterState(
   client: CoordinatorClient,
-  reason: (metadata: ClusterMetadata) => string | null,
+  reason: DescribeWait,
   ifInterrupted: string,
 ): Promise<void> {
   waitForInterrupt().then((signal) => {
@@ -29,12 +31,9 @@ export async function waitForClusterState(
   }
 }
 
-async function look(
-  client: CoordinatorClient,
-  reason: (metadata: ClusterMetadata) => string | null,
-): Promise<string | null> {
+async function look(client: CoordinatorClient, reason: DescribeWait): Promise<string | null> {
   try {
-    return reason(await readClusterMetadata(client))
+    return await reason(await readClusterMetadata(client))
   } catch (error) {
     // Retry: this coordinator is gone, and another one will answer.
     if (isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED')) return error.message

@@ -9,6 +9,7 @@ import {
   type CollectedClusterState,
   describeHealthProblems,
   describeOngoingClusterChanges,
+  describeSingleMachine,
 } from '../health/problems.ts'
 import { describeUnfinishedUpgrade } from '../health/upgrade-findings.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
@@ -45,6 +46,7 @@ export const healthCommand = defineCommand({
         progress,
         integrity,
         upgrade: describeUnfinishedUpgrade(findings),
+        machines: describeSingleMachine(findings),
         unencrypted: describePlainTraffic(findings),
         processes: rowsOf(findings),
       })
@@ -111,6 +113,7 @@ export function formatHealthReport(findings: CollectedClusterState, problems: re
     formatTable(HEAD, cellsOf(findings)),
     ...describeOngoingClusterChanges(findings),
     ...describeRepairsAndScrubs(findings),
+    ...describeSingleMachine(findings),
     ...describePlainTraffic(findings),
     ...describeUnfinishedUpgrade(findings),
     ...problems.map((problem) => `! ${problem}`),

@@ -7,12 +7,15 @@ import {
   readClusterMetadata,
   requireChainByName,
 } from '../../launcher/cluster/cluster-tree.ts'
-import { type ClusterOptions, desiredChainLength } from '../../protocol/cluster.ts'
+import { readClusterNodes } from '../../launcher/cluster/nodes.ts'
+import { type ClusterOptions, COORDINATOR_COUNTS, desiredChainLength } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
+import { describeWaitForUpgrade, mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { createPendingSlotMovesDescriber, requestChainCount } from '../cluster/scale-chains.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
+import { readEnsembleConfig } from '../coordinators/ensemble-members.ts'
 import { flagOption, numberOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { checkPlacementFitsReplicaCount, parsePlacement } from '../options/placement.ts'
@@ -35,6 +38,9 @@ const options = {
     'In a cluster with sites: how the new number is shared among them, such as a:3,b:2',
   ),
   chains: numberOption('Number of chains that the cluster should have; each gets its share of the slots'),
+  coordinators: numberOption(
+    'Number of nodes that run a coordinator: 3 survive the loss of one, and 5 of two',
+  ),
   wait: flagOption('Wait until it is done'),
   ...confirmWeakerDurabilityOption,
   ...coordinatorConnectionOptions,
@@ -47,7 +53,7 @@ const COMMON_TAG =
 
 export const scaleCommand = defineCommand({
   command: 'scale',
-  describe: 'Change the number of members per chain, or the number of chains, in a running cluster',
+  describe: 'Change the number of members per chain, of chains or of coordinators, in a running cluster',
   options,
   examples: {
     '$0 scale --replicas 5': 'more reads: spare servers join every chain, one at a time',
@@ -56,6 +62,7 @@ export const scaleCommand = defineCommand({
     '$0 scale --replicas 5 --placement a:3,b:2': 'with sites, the two must change together',
     '$0 scale --chains 4': 'more writes and data: new chains take over slots of the others',
     '$0 scale --chains 2': 'the newest chains give their slots to the others, and are removed',
+    '$0 scale --coordinators 5': 'five nodes then survive the loss of two',
   },
   epilogue: [
     'More members answer more reads, and a write waits for all of them. More chains share writes and data. The coordinators store the request, and the manager',
@@ -64,7 +71,10 @@ export const scaleCommand = defineCommand({
   ].join(' '),
   handler: async (args) => {
     const { replicas, chains, chain } = args
-    if (replicas === undefined && chains === undefined) throw new UsageError('give --replicas or --chains')
+    if ((replicas ?? chains ?? args.coordinators) === undefined)
+      throw new UsageError('give --replicas, --chains or --coordinators')
+    const coordinators = COORDINATOR_COUNTS.find((count) => count === args.coordinators)
+    if (coordinators !== args.coordinators) throw new UsageError('--coordinators: give 3 or 5')
     if (replicas === undefined && chain !== undefined) throw new UsageError('--chain needs --replicas')
     if (args.placement !== undefined && (replicas === undefined || chain !== undefined))
       throw new UsageError(
@@ -72,11 +82,40 @@ export const scaleCommand = defineCommand({
       )
     const placed = args.placement === undefined ? {} : { placement: parsePlacement(args.placement) }
     await withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client, target) => {
+      if (coordinators !== undefined) await scaleCoordinators(client, { coordinators }, args.wait)
       if (replicas !== undefined) await scaleMembers(client, { ...args, replicas }, placed)
       if (chains !== undefined) await scaleChains(client, target, { ...args, chains })
     })
   },
 })
+
+async function scaleCoordinators(
+  client: CoordinatorClient,
+  change: Required<Pick<ClusterOptions, 'coordinators'>>,
+  wait: boolean,
+): Promise<void> {
+  const { coordinators } = change
+  const nodes = (await readClusterNodes(client)).filter(({ isRemoved }) => !isRemoved)
+  if (nodes.length === 0)
+    throw new Error(
+      '--coordinators is for `catenary node`. For separate processes, see `catenary coordinator add`',
+    )
+  await changeClusterOptions(client, (now) => {
+    if (mayGoBackToRelease03(now)) throw new Error(describeWaitForUpgrade('Another number of coordinators'))
+    return change
+  })
+  printToStdout(`${coordinators} nodes will run a coordinator`)
+  if (nodes.length < coordinators)
+    printToStderr(`the cluster has ${nodes.length} of these nodes: it continues when you add more`)
+  if (!wait)
+    return printToStdout('the nodes continue in the background; `catenary node list` shows the progress')
+  const describeVoters = async () => {
+    const voters = (await readEnsembleConfig(client)).rows.filter(({ role }) => role === 'participant').length
+    return voters === coordinators ? null : `the number of voting coordinators is ${voters}`
+  }
+  await waitForClusterState(client, describeVoters, 'The nodes continue in the background')
+  printToStdout(`the cluster has ${coordinators} voting coordinators`)
+}
 
 async function scaleChains(
   client: CoordinatorClient,
@@ -122,7 +161,7 @@ async function scaleMembers(
   const usable = [...metadata.servers.keys()].filter((server) => !metadata.drains.includes(server)).length
   if (usable < replicas)
     printToStderr(
-      `only ${usable} ${usable === 1 ? 'server runs' : 'servers run'}: the manager continues when you start more with catenary server`,
+      `only ${usable} ${usable === 1 ? 'server runs' : 'servers run'}: the manager continues when you start more`,
     )
   if (!wait)
     return printToStdout('the manager continues in the background; `catenary status` shows the progress')

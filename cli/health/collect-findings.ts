@@ -5,6 +5,7 @@ import { surveyServers } from '../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import type { ServerStatus } from '../../client/index.ts'
+import { Refusals } from '../../client/refusals.ts'
 import { mapsOfOneCluster } from '../../client/survey.ts'
 import { ensembleClientAddresses } from '../../coordinator/process/ask-members.ts'
 import type { EnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
@@ -15,6 +16,7 @@ import { formatAddress } from '../../protocol/address.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { readRefusedClones } from '../../runtime/clone-znodes.ts'
+import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { collectReportedChains, statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
@@ -23,7 +25,7 @@ import { readEnsembleConfig } from '../coordinators/ensemble-members.ts'
 import { discountForeignCoordinators } from '../coordinators/foreign-coordinators.ts'
 import { withCoordinatorSession } from '../target/connect-coordinators.ts'
 import { type DiscoveredClusterTarget, discoverCluster } from '../target/discover-cluster.ts'
-import { type ClusterTarget, RefusedError, toConnectOptions } from '../target/target.ts'
+import { type ClusterTarget, isOtherCa, RefusedError, toConnectOptions } from '../target/target.ts'
 import type { CollectedClusterState, DetailedCoordinatorProbeResult } from './problems.ts'
 
 const DAY_MS = 86_400_000
@@ -40,7 +42,7 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
   ])
   const seen = await Promise.all(
     addresses.map(async (address, i) => ({
-      ...(await lookAtCoordinator(address, tls)),
+      ...(await lookAtCoordinator(address, target)),
       isLearner: config?.rows[i]?.role === 'observer',
     })),
   )
@@ -73,14 +75,20 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
   }
 }
 
-/** Returns the addresses at which a server of another cluster, or of an older generation, accepts our login. */
+/** Returns the addresses at which a server of another cluster, or of an older generation, answers. */
 async function findForeignAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
   if (target.clusterId === undefined || target.transport !== 'tcp' || target.servers.length < 2) return []
-  // Without the id, the survey waits for all addresses.
-  const { clusterId: _, ...options } = toConnectOptions(target)
-  const maps = await surveyServers(options, target.timeoutMs)
+  // Without the id, the survey waits for all addresses. With our CA, it also finds servers with another secret.
+  const fingerprint = clusterCaFingerprint(target.tls?.ca ?? '')
+  const nativeTls = fingerprint === null ? target.nativeTls : { fingerprint }
+  const { clusterId: _, ...options } = toConnectOptions({ ...target, nativeTls })
+  const refusals = new Refusals(target.servers.map((address) => `@${address}`))
+  const maps = await surveyServers(options, target.timeoutMs, refusals)
   const ours = mapsOfOneCluster(maps, target.clusterId)
-  return [...maps].flatMap(([address, map]) => (ours.includes(map) ? [] : address)).sort()
+  return [
+    ...[...maps].flatMap(([address, map]) => (ours.includes(map) ? [] : address)),
+    ...[...refusals.byPeer].flatMap(([peer, { reason }]) => (isOtherCa(reason) ? peer.slice(1) : [])),
+  ].sort()
 }
 
 /** Asks all data servers. If none answers, that is a finding, and the coordinators are still checked. */
@@ -108,7 +116,9 @@ async function fetchEnsemble(
 ): Promise<{ addresses: Address[]; config: EnsembleConfig | null }> {
   if (target.coordinators.length === 0) return { addresses: [], config: null }
   const named = [...parseCoordinatorAddresses(target.coordinators).addresses]
-  const hasLeader = (await probeCoordinators(named, target.tls)).some(({ serves }) => serves)
+  const hasLeader = (await probeCoordinators(named, target.tls, target.timeoutMs)).some(
+    ({ serves }) => serves,
+  )
   // Apache ZooKeeper may list no members.
   const config = hasLeader
     ? await withCoordinatorSession(target, {}, readEnsembleConfig).catch(() => null)
@@ -118,10 +128,10 @@ async function fetchEnsemble(
 
 async function lookAtCoordinator(
   address: Address,
-  tls: TlsSource | null,
+  { tls, timeoutMs }: ClusterTarget,
 ): Promise<DetailedCoordinatorProbeResult> {
   const [[seen], facts] = await Promise.all([
-    probeCoordinators([address], tls),
+    probeCoordinators([address], tls, timeoutMs),
     fetchCoordinatorEnvironment(address, tls),
   ])
   const free = Number.parseInt(facts.get('disk.free') ?? '', 10)
@@ -131,6 +141,7 @@ async function lookAtCoordinator(
     ...(facts.has('catenary.protocol.version') && {
       protocolVersion: Number(facts.get('catenary.protocol.version')),
     }),
+    isDamaged: facts.get('catenary.files') === 'damaged',
     freeMiB: Number.isNaN(free) ? null : free,
   }
 }

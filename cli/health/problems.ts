@@ -1,10 +1,11 @@
 /** Finds what is wrong in a cluster, and says what to do about it. */
 
 import type { ServerStatus } from '../../client/index.ts'
-import { describeAdmissionProblem } from '../../coordinator/process/status.ts'
+import { describeAdmissionProblem, REPLACE_COORDINATOR_ADVICE } from '../../coordinator/process/status.ts'
 import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { type ClusterNode, nodeNameOfCoordinator } from '../../launcher/cluster/nodes.ts'
 import type { CoordinatorProbeResult } from '../../launcher/coordinator-probe.ts'
+import { parseHostPort } from '../../protocol/address.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
 import {
@@ -23,6 +24,8 @@ export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
   /** The newest protocol version that it speaks. Read it with `protocolVersionOf`. */
   readonly protocolVersion?: number
   readonly freeMiB: number | null
+  /** Whether its last check of its files has found damage. */
+  readonly isDamaged?: boolean
   /** Whether the ensemble's configuration gives it no vote. A coordinator that is down cannot say that. */
   readonly isLearner?: boolean
 }
@@ -56,6 +59,7 @@ export interface CollectedClusterState {
 const COORDINATOR_FREE_MIB_MIN = 64
 const DAY_MS = 86_400_000
 const VOTERS_MIN = 3
+const LATE_ADVICE = 'repeat it with a longer --timeout, and check the network from here'
 const CERTIFICATE_DAYS_MIN = 14
 /** A replica that is more than this many entries behind counts as lagging. */
 const LAG_MAX = 10_000
@@ -86,10 +90,13 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...(cutOff.length > 0 && !coordinators.some(({ serves }) => serves)
       ? ['the others may be healthy: check the network, and run `catenary health` on another machine']
       : []),
-    ...down.map(
-      ({ name, host }) =>
-        `${name} at ${host} is down or cut off. If it is lost for good: catenary node remove ${name}`,
-    ),
+    ...down.map(({ name, host, port }) => {
+      const isTaken = foreignAddresses
+        .map(parseHostPort)
+        .some((at) => at?.host === host && at.port === (port ?? at.port))
+      const state = isTaken ? 'has lost its address to a node of another cluster' : 'is down or cut off'
+      return `${name} at ${host} ${state}. If it is lost for good: catenary node remove ${name}`
+    }),
     ...drained.map((server) =>
       findings.nodes?.some(({ name }) => name === server)
         ? `${server} is drained: undo that by \`catenary chain add ${server}\`, or finish by \`catenary node remove ${server}\``
@@ -104,6 +111,7 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...chains.flatMap((chain) =>
       lacksMembers(chain) && !isExplained(chain) ? shortageProblem(chain, shortageNoteOf(chain)?.reason) : [],
     ),
+    ...(isOnOneMachine(findings) ? [] : describeSharedMachines(findings)),
     ...cloneProblems(findings),
     ...clockProblems(findings),
     ...listClusterAlarms(chains, servers).filter((alarm) => !cutOff.includes(alarm)),
@@ -129,22 +137,42 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
 /** The manager's note that a chain lacks members. */
 const SHORT_CHAIN = /^\S+ is \d+ short of \d+ members; /
 
-/** Returns the nodes of which no process answers. A spare counts, too, until it is removed. */
+/**
+ * Returns the nodes that have no session, and of which no process answers. A spare counts, too, until it is
+ * removed.
+ */
 function nodesThatAreDown({
   nodes = [],
   servers,
   coordinators,
   metadata,
 }: CollectedClusterState): ClusterNode[] {
-  const serverRuns = (name: string) => {
-    const asked = servers.find(({ server }) => server === name)
-    // A spare that has just registered may not have been asked.
-    return asked === undefined ? metadata?.servers.has(name) === true : asked.error === null
-  }
-  const answers = ({ name, coordinator }: ClusterNode) =>
-    serverRuns(name) || coordinators.some((one) => one.client === coordinator && one.answers)
-  return nodes.filter((node) => !node.isRemoved && !answers(node))
+  const runs = ({ name, coordinator }: ClusterNode) =>
+    metadata?.servers.has(name) ||
+    servers.some(({ server, error }) => server === name && error === null) ||
+    coordinators.some((one) => one.client === coordinator && one.answers)
+  return nodes.filter((node) => !node.isRemoved && !runs(node))
 }
+
+/** Whether all servers have the same host. That is a trial, in which shared machines are no problem. */
+const isOnOneMachine = ({ metadata }: CollectedClusterState): boolean =>
+  new Set(Array.from(metadata?.servers.values() ?? [], ({ host }) => host)).size === 1
+
+function describeSharedMachines({ chains, metadata }: CollectedClusterState): string[] {
+  return chains.flatMap(({ chain, members }) => {
+    const hosts = members.flatMap(({ server }) => metadata?.servers.get(server)?.host ?? [])
+    const shared = hosts.find((host, i) => hosts.indexOf(host) !== i)
+    if (shared === undefined) return []
+    const count = hosts.filter((host) => host === shared).length
+    return `${chain} has ${count} of its ${members.length} copies on the machine ${shared}: if this lasts, add a node on another machine`
+  })
+}
+
+/** Says that a cluster of several nodes has only one machine. The operator has chosen that. */
+export const describeSingleMachine = (findings: CollectedClusterState): string[] =>
+  findings.nodes?.length && isOnOneMachine(findings) && describeSharedMachines(findings).length > 0
+    ? ['All copies of the data are on one machine.']
+    : []
 
 /** Returns the running servers that only a drain keeps out of a chain that lacks members. */
 function drainedServersThatAreNeeded({ chains, metadata, nodes = [] }: CollectedClusterState): string[] {
@@ -203,7 +231,7 @@ export const describeOngoingClusterChanges = ({ servers }: CollectedClusterState
  * that was replaced is not reported, even if other servers still remember it.
  */
 function silentServers(
-  { chains, servers, silence, nodes = [] }: CollectedClusterState,
+  { chains, servers, silence, metadata, nodes = [] }: CollectedClusterState,
   down: readonly ClusterNode[],
 ): string[] {
   if (servers.length === 0) return [`no data server was asked, because none was found: ${silence}`]
@@ -212,11 +240,14 @@ function silentServers(
   const members = new Set(chains.flatMap((chain) => chain.members.map(({ server }) => server as string)))
   const areAllNeeded = chains.some(lacksMembers)
   const ignored = [...down, ...nodes.filter(({ isRemoved }) => isRemoved)].map(({ name }) => name)
-  return servers.flatMap(({ server, error }) =>
-    error !== null && !ignored.includes(server) && (areAllNeeded || members.has(server))
-      ? [`${server} does not answer: start it. If it is lost for good, start a new server`]
-      : [],
-  )
+  return servers.flatMap(({ server, error }) => {
+    if (error === null || ignored.includes(server)) return []
+    if (metadata?.servers.has(server))
+      return `${server} does not answer this command, but still has its session: ${LATE_ADVICE}`
+    return areAllNeeded || members.has(server)
+      ? `${server} does not answer: start it. If it is lost for good, start a new server`
+      : []
+  })
 }
 
 const servingCount = ({ members }: ReportedChain) => members.filter(({ serving }) => serving).length
@@ -227,17 +258,21 @@ export const coordinatorText = (nodes: readonly ClusterNode[], client: string): 
   `coordinator ${nodeNameOfCoordinator(nodes, client) ?? client}`
 
 function coordinatorProblems(
-  { coordinators, nodes = [] }: CollectedClusterState,
+  { coordinators, servers, metadata, nodes = [] }: CollectedClusterState,
   down: readonly ClusterNode[],
 ): string[] {
   if (coordinators.length === 0)
     return [
       'the coordinators were not asked, because no data server reported their addresses: give --coordinator',
     ]
+  const areReached = statusesOfAnsweringServers(servers).some(({ hearsCoordinators }) => hearsCoordinators)
+  if (areReached && coordinators.every(({ isLate }) => isLate))
+    return [`the coordinators do not answer this command, but the data servers reach them: ${LATE_ADVICE}`]
   const silent = coordinators.filter(
     ({ answers, client }) => !answers && !down.some(({ coordinator }) => coordinator === client),
   )
   const idle = nodes.filter((node) => !node.isRemoved && node.coordinator === null && !down.includes(node))
+  const wanted = metadata?.options.coordinators ?? VOTERS_MIN
   const voters = coordinators.filter(({ state, isLearner }) => !isLearner && state !== 'observer').length
   return [
     ...(coordinators.some(({ serves }) => serves)
@@ -246,16 +281,22 @@ function coordinatorProblems(
           'the coordinators have no leader: start a majority of them. If they are lost for good, see `catenary coordinator recover --help`',
         ]),
     // A single coordinator is a choice, as for a trial, unless there are more nodes.
-    ...(coordinators.length + idle.length > 1 && voters < VOTERS_MIN
+    ...(coordinators.length + idle.length > 1 && voters < wanted
       ? [
-          `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voters}. Add a node or a coordinator`,
-          // A node whose coordinator was removed from the ensemble never runs one again.
-          ...(coordinators.length < VOTERS_MIN ? idle : []).map(
+          voters < VOTERS_MIN
+            ? `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voters}. Add a node or a coordinator`
+            : `only ${voters} of ${wanted} coordinators vote: if this lasts, add a node, or run \`catenary scale --coordinators 3\``,
+          ...(coordinators.length < wanted ? idle : []).map(
             ({ name }) =>
-              `${name} runs no coordinator: if this lasts, remove that node, and join with an empty directory`,
+              `${name} runs no coordinator: it starts one unless it is drained, or waits for \`catenary upgrade finish\``,
           ),
         ]
       : []),
+    ...coordinators.flatMap(({ client, isDamaged }) =>
+      isDamaged
+        ? `${coordinatorText(nodes, client)} has damaged files, and could not start again. Take a backup, and ${REPLACE_COORDINATOR_ADVICE}`
+        : [],
+    ),
     ...coordinators.flatMap(({ client, admission }) =>
       admission === undefined
         ? []
@@ -270,7 +311,7 @@ function coordinatorProblems(
     ...silent.map(({ client, state }) =>
       nodeNameOfCoordinator(nodes, client) === undefined
         ? `coordinator ${client} ${state}: start it. If it is lost for good, see \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``
-        : `${coordinatorText(nodes, client)} ${state.replace(/: .*/, '')}, although its node runs: see the node’s log, and restart it`,
+        : `${coordinatorText(nodes, client)} ${state.replace(/: .*/, '')}, although its node runs: if this lasts, see the node’s log, and restart it`,
     ),
     ...coordinators.flatMap(({ client, freeMiB }) =>
       freeMiB !== null && freeMiB < COORDINATOR_FREE_MIB_MIN

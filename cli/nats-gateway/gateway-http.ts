@@ -29,6 +29,6 @@ export function openGatewayHttpListener(
     status: () => ({ subjects: gateway.subjects, ...gateway.status() }),
     unhealthy: () => null, // always healthy: a bug would end the process
     unready: () => (gateway.status().connected ? null : 'no broker is connected'),
-    metrics: async () => createGatewayMetricsPage(() => gateway.status()),
+    metrics: createGatewayMetricsPage(() => gateway.status()),
   })
 }

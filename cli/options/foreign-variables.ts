@@ -21,4 +21,14 @@ export function ignoreUnrelatedEnvVariables(argv: Arguments, yargs: Argv): void 
   }
 }
 
+/**
+ * Deletes the variables that Kubernetes and Docker set for a service with a name such as `catenary` or
+ * `catenary-redis`. They look like our options, as `CATENARY_PORT=tcp://10.96.0.7:6379` does.
+ */
+export function deleteServiceLinkVariables(): void {
+  for (const [variable, value = ''] of Object.entries(process.env))
+    if (/^CATENARY(_\w+)?_PORT$/.test(variable) && /^(tcp|udp|sctp):\/\//.test(value))
+      delete process.env[variable]
+}
+
 const camelCase = (name: string) => name.replace(/-+(.)/g, (_, letter: string) => letter.toUpperCase())

@@ -3,6 +3,7 @@
 import { type Client, connect, type StoreError } from '../../client/index.ts'
 import { flagOption } from '../options/option-kinds.ts'
 import { discoverCluster, noServerAnsweredMessage } from './discover-cluster.ts'
+import { useForwardedPortIfNeeded } from './forwarded-port.ts'
 import { type ClusterTargetArguments, clusterTargetOptions } from './options.ts'
 import { type ClusterTarget, RefusedError, resolveClusterTarget, toConnectOptions } from './target.ts'
 
@@ -32,6 +33,7 @@ export async function withStoreClientForTarget<Result>(
 }
 
 export async function connectStore(target: ClusterTarget): Promise<Client> {
+  await useForwardedPortIfNeeded(target)
   // Every command keeps the profile's addresses up to date. `connect` reports whatever goes wrong here.
   const refreshed = target.profile === null ? null : discoverCluster(target).catch(() => null)
   try {

@@ -12,14 +12,10 @@ import { formatAddress, parseHostPort } from '../../protocol/address.ts'
 import type { AdminTicket } from '../../protocol/ticket.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
+import { useForwardedPortIfNeeded } from './forwarded-port.ts'
 import { updateSavedLoginProfile } from './profile.ts'
-import {
-  type ClusterTarget,
-  describeTargetServers,
-  NO_SERVER_ANSWERED_HINT,
-  RefusedError,
-  toConnectOptions,
-} from './target.ts'
+import { DEFAULT_ORIGIN } from './settings.ts'
+import { type ClusterTarget, describeTargetServers, RefusedError, toConnectOptions } from './target.ts'
 
 /** A target, with what is known about its other processes. */
 export interface DiscoveredClusterTarget extends ClusterTarget {
@@ -41,6 +37,7 @@ const PATIENCE_MS = 3000
  * @throws {RefusedError} a data server does not accept the login.
  */
 export async function discoverCluster(target: ClusterTarget): Promise<DiscoveredClusterTarget> {
+  await useForwardedPortIfNeeded(target)
   const needsServer = target.coordinators.length === 0 || needsTicket(target) || target.learnsCa
   if (!needsServer || target.servers.length === 0) return { ...target, ticket: null, silence: null }
   return discoverClusterViaServer(target)
@@ -48,6 +45,7 @@ export async function discoverCluster(target: ClusterTarget): Promise<Discovered
 
 /** Locates a target like `discoverCluster`, but always asks a data server. */
 export async function discoverClusterViaServer(given: ClusterTarget): Promise<DiscoveredClusterTarget> {
+  await useForwardedPortIfNeeded(given)
   const { profile, user } = given
   const known = given.coordinators.length > 0 ? given.coordinators : given.likelyCoordinators
   const timeoutMs = known.length > 0 ? Math.min(given.timeoutMs, PATIENCE_MS) : given.timeoutMs
@@ -188,9 +186,13 @@ export function noServerAnsweredMessage(
   asked: readonly Pick<SurveyedServer, 'error' | 'refusal'>[],
 ): string {
   const last = asked.find(({ refusal }) => refusal !== undefined) ?? asked[0]
+  // Only a refused connection shows that nothing runs there.
+  const advice = !last?.error.includes('ECONNREFUSED')
+    ? 'A busy or distant store may need a longer --timeout'
+    : `Are they running? --url or \`catenary login\` names another store${target.origin === DEFAULT_ORIGIN ? '; `catenary dev` starts one on this machine' : ''}`
   return (
     `none of the servers ${describeTargetServers(target)} has answered as a member of the cluster "${target.cluster}". ` +
-    `${last === undefined ? '' : `Last attempt: ${last.error}. `}Are they running? ${NO_SERVER_ANSWERED_HINT}`
+    `${last === undefined ? '' : `Last attempt: ${last.error}. `}${advice}`
   )
 }
 

@@ -34,6 +34,8 @@ export interface ConnectionSettings extends StoreUrl {
   readonly isSavedLogin?: boolean
 }
 
+export const DEFAULT_ORIGIN = 'the default'
+
 const RANKS = { default: 0, profile: 1, file: 2, environment: 3, flag: 4 } as const
 
 type Name = Exclude<keyof ClusterTargetArguments, 'timeout'>
@@ -80,7 +82,7 @@ export const connectionSettingsFromUrl = (args: ClusterTargetArguments, url: str
 function unnamedSettings(args: ClusterTargetArguments): ConnectionSettings {
   const profile = readProfile()
   if (profile === null) {
-    const source = { origin: 'the default', rank: RANKS.default }
+    const source = { origin: DEFAULT_ORIGIN, rank: RANKS.default }
     return {
       ...combined(args, parseStoreUrl(DEFAULT_STORE_URL), source),
       likelyCoordinators: DEFAULT_COORDINATORS,

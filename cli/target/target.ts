@@ -92,9 +92,6 @@ export const nativePortCredentials = ({
 export const describeTargetServers = ({ servers, origin }: ClusterTarget): string =>
   `${servers.join(',')} (from ${origin})`
 
-export const NO_SERVER_ANSWERED_HINT =
-  '--url or `catenary login` names another store; `catenary dev` starts one on this machine'
-
 /** A data server has answered, but does not accept this command, or belongs to another cluster. */
 export class RefusedError extends Error {
   override readonly name = 'RefusedError'
@@ -106,9 +103,12 @@ export class RefusedError extends Error {
   }
 }
 
+/** Whether a connection has failed because the server's certificate is not signed by our CA. */
+export const isOtherCa = (reason: string): boolean =>
+  reason.includes(WRONG_CA_FINGERPRINT) || reason.includes('not signed by a trusted CA')
+
 function adviceFor({ profile, pinnedBy = null, tls }: ClusterTarget, reason: string): string {
-  const hasOtherCa = reason.includes(WRONG_CA_FINGERPRINT) || reason.includes('not signed by a trusted CA')
-  if (hasOtherCa && pinnedBy !== null)
+  if (isOtherCa(reason) && pinnedBy !== null)
     return 'This may be an impostor. If the CA was replaced, `catenary login URL --tls-ca FILE` replaces the pin, with the ca.pem of a node. `catenary logout` deletes it'
   if (reason.includes(WRONG_CA_FINGERPRINT)) return 'This may be an impostor, or the secret was replaced'
   if (profile !== null) return '`catenary login URL` replaces the profile, and `catenary logout` deletes it'

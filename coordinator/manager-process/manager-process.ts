@@ -8,6 +8,7 @@ import { createAccessControl, openUserWatchSession } from '../../runtime/securit
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { openProcessTls, type TlsFilePaths } from '../../runtime/security/tls.ts'
 import type { Manager, ManagerOptions } from './manager-loop.ts'
+import { createManagerMetricsPage } from './metrics.ts'
 import { startManager } from './start-manager.ts'
 import { whyManagerNotReady } from './status.ts'
 
@@ -51,10 +52,7 @@ export async function startManagerProcess(
       status,
       unhealthy: () => null, // always healthy: a bug would end the process
       unready: () => whyManagerNotReady(status()),
-      metrics: async () => {
-        const { createManagerMetricsPage } = await import('./metrics.ts')
-        return createManagerMetricsPage(() => ({ status: { manager: status() } }))
-      },
+      metrics: createManagerMetricsPage(() => ({ status: { manager: status() } })),
     })
     options.logger.info({ name: options.name, http: http.port }, 'manager is up')
     return {

@@ -32,13 +32,19 @@ import { startManager } from '../manager-process/start-manager.ts'
 import { fetchEnsembleMembers } from './ask-members.ts'
 import { describeChanges } from './audit.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
+import { createCoordinatorMetricsPage } from './metrics.ts'
 import {
   checkEnsemblePortsAreNonZero,
   type EnsembleMember,
   findOwnMember,
   type ZookeeperListenerSettings,
 } from './options.ts'
-import { type CoordinatorStatus, whyCoordinatorNotReady, whyCoordinatorNotSynced } from './status.ts'
+import {
+  type CoordinatorReport,
+  type CoordinatorStatus,
+  whyCoordinatorNotReady,
+  whyCoordinatorNotSynced,
+} from './status.ts'
 
 interface CoordinatorProcessOptions {
   readonly id: string
@@ -71,6 +77,8 @@ interface CoordinatorProcessOptions {
   readonly formerSecret?: ClusterSecret | null
   /** TLS files for all listeners and links. Default: null, no encryption unless the secret asks for it. */
   readonly tls?: TlsFilePaths | null
+  /** Further names for a certificate of the cluster's own CA. Default: none. */
+  readonly tlsNames?: readonly string[]
   readonly logger: Logger
   /** Called when the coordinator has stopped taking part, for example because its disk has failed. */
   readonly onFailure?: (error: Error) => void
@@ -83,6 +91,7 @@ export interface CoordinatorProcess {
   readonly access: CoordinatorSecurityOptions
   /** Starts the manager of a process that was started without one. Call it at most once. */
   manage(settings: Pick<ManagerOptions, 'options' | 'limits'>): Manager
+  report(): CoordinatorReport
   stop(): Promise<void>
 }
 
@@ -98,7 +107,7 @@ export async function startCoordinatorProcess(
   checkEnsemblePortsAreNonZero({ ...options, joins: join !== null })
   const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
-  const tls = await openProcessTls(options.tls ?? null, { secret, host, logger })
+  const tls = await openProcessTls(options.tls ?? null, { secret, host, names: options.tlsNames, logger })
   const guard = createAccessControl({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const members = await knownMembers(options, data, join, access)
@@ -165,6 +174,12 @@ export async function startCoordinatorProcess(
     ports: { client: member.clientAddress.port, peer: member.peerAddress?.port ?? null, http: httpPort },
     access,
     manage,
+    report: () => {
+      const status = member.status()
+      const isRefused = status.admission === 'refused'
+      const loss = isRefused ? `${data.path} is not the directory that the ensemble admitted` : member.damage
+      return { unsynced: whyCoordinatorNotSynced(status), loss }
+    },
     stop: async () => {
       await manager?.stop()
       await session?.close()
@@ -210,15 +225,12 @@ function httpAnswers(parts: {
     unhealthy: () => member.status().failure,
     unready: () => whyCoordinatorNotReady(member.status()),
     unsynced: () => whyCoordinatorNotSynced(member.status()),
-    metrics: async () => {
-      const { createCoordinatorMetricsPage } = await import('./metrics.ts')
-      return createCoordinatorMetricsPage(() => ({
-        status: status(),
-        operationTimes: member.operationTimes,
-        syncTimes: member.syncTimes,
-        certificateSeconds: tls?.secondsLeft ?? null,
-      }))
-    },
+    metrics: createCoordinatorMetricsPage(() => ({
+      status: status(),
+      operationTimes: member.operationTimes,
+      syncTimes: member.syncTimes,
+      certificateSeconds: tls?.secondsLeft ?? null,
+    })),
   }
 }
 

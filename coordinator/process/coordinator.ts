@@ -12,6 +12,7 @@ import { advertisedPort, BIND_AS_ADVERTISED, boundAddress } from '../../runtime/
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 import type { DataDirectory } from '../../storage/directory/directory-identity.ts'
+import { DamagedFilesError } from '../../storage/files/damaged-files-error.ts'
 import type { Wal } from '../../storage/wal/wal.ts'
 import { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { CLIENT_DESCRIPTORS_MAX, unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
@@ -22,6 +23,7 @@ import { asRaftMemberId } from '../raft/ids.ts'
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { DEFAULT_OUTSIDE_CONNECTION_BOUNDS } from '../zookeeper/connection-slots.ts'
 import { ZookeeperSocketServer } from '../zookeeper/listener.ts'
+import { CoordinatorFileChecker } from './file-check.ts'
 import { CoordinatorMember } from './member.ts'
 import { initialRaftMember, parseMemberAddresses } from './member-addresses.ts'
 import type { CoordinatorMemberEnvironment, CoordinatorMessageSender } from './member-environment.ts'
@@ -43,6 +45,8 @@ export interface Coordinator {
   /** Returns the data of a znode as this member has applied it, or null. */
   localZnodeData(path: string): Uint8Array | null
   status(): CoordinatorMemberStatus
+  /** What the last check of the files has found (file-check.ts), or null if they were sound. */
+  readonly damage: string | null
   /**
    * Time from the arrival of a packet to its reply, by operation. Counted since the start, or since
    * ZooKeeper's `srst` command reset the statistics.
@@ -86,8 +90,9 @@ export async function startCoordinator(options: CoordinatorOptions): Promise<Coo
 /** The ensemble has admitted the id in `identity.json`, so it could not tell that only the log is gone. */
 function checkLogIsNotDeleted({ path, clusterId, wal }: DataDirectory): void {
   if (clusterId === null || (existsSync(wal.directory) && readdirSync(wal.directory).length > 0)) return
-  throw new Error(
-    `${path} has lost its log, so this coordinator has forgotten its votes. Put ${wal.directory} back. If it is lost, ${REPLACE_COORDINATOR_ADVICE}`,
+  throw new DamagedFilesError(
+    `${path} has lost its log, so this coordinator has forgotten its votes`,
+    `Put ${wal.directory} back. If it is lost, ${REPLACE_COORDINATOR_ADVICE}`,
   )
 }
 
@@ -97,6 +102,7 @@ class MemberHost implements Coordinator {
   readonly #snapshots: SnapshotFiles
   #member: CoordinatorMember | null = null
   #wal: Wal | null = null
+  #checker: CoordinatorFileChecker | null = null
   #transport: Transport | null = null
   #links: CoordinatorPeerLinks | null = null
   #listener: ZookeeperSocketServer | null = null
@@ -116,6 +122,10 @@ class MemberHost implements Coordinator {
 
   localZnodeData(path: string): Uint8Array | null {
     return this.#member?.tree.nodes.get(path)?.data ?? null
+  }
+
+  get damage(): string | null {
+    return this.#checker?.damage ?? null
   }
 
   get clientAddress(): Address {
@@ -193,6 +203,7 @@ class MemberHost implements Coordinator {
       this.#snapshots.newest,
     )
     this.#wal = wal
+    this.#checker = new CoordinatorFileChecker({ data, wal, snapshots: this.#snapshots }, logger)
     if (wal.tornTail !== null)
       logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was removed')
     const outsideConnections = {
@@ -262,7 +273,10 @@ class MemberHost implements Coordinator {
         this.#snapshotting = this.#snapshots.write(meta, parts).then(() => done(null), done)
       },
       logger,
-      processFacts: collectProcessDiagnostics(this.#options, () => this.#clientAddress?.port ?? 0),
+      processFacts: collectProcessDiagnostics(this.#options, {
+        clientPort: () => this.#clientAddress?.port ?? 0,
+        isDamaged: () => this.damage !== null,
+      }),
       onLeading: (term) => this.#options.onLeading?.(term),
       onFailure: (error) => this.#onFailure(error),
     }
@@ -294,6 +308,7 @@ class MemberHost implements Coordinator {
     const member = this.#member
     if (handOver && member !== null) await new Promise<void>((resolve) => member.handOver(resolve))
     this.#stopped = true
+    this.#checker?.stop()
     const closed = this.#listener?.close()
     member?.stop()
     await closed

@@ -16,7 +16,7 @@ import { type CoordinatorOptions, findOwnMember, parseMemberNumber } from './opt
 
 export function collectProcessDiagnostics(
   options: CoordinatorOptions,
-  clientPort: () => number,
+  { clientPort, isDamaged }: { readonly clientPort: () => number; readonly isDamaged: () => boolean },
 ): ProcessDiagnostics {
   const walPath = join(options.data.path, 'wal')
   const snapshots = join(options.data.path, 'snapshots')
@@ -28,6 +28,7 @@ export function collectProcessDiagnostics(
       ['catenary.version', packageVersion()],
       ['catenary.protocol.version', SUPPORTED_PROTOCOL_VERSIONS.newest],
       ...(options.httpPort ? [['catenary.http.port', options.httpPort()] as const] : []),
+      ...(isDamaged() ? [['catenary.files', 'damaged'] as const] : []),
       ['disk.free', `${megabytes(diskSpaceAt(options.data.path).freeBytes)}MB`],
       ['os.name', os.type()],
       ['os.arch', os.arch()],

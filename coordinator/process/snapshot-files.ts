@@ -5,6 +5,7 @@
 import { createHash, type Hash } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
+import { DamagedFilesError } from '../../storage/files/damaged-files-error.ts'
 import { syncPath } from '../../storage/files/directories.ts'
 import { FormatError } from '../../storage/files/format-error.ts'
 import { createDirectoryDurably, nodeFiles } from '../../storage/files/node-storage.ts'
@@ -26,10 +27,11 @@ const NAME = /^(\d{16})-(\d+)\.snapshot$/
 const STAGED = 'incoming.tmp'
 
 /** A snapshot file is corrupt. */
-export class SnapshotCorruptError extends Error {
+export class SnapshotCorruptError extends DamagedFilesError {
   constructor(file: string, what: string) {
     super(
-      `snapshot ${file} ${what}. The entries that it replaced are no longer in the log, so this member cannot continue. ` +
+      `snapshot ${file} ${what}`,
+      'The entries that it replaced are no longer in the log, so this member cannot continue. ' +
         'Keep its directory: it may hold the last copy. "Corrupt log" in docs/OPERATIONS.md says how to replace it.',
     )
     this.name = 'SnapshotCorruptError'
@@ -70,6 +72,26 @@ export class SnapshotFiles {
     const payload = verify(this.#file(newest), fs.readFileSync(this.#file(newest)), newest)
     this.#newest = newest
     return { meta: newest, payload }
+  }
+
+  /**
+   * Compares the newest snapshot with its checksum, in small pieces.
+   * @throws {SnapshotCorruptError}, or any error of the file system.
+   */
+  async checkNewest(): Promise<void> {
+    if (this.#newest.lastIndex === 0) return
+    const path = this.#file(this.#newest)
+    const file = await fs.promises.open(path)
+    try {
+      const { buffer: header } = await file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, 0)
+      const hash = beginSum(header)
+      for await (const part of file.createReadStream({ start: HEADER_BYTES, autoClose: false }))
+        hash.update(part)
+      if (!hash.digest().equals(header.subarray(HEADER_BYTES - SUM_BYTES)))
+        throw new SnapshotCorruptError(path, 'has a wrong checksum')
+    } finally {
+      await file.close()
+    }
   }
 
   /**

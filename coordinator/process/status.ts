@@ -18,7 +18,7 @@ export const ADMISSION_PROBLEMS = ['waiting', 'refused'] as const
 export type AdmissionProblem = (typeof ADMISSION_PROBLEMS)[number]
 
 export const REPLACE_COORDINATOR_ADVICE =
-  'see `catenary coordinator replace --help`, or for a node `catenary node remove --help`'
+  'see `catenary coordinator replace --help`. A node replaces its coordinator by itself, once the others have a majority'
 
 /** Says what is wrong and what to do. The text follows the name of the coordinator. */
 export const describeAdmissionProblem = (problem: AdmissionProblem): string =>
@@ -87,6 +87,14 @@ export const coordinatorStatusSchema = v.object({
   /** The manager's status, or null if this process runs no manager. */
   manager: v.nullable(managerStatusSchema),
 })
+
+/** What a node's coordinator tells its node, several times a second. */
+export interface CoordinatorReport {
+  /** The reason that `/syncedz` gives, or null. */
+  readonly unsynced: string | null
+  /** Why its directory is damaged or lost, or null. */
+  readonly loss: string | null
+}
 
 /** @returns null if the coordinator is ready, else the reason that `/readyz` gives. */
 export function whyCoordinatorNotReady({

@@ -90,7 +90,7 @@ export async function textAt(client: CoordinatorClient, path: string): Promise<s
   return znode === null ? null : new TextDecoder().decode(znode.data)
 }
 
-const childrenOf = async (client: CoordinatorClient, path: string): Promise<string[]> => [
+export const childrenOf = async (client: CoordinatorClient, path: string): Promise<string[]> => [
   ...((await nullIfNoNode(client.getChildren(path))) ?? []),
 ]
 

@@ -10,6 +10,8 @@ export interface ClusterNode {
   readonly name: string
   readonly number: number
   readonly host: string
+  /** Absent if release 0.3.0 has written the roster. */
+  readonly port?: number | undefined
   /** The client address of its coordinator, or null if it runs none. */
   readonly coordinator: string | null
   readonly isRemoved: boolean
@@ -19,10 +21,10 @@ export interface ClusterNode {
 export async function readClusterNodes(client: CoordinatorClient): Promise<ClusterNode[]> {
   const { config, roster } = await readEnsembleAndRoster(client)
   return roster.map((node) => {
-    const { number, host, isRemoved = false } = node
+    const { number, host, port, isRemoved = false } = node
     const rows = config.rows.filter((one) => isCoordinatorInRoster(one, [node]))
     const [coordinator = null] = ensembleClientAddresses({ ...config, rows }).map(formatAddress)
-    return { name: serverIdForNode(number), number, host, coordinator, isRemoved }
+    return { name: serverIdForNode(number), number, host, port, coordinator, isRemoved }
   })
 }
 

@@ -56,22 +56,25 @@ export function joinRequestRoute(options: {
     if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
     running.add(join.id)
     const late = sleep(COORDINATORS_MS, null, { ref: false })
-    const reads = Promise.all([isTokenRecorded(client, join.token), readClusterOptions(client)])
+    const { token, application } = join
+    const reads = Promise.all([token === null || isTokenRecorded(client, token), readClusterOptions(client)])
     const [isValid = null, cluster] = (await Promise.race([reads.catch(() => null), late])) ?? []
     const problem = isValid
-      ? (versionProblem(join.application, cluster?.options ?? {}) ??
-        (await addressProblem(join.application, directory.state.host, tls)))
+      ? (versionProblem(application, cluster?.options ?? {}) ??
+        (await addressProblem(application, directory.state.host, tls)))
       : null
     running.delete(join.id)
     if (!isValid) return refuse(isValid === null ? 'busy' : 'revoked')
-    const host = JSON.stringify(join.application.host)
-    const result = problem === null ? 'gets the secret' : `is refused: ${problem}`
-    logger.warn(
-      { audit: true },
-      `the node ${host} at ${remote} presents the token ${join.token.id}, and ${result}`,
-    )
+    const host = JSON.stringify(application.host)
+    const result =
+      problem === null ? (token === null ? 'may join' : 'gets the secret') : `is refused: ${problem}`
+    const proof = token === null ? 'has the secret' : `presents the token ${token.id}`
+    // A peer that names no ports only asks for the cluster, and may do so every second.
+    if (token !== null || application.ports.length > 0)
+      logger.warn({ audit: true }, `the node ${host} at ${remote} ${proof}, and ${result}`)
     const { clusterId, coordinators } = directory.state
-    const verdict = problem === null ? { secret, clusterId, coordinators } : { problem }
+    const verdict =
+      problem === null ? { secret, cluster: keys.cluster, clusterId, coordinators } : { problem }
     response.end(join.reply(verdict))
   }
 }

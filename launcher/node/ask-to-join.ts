@@ -1,6 +1,5 @@
 /** Sends a new node's request to the node that its token names, and explains a refusal. */
 import { request as httpRequest } from 'node:http'
-import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
@@ -48,24 +47,25 @@ export async function askToJoinCluster(
     busy: `the node at ${where} does not reach the coordinators, or is busy with other new nodes: try again`,
   }
   for (let attempt = 1; ; attempt++) {
-    const request = buildJoinRequest(token, application)
-    const text = await post(token, request.text, tls).catch((cause: Error) => {
-      if (cause.message === WRONG_CA_FINGERPRINT) return ''
-      const failure = `cannot reach the node at ${where}, which the token names (${outboundTlsFailureText(cause)})`
-      if (hasExpired(token)) throw new Error(`${failure}, and ${expired}. ${NEW_TOKEN}`)
-      throw new JoinTargetUnreachableError(
-        `${failure}. Is it running? A token from another node works, too`,
-        {
-          cause,
-        },
-      )
-    })
-    const verdict = request.readReply(text)
-    if (verdict !== null && 'secret' in verdict) return verdict
-    if (verdict !== null) throw new Error(verdict.problem)
-    if (text !== 'busy')
+    const reply = await exchangeJoinMessages(token, application, { tls, timeoutMs: ANSWER_MS }).catch(
+      (cause: Error) => {
+        if (cause.message === WRONG_CA_FINGERPRINT) return ''
+        const failure = `cannot reach the node at ${where}, which the token names (${outboundTlsFailureText(cause)})`
+        if (hasExpired(token)) throw new Error(`${failure}, and ${expired}. ${NEW_TOKEN}`)
+        throw new JoinTargetUnreachableError(
+          `${failure}. Is it running? A token from another node works, too`,
+          {
+            cause,
+          },
+        )
+      },
+    )
+    if (typeof reply !== 'string' && 'secret' in reply) return reply
+    if (typeof reply !== 'string')
+      throw new Error('problem' in reply ? reply.problem : `${where} has no cluster`)
+    if (reply !== 'busy')
       throw new Error(
-        new Map(Object.entries(refusals)).get(text) ??
+        new Map(Object.entries(refusals)).get(reply) ??
           `the program at ${where} is not a node of the token's cluster. ${NEW_TOKEN}`,
       )
     if (attempt === BUSY_ATTEMPTS) throw new JoinTargetUnreachableError(refusals.busy)
@@ -73,28 +73,30 @@ export async function askToJoinCluster(
   }
 }
 
-/** Returns the reply. Nothing is sent to a port that does not have the CA that the token pins. */
-function post(token: JoinToken, body: string, tls: ProcessTlsCertificates | null): Promise<string> {
-  const { address, caPin } = token
-  const trust = caPin === null ? (tls?.dial ?? null) : { fingerprint: caPin }
-  return withSocket(dialSocket(address, trust), (socket, resolve, reject) => {
-    const options = { ...address, method: 'POST', path: JOIN_HTTP_PATH, createConnection: () => socket }
-    httpRequest(options, async (response) =>
-      resolve((await readHttpBody(response, JOIN_REPLY_BYTES_MAX)) ?? ''),
-    )
-      .on('error', reject)
-      .end(body)
-  })
-}
-
-/** Waits for `work` for a limited time, and then closes the socket. */
-async function withSocket<Result>(
-  socket: Socket,
-  work: (socket: Socket, resolve: (result: Result) => void, reject: (error: Error) => void) => void,
-): Promise<Result> {
-  const timer = setTimeout(() => socket.destroy(new Error(`no answer in ${ANSWER_MS / 1000} s`)), ANSWER_MS)
+/**
+ * Sends one request. Returns the verdict, or else the text that came instead. Nothing is sent to a port that
+ * does not have the CA that the token pins.
+ */
+export async function exchangeJoinMessages(
+  token: JoinToken,
+  application: JoinRequestPayload,
+  { tls, timeoutMs }: { readonly tls: ProcessTlsCertificates | null; readonly timeoutMs: number },
+): Promise<JoinDecision | string> {
+  const { address, caPin, servername } = token
+  const request = buildJoinRequest(token, application)
+  const trust =
+    caPin === null ? tls && { ...tls.dial(), ...(servername && { servername }) } : { fingerprint: caPin }
+  const socket = dialSocket(address, trust)
+  const timer = setTimeout(() => socket.destroy(new Error(`no answer in ${timeoutMs / 1000} s`)), timeoutMs)
   try {
-    return await new Promise((resolve, reject) => work(socket.on('error', reject), resolve, reject))
+    const text = await new Promise<string | null>((resolve, reject) => {
+      socket.on('error', reject)
+      const options = { ...address, method: 'POST', path: JOIN_HTTP_PATH, createConnection: () => socket }
+      httpRequest(options, (response) => resolve(readHttpBody(response, JOIN_REPLY_BYTES_MAX)))
+        .on('error', reject)
+        .end(request.text)
+    })
+    return request.readReply(text ?? '') ?? text ?? ''
   } finally {
     clearTimeout(timer)
     socket.destroy()

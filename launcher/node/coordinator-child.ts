@@ -4,8 +4,10 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import type { DestinationStream, Logger } from 'pino'
+import type { CoordinatorReport } from '../../coordinator/process/status.ts'
 import { bracketedHost } from '../../protocol/address.ts'
 import type { Binding } from '../../runtime/binding.ts'
 import type { TlsFilePaths } from '../../runtime/security/tls.ts'
@@ -19,6 +21,8 @@ export interface CoordinatorChildProcessOptions {
   readonly program: string
   readonly binding: Binding
   readonly tls: TlsFilePaths | null
+  /** Further names for a certificate of the cluster's own CA. */
+  readonly tlsNames: readonly string[]
   readonly formerSecretFile: string | null
   readonly logger: Logger
   /** Receives the child's log, as JSON lines. */
@@ -29,18 +33,44 @@ export interface CoordinatorChildProcessOptions {
 const PAUSE_MS_MIN = 250
 const PAUSE_MS_MAX = 10_000
 const STOP_MS = 10_000
+/** A coordinator whose last report is older than this counts as hanging. */
+const REPORT_MS_MAX = 3000
 
 export class CoordinatorChildProcess {
+  /** Why the coordinator's directory is damaged or lost, or null. */
+  loss: string | null = null
+  /** Called when `loss` has changed. */
+  onLoss = () => {}
   readonly #directory: NodeDirectory
   readonly #options: CoordinatorChildProcessOptions
   #child: ChildProcess | null = null
   #isWanted = false
   #restart: NodeJS.Timeout | undefined
   #pauseMs = PAUSE_MS_MIN
+  #report: { readonly unsynced: string | null; readonly atMs: number } | null = null
 
   constructor(directory: NodeDirectory, options: CoordinatorChildProcessOptions) {
     this.#directory = directory
     this.#options = options
+  }
+
+  /** Returns null if the coordinator has caught up with its leader, or if none should run. */
+  get whyUnsynced(): string | null {
+    if (!this.#isWanted || this.loss !== null) return this.loss
+    if (this.#report === null) return 'it is starting'
+    return performance.now() - this.#report.atMs > REPORT_MS_MAX ? 'it hangs' : this.#report.unsynced
+  }
+
+  #onReport({ unsynced, loss }: CoordinatorReport): void {
+    if (!this.#isWanted) return
+    this.#report = { unsynced, atMs: performance.now() }
+    if (loss === this.loss) return
+    this.loss = loss
+    if (loss !== null)
+      this.#options.logger.error(
+        `${loss}. This node replaces its coordinator once the others have a majority`,
+      )
+    this.onLoss()
   }
 
   start(): void {
@@ -52,6 +82,7 @@ export class CoordinatorChildProcess {
 
   async stop(): Promise<void> {
     this.#isWanted = false
+    this.loss = null
     clearTimeout(this.#restart)
     process.off('SIGHUP', this.#passHangup)
     const child = this.#child
@@ -65,9 +96,11 @@ export class CoordinatorChildProcess {
 
   #spawn(): void {
     const { program, logger, log } = this.#options
-    const loss = this.#directory.describeLostCoordinator()
-    if (loss !== null) {
-      logger.error(loss)
+    const { state, coordinatorPath } = this.#directory
+    this.#report = null
+    if (state.coordinator === 'member' && !existsSync(coordinatorPath)) {
+      const loss = `${coordinatorPath} is missing, and an empty coordinator would have forgotten its votes`
+      this.#onReport({ unsynced: loss, loss })
       this.#restart = setTimeout(() => this.#spawn(), PAUSE_MS_MAX)
       return
     }
@@ -76,7 +109,7 @@ export class CoordinatorChildProcess {
       process.execPath,
       [...NODEJS_MEMORY_FLAGS.coordinator, program, ...this.#arguments()],
       {
-        // The IPC channel carries no messages. The child sees it close when the node exits.
+        // The IPC channel carries the child's reports. The child sees it close when the node exits.
         stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
         // Ctrl-C must not reach the child, because the data server needs it to leave its chains.
         detached: true,
@@ -90,9 +123,11 @@ export class CoordinatorChildProcess {
     if (child.stdout) createInterface(child.stdout).on('line', (line) => log.write(`${line}\n`))
     if (child.stderr)
       createInterface(child.stderr).on('line', (line) => line && logger.error(`coordinator: ${line}`))
+    child.on('message', (report) => this.#onReport(report as CoordinatorReport))
     child.on('error', (error) => logger.error(`coordinator: ${error.message}`))
     child.once('close', (status, signal) => {
       this.#child = null
+      this.#report = null
       if (!this.#isWanted) return
       if (performance.now() - startedMs > PAUSE_MS_MAX) this.#pauseMs = PAUSE_MS_MIN
       logger.warn({ reason: signal ?? `status ${status}` }, 'the coordinator exited, and is being restarted')
@@ -103,7 +138,7 @@ export class CoordinatorChildProcess {
 
   #arguments(): string[] {
     const { state, coordinatorPath, secretFile } = this.#directory
-    const { tls, formerSecretFile, binding, logger } = this.#options
+    const { tls, tlsNames, formerSecretFile, binding, logger } = this.#options
     const own = [
       state.ports['coordinator-port'],
       state.ports['peer-port'],
@@ -129,6 +164,7 @@ export class CoordinatorChildProcess {
       'tls-cert': tls?.cert,
       'tls-key': tls?.key,
       'tls-ca': tls?.ca,
+      'tls-names': tlsNames.join(',') || null,
       'log-level': logger.level,
     }
     const words = Object.entries(options).flatMap(([name, value]) =>

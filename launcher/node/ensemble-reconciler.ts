@@ -1,5 +1,5 @@
 /**
- * Carries out this node's steps towards an ensemble of three. It looks at the ensemble after every change,
+ * Carries out this node's steps towards the wanted ensemble. It looks at the ensemble after every change,
  * and remembers nothing about earlier steps. Each `reconfig` names the version that it was planned for, so of
  * two nodes that want the last place, only one gets it.
  */
@@ -18,21 +18,24 @@ import {
 import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
 import { bracketedHost } from '../../protocol/address.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 import { directoryFormatFor } from '../../storage/directory/directory-format.ts'
 import { createDirectoryDurably } from '../../storage/files/node-storage.ts'
+import { childrenOf } from '../cluster/cluster-tree.ts'
 import type { CoordinatorChildProcess } from './coordinator-child.ts'
 import {
   chooseEnsembleReconcileAction,
   coordinatorsToRemember,
   type EnsembleReconcileAction,
+  type EnsembleView,
   isSameCoordinator,
 } from './ensemble-step.ts'
 import type { NodeDirectory } from './node-directory.ts'
-import { addToRoster, type NodeRoster, OutdatedCopyError, readEnsembleAndRoster } from './roster.ts'
-import { withTemporarySession } from './sessions.ts'
+import { addToRoster, OutdatedCopyError, readEnsembleAndRoster } from './roster.ts'
+import { countWorkingCoordinators } from './sessions.ts'
 
 interface KeeperParts {
   readonly number: number
@@ -49,11 +52,12 @@ interface KeeperParts {
 }
 
 const RETRY_MS = 500
-const CATCH_UP_MS = 5000
 
 export class EnsembleReconciler {
-  /** The ensemble and the roster, as last read. */
-  seen: { readonly rows: readonly EnsembleConfigLine[]; readonly roster: NodeRoster } | null = null
+  /** The ensemble, as last read. */
+  seen: EnsembleView | null = null
+  /** The step that this node has yet to take, as of `seen`. */
+  #step: EnsembleReconcileAction | null = null
   readonly #parts: KeeperParts
   #timer: NodeJS.Timeout | undefined
   #isWorking = false
@@ -70,8 +74,19 @@ export class EnsembleReconciler {
       this.#remember(config.rows)
       void this.#work()
     })
+    const onChange = () => void (this.#isStopped || this.#work())
     for (const path of [CLUSTER_ZNODE_PATHS.nodes, CLUSTER_ZNODE_PATHS.cluster])
-      parts.client.watchData(path, () => void (this.#isStopped || this.#work()))
+      parts.client.watchData(path, onChange)
+    parts.client.watchChildren(CLUSTER_ZNODE_PATHS.drain, onChange)
+    parts.child.onLoss = onChange
+  }
+
+  /** Returns null if this node runs no coordinator and needs none, or if its coordinator has caught up. */
+  get whyUnsynced(): string | null {
+    const reason = this.#parts.child.whyUnsynced
+    if (reason !== null) return `its coordinator: ${reason}`
+    if (this.seen === null) return 'it has not read the members of the ensemble yet'
+    return this.#step === null ? null : 'the members of the ensemble are being changed'
   }
 
   stop(): void {
@@ -111,7 +126,11 @@ export class EnsembleReconciler {
       this.#parts.onClone(error.message)
     }
     const { config, roster } = await readEnsembleAndRoster(client)
-    const cluster = await readClusterOptions(client)
+    const [cluster, registered, drained] = await Promise.all([
+      readClusterOptions(client),
+      childrenOf(client, CLUSTER_ZNODE_PATHS.servers),
+      childrenOf(client, CLUSTER_ZNODE_PATHS.drain),
+    ])
     if (this.#isStopped) return true
     if (roster.some(({ id, isRemoved }) => id === directory.state.id && isRemoved)) {
       directory.update({ isRemoved: true, coordinator: 'removed' })
@@ -119,21 +138,28 @@ export class EnsembleReconciler {
       this.#parts.onRemoved()
       return true
     }
-    this.seen = { rows: config.rows, roster }
+    const view = { rows: config.rows, roster, options: cluster?.options ?? {}, registered, drained }
     const members = config.rows.map(configLineToEnsembleMember)
     directory.update({
-      format: directoryFormatFor(cluster?.options ?? {}, directory.state.format),
+      format: directoryFormatFor(view.options, directory.state.format),
       coordinators: coordinatorsToRemember(config.rows, { ...directory.state, number }),
       movedCoordinators: directory.state.movedCoordinators.filter(({ from }) =>
         members.some((member) => isSameCoordinator(from, member)),
       ),
     })
-    const step = chooseEnsembleReconcileAction(config.rows, roster, { ...directory.state, number })
-    if (step !== null) await this.#take(step, config.version)
+    const hasLostCoordinator = this.#parts.child.loss !== null
+    const step = chooseEnsembleReconcileAction(view, { ...directory.state, number, hasLostCoordinator })
+    this.seen = view
+    this.#step = step
+    if (step !== null) await this.#take(step, view, config.version)
     return step === null
   }
 
-  async #take(step: EnsembleReconcileAction, version: number): Promise<void> {
+  async #take(
+    step: EnsembleReconcileAction,
+    { rows, options }: EnsembleView,
+    version: number,
+  ): Promise<void> {
     const { client, directory, child, say } = this.#parts
     switch (step.type) {
       case 'add':
@@ -143,22 +169,34 @@ export class EnsembleReconciler {
         return void (await client.reconfig({ joining, version }))
       }
       case 'start':
-        // A member without this directory refuses to start, also after a crash at this point.
+        // A member without this directory counts as lost, also after a crash at this point.
         createDirectoryDurably(directory.coordinatorPath, 0o700)
         directory.update({ coordinator: 'member' })
         return child.start()
       case 'promote': {
         // The leader promotes one learner at a time. If the second were dead, two voters would remain.
-        if (!(await this.#haveCaughtUp(step.learners))) return
+        if ((await this.#countWorking(step.learners)) < step.learners.length) return
         const joining = step.learners
           .map((row) => formatEnsembleConfigLine({ ...row, role: 'participant' }))
           .join(',')
         return void (await client.reconfig({ joining, version }))
       }
-      case 'retire':
-        directory.update({ coordinator: 'removed' })
+      case 'remove': {
+        const voters = rows.filter(({ role }) => role === 'participant')
+        const others = voters.filter(({ number }) => number !== step.number)
+        if ((await this.#countWorking(others)) <= voters.length / 2) return
+        return void (await client.reconfig({ leaving: String(step.number), version }))
+      }
+      case 'retire': {
         await child.stop()
-        return say("This node's coordinator was removed from the ensemble, and has stopped.")
+        const aside = directory.setCoordinatorAside()
+        directory.update({ coordinator: mayGoBackToRelease03(options) ? 'removed' : 'none' })
+        if (aside !== null)
+          say(
+            `This node's coordinator was removed from the ensemble, and has stopped. Its files are in ${aside}.`,
+          )
+        return
+      }
       default:
         return unreachable(step)
     }
@@ -177,17 +215,9 @@ export class EnsembleReconciler {
     }
   }
 
-  /** A coordinator answers `sync` only when it has applied everything that was committed before. */
-  async #haveCaughtUp(learners: readonly EnsembleConfigLine[]): Promise<boolean> {
+  #countWorking(rows: readonly EnsembleConfigLine[]): Promise<number> {
     const { access, directory } = this.#parts
-    const { clusterId } = directory.state
-    const answers = learners.map((row) =>
-      withTemporarySession(
-        { members: [configLineToEnsembleMember(row)], clusterId, access, timeoutMs: CATCH_UP_MS },
-        (client) => client.sync(),
-      ),
-    )
-    return !(await Promise.all(answers)).includes(null)
+    return countWorkingCoordinators(rows, { access, clusterId: directory.state.clusterId })
   }
 
   /** Logs an error once. Races with other nodes and lost connections are normal. */

@@ -1,11 +1,16 @@
 /** Decides what one node does next about the ensemble. The decision depends only on the present state. */
+
+import { lowestBy } from '../../coordinator/manager/view.ts'
 import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
 import { unbracketedHost } from '../../protocol/address.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import type { PersistedNodeState } from './node-directory.ts'
-import { coordinatorIdForNode, type NodeRoster } from './roster.ts'
+import { coordinatorIdForNode, type NodeRoster, serverIdForNode } from './roster.ts'
 
+/** The number of coordinators, unless the cluster's options name another. */
 export const ENSEMBLE_SIZE = 3
 /** The number of a coordinator is part of its session ids, and cannot be greater. */
 const NUMBER_MAX = 127
@@ -19,37 +24,77 @@ export type EnsembleReconcileAction =
   | { readonly type: 'move'; readonly role: EnsembleConfigLine['role'] }
   /** Give these learners their votes, if all of them have caught up. */
   | { readonly type: 'promote'; readonly learners: readonly EnsembleConfigLine[] }
-  /** Stop the coordinator for good, because an operator has removed it. */
+  /** Remove this coordinator from the ensemble, if a majority of the voters works without it. */
+  | { readonly type: 'remove'; readonly number: number }
+  /** Stop the coordinator and move its directory aside, because the ensemble no longer has it. */
   | { readonly type: 'retire' }
 
 export type LocalNodeInfo = Pick<PersistedNodeState, 'host' | 'ports' | 'coordinator'> & {
   readonly number: number
+  /** Whether the directory of its coordinator is damaged, emptied or missing. */
+  readonly hasLostCoordinator: boolean
+}
+
+/** What a node has read from the coordinators. */
+export interface EnsembleView {
+  readonly rows: readonly EnsembleConfigLine[]
+  readonly roster: NodeRoster
+  readonly options: Pick<ClusterOptions, 'coordinators' | 'protocolVersion'>
+  /** The names of the data servers that have a session, and of those that an operator has drained. */
+  readonly registered: readonly string[]
+  readonly drained: readonly string[]
 }
 
 export function chooseEnsembleReconcileAction(
-  rows: readonly EnsembleConfigLine[],
-  roster: NodeRoster,
+  view: EnsembleView,
   node: LocalNodeInfo,
 ): EnsembleReconcileAction | null {
-  if (node.coordinator === 'removed') return null
+  const { rows, roster, options } = view
   const hasMoved = roster.some(({ number, moveId }) => number === node.number && moveId !== undefined)
   const own = rows.find(
     (row) => row.number === node.number && (hasMoved || hasPortConflictWithNode(node, row)),
   )
+  // A node's next coordinator differs from the former one only in the id of its directory (raft/directories.ts).
+  const mayRenew = !mayGoBackToRelease03(options)
+  if (node.coordinator === 'removed') return mayRenew && own === undefined ? { type: 'retire' } : null
   // An observer that an operator has added belongs to no node. It is neither counted nor promoted.
   const members = rows.filter((row) => row.role === 'participant' || isCoordinatorInRoster(row, roster))
+  const wanted = options.coordinators ?? ENSEMBLE_SIZE
   if (own === undefined) {
     if (node.coordinator !== 'none') return { type: 'retire' }
     const clashes = rows.some((row) => row.number === node.number || hasPortConflictWithNode(node, row))
-    return members.length < ENSEMBLE_SIZE && node.number <= NUMBER_MAX && !clashes ? { type: 'add' } : null
+    // `node remove` drains a node first, so the node does not undo the removal of its coordinator.
+    const mayAdd =
+      node.number <= NUMBER_MAX && !clashes && !view.drained.includes(serverIdForNode(node.number))
+    return members.length < wanted && mayAdd ? { type: 'add' } : null
   }
   if (hasMoved && !isSameCoordinator(configLineToEnsembleMember(own), coordinatorOfNode(node)))
     return { type: 'move', role: own.role }
   if (node.coordinator === 'none') return { type: 'start' }
+  if (node.hasLostCoordinator) return mayRenew ? { type: 'remove', number: node.number } : null
+  if (members.length > wanted && options.coordinators !== undefined) return removeSurplus(view, members)
   // Two voters would stop if either of them failed, which is worse than one. So the second waits for the
-  // third.
-  if (own.role === 'participant' || members.length < ENSEMBLE_SIZE) return null
-  return { type: 'promote', learners: members.filter((row) => row.role === 'observer') }
+  // third, and the fourth for the fifth.
+  const learners = members.filter((row) => row.role === 'observer')
+  if (members.length % 2 === 0) learners.pop()
+  return learners.includes(own) ? { type: 'promote', learners } : null
+}
+
+/** Learners leave first, then the coordinators of nodes that are down or drained, and then the newest. */
+function removeSurplus(
+  { roster, registered, drained }: EnsembleView,
+  members: readonly EnsembleConfigLine[],
+): EnsembleReconcileAction | null {
+  const surplus = lowestBy(
+    members.filter((row) => isCoordinatorInRoster(row, roster)),
+    ({ role, number }) => [
+      Number(role === 'participant'),
+      Number(registered.includes(serverIdForNode(number))),
+      Number(!drained.includes(serverIdForNode(number))),
+      -number,
+    ],
+  )
+  return surplus === undefined ? null : { type: 'remove', number: surplus.number }
 }
 
 /** Whether a coordinator belongs to a node. After a move, the roster has the new host before the ensemble. */
@@ -64,7 +109,7 @@ export const coordinatorOfNode = ({
   number,
   host,
   ports,
-}: Omit<LocalNodeInfo, 'coordinator'>): EnsembleMember => ({
+}: Pick<LocalNodeInfo, 'number' | 'host' | 'ports'>): EnsembleMember => ({
   id: coordinatorIdForNode(number),
   host,
   peerPort: ports['peer-port'],

@@ -8,7 +8,14 @@ import { countSchema, parseJsonWithSchema, portSchema, type SchemaOutput } from 
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { decryptText, deriveKey, encryptText, KeyExchange } from './encryption.ts'
 import { coordinatorListSchema } from './node-directory.ts'
-import { deriveTokenKey, hasExpired, type JoinToken, type TokenRecord, tokenRecordSchema } from './token.ts'
+import {
+  deriveTokenKey,
+  hasExpired,
+  type JoinToken,
+  PEER_TOKEN,
+  type TokenRecord,
+  tokenRecordSchema,
+} from './token.ts'
 
 export const JOIN_HTTP_PATH = '/join'
 export const JOIN_REQUEST_BYTES_MAX = 2048
@@ -23,12 +30,23 @@ const applicationSchema = v.object({
   answer: v.string(),
   /** The newest protocol version that the new node speaks. Read it with `protocolVersionOf`. */
   protocolVersion: v.exactOptional(countSchema),
+  /** Asks an empty peer to found a cluster (peers.ts). */
+  founds: v.exactOptional(v.literal(true)),
 })
 
 export type JoinDecision = SchemaOutput<typeof verdictSchema>
 const verdictSchema = v.union([
-  v.object({ secret: v.string(), clusterId: v.nullable(v.string()), coordinators: coordinatorListSchema }),
+  v.object({
+    secret: v.string(),
+    /** The name of the cluster in its tokens. Release 0.3.0 does not send it. */
+    cluster: v.exactOptional(v.string()),
+    clusterId: v.nullable(v.string()),
+    coordinators: coordinatorListSchema,
+  }),
   v.object({ problem: v.string() }),
+  // Only a peer that has no node yet gives these two answers (empty-peer.ts).
+  v.object({ isEmpty: v.literal(true) }),
+  v.object({ hasFounded: v.literal(true) }),
 ])
 
 /** The reasons for which a request is refused before it is trusted. They are sent in plain text. */
@@ -72,7 +90,8 @@ export function buildJoinRequest({ cluster, id, expires, key }: JoinToken, appli
 export interface AuthenticatedJoinRequest {
   /** The sender's public key, which is new in every request. */
   readonly id: string
-  readonly token: TokenRecord
+  /** Null if the sender has proved that it has the secret. */
+  readonly token: TokenRecord | null
   readonly application: JoinRequestPayload
   reply(verdict: JoinDecision): string
 }
@@ -84,7 +103,8 @@ export function authenticateJoinRequest(
 ): AuthenticatedJoinRequest | JoinRefusalReason {
   const request = parseJsonWithSchema(requestSchema, text)
   if (request === null) return 'no-request'
-  if (request.cluster !== cluster) return 'other-cluster'
+  const isPeer = request.cluster === PEER_TOKEN.cluster
+  if (request.cluster !== cluster && !isPeer) return 'other-cluster'
   const key = deriveTokenKey(secret, request)
   const opened = decryptText(requestKey(key, request.publicKey), request.sealed)
   if (opened === null) return 'wrong-token'
@@ -97,7 +117,7 @@ export function authenticateJoinRequest(
   const sealingKey = replyKey(key, shared, { asker: request.publicKey, answerer: publicKey })
   return {
     id: request.publicKey,
-    token: { id: request.id, expires: request.expires },
+    token: isPeer ? null : { id: request.id, expires: request.expires },
     application,
     reply: (verdict) =>
       JSON.stringify({ publicKey, sealed: encryptText(sealingKey, JSON.stringify(verdict)) }),

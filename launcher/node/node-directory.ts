@@ -4,7 +4,7 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { parseJsonOrThrow, portSchema, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
@@ -85,7 +85,7 @@ const stateSchema = v.object({
   secretHash: v.optional(v.string()),
   /**
    * `founding`: the coordinator creates the ensemble. `member`: the ensemble has had this node's coordinator
-   * in its configuration. `removed`: an operator has removed it, and this node never runs one again.
+   * in its configuration. `removed`: it was removed, and the next one waits for the end of an upgrade.
    */
   coordinator: v.picklist(['none', 'founding', 'member', 'removed']),
   /** The ensemble, as last seen. A restart needs no other address. */
@@ -183,13 +183,13 @@ export class NodeDirectory {
 
   /** Returns the secret itself, without what its file says about TLS. Null if there is no such file. */
   readSecretWord(): string | null {
-    const text = readTrimmedFile(this.secretFile)
-    return text === null ? null : parseSecretFileText(text).word
+    return readSecretWordIn(this.secretFile)
   }
 
   /** Writes the secret's file, which also says how this node encrypts, and the CA's file. */
   writeSecret(word: string, tls: ProcessTlsCertificates | null): void {
     const ca = tls?.files === null ? tls.ca : null
+    this.#attempt(() => createDirectoryDurably(this.path, 0o700))
     writeIfDifferent(this.secretFile, formatSecretFileText(word, tls && { ca }))
     if (ca !== null) writeIfDifferent(this.caFile, ca)
   }
@@ -210,13 +210,27 @@ export class NodeDirectory {
     })
   }
 
-  /** Returns null unless the directory of a coordinator that has been a member is missing. */
-  describeLostCoordinator(): string | null {
-    if (this.state.coordinator !== 'member' || existsSync(this.coordinatorPath)) return null
-    return (
-      `${this.coordinatorPath} is missing, and an empty coordinator would have forgotten its votes. Put it back. ` +
-      'If it is lost, retire this node by `catenary node remove`, and then join with an empty directory'
-    )
+  /**
+   * Moves the coordinator's directory into `aside/` durably, and returns its new path. Returns null if there is
+   * no such directory.
+   */
+  setCoordinatorAside(): string | null {
+    if (!existsSync(this.coordinatorPath)) return null
+    const folder = join(this.path, 'aside')
+    const aside = join(folder, `coordinator-${new Date().toISOString().replaceAll(':', '')}`)
+    createDirectoryDurably(folder, 0o700)
+    renameSync(this.coordinatorPath, aside)
+    for (const parent of [folder, this.path]) syncPath(nodeFiles, parent)
+    return aside
+  }
+
+  /**
+   * Takes back the rights that Kubernetes gives a group whenever it mounts the volume (`fsGroup`). A secret that
+   * everybody could read is left as it is, so that the start reports it.
+   */
+  closeToGroup(): void {
+    const mode = statSync(this.secretFile, { throwIfNoEntry: false })?.mode ?? 0
+    if ((mode & 0o070) !== 0 && (mode & 0o007) === 0) restrictToOwner(this.path)
   }
 
   hashSecret(): string {
@@ -290,6 +304,11 @@ export class NodeDirectory {
       throw new Error(`data directory ${this.path} cannot be used: ${cause.message}`, { cause })
     }
   }
+}
+
+export function readSecretWordIn(file: string): string | null {
+  const text = readTrimmedFile(file)
+  return text === null ? null : parseSecretFileText(text).word
 }
 
 function writeIfDifferent(file: string, text: string): void {

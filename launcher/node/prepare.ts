@@ -7,10 +7,12 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
+import type { Address } from '../../protocol/transport.ts'
 import { type Binding, checkBoundPorts } from '../../runtime/binding.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import {
   ClusterSecret,
+  formatSecretFileText,
   generateSecret,
   parseSecretFileText,
   readSecretFile,
@@ -26,6 +28,8 @@ import {
   DIRECTORY_FORMAT_VERSION,
   READABLE_DIRECTORY_FORMATS,
 } from '../../storage/directory/directory-format.ts'
+import { writeFileAtomically } from '../../storage/files/atomic-file.ts'
+import { nodeStorage } from '../../storage/files/node-storage.ts'
 import { findFreePorts } from '../free-ports.ts'
 import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
 import {
@@ -35,6 +39,7 @@ import {
   type NodeListeners,
   withPortsListening,
 } from './dial-back.ts'
+import { EmptyPeer } from './empty-peer.ts'
 import { coordinatorOfNode, hasPortConflictWithNode } from './ensemble-step.ts'
 import {
   DEFAULT_NODE_PORTS,
@@ -42,11 +47,19 @@ import {
   type NodeDirectory,
   type NodePorts,
   type PersistedNodeState,
+  readSecretWordIn,
   readTrimmedFile,
 } from './node-directory.ts'
+import { askFirstPeerToFound, type Peers } from './peers.ts'
 import { readEnsembleAndRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses, withTemporarySession } from './sessions.ts'
-import { CLUSTER_ID_BYTES, type JoinToken, newTokenRecord, parseJoinToken } from './token.ts'
+import {
+  CLUSTER_ID_BYTES,
+  type JoinToken,
+  newTokenRecord,
+  parseJoinToken,
+  type TokenRecord,
+} from './token.ts'
 
 export interface NodeAddressOptions {
   readonly host: string
@@ -60,6 +73,8 @@ export interface NodeAddressOptions {
 export interface NodeSetupOptions extends NodeAddressOptions {
   /** The token, or a file that has it or will have it. A directory that has a node needs neither. */
   readonly join: { readonly token: string } | { readonly file: string } | null
+  /** In place of `join`: the http ports of the other nodes, and the file with the secret that all of them have. */
+  readonly peers: { readonly addresses: readonly Address[]; readonly secretFile: string } | null
   /** A file in which the node keeps a valid token, or null. */
   readonly tokenFile: string | null
   /** Prints text for people. */
@@ -84,11 +99,11 @@ export async function foundCluster(
       `${directory.path} has a node already. \`catenary node\` starts it, and \`catenary node token\` prints a token`,
     )
   const listening = await checkNewNode(directory, options, tls)
-  const { host, ports } = listening
+  const { host } = listening
   const provided = existsSync(directory.secretFile) ? readSecretFile(directory.secretFile) : null
   if (options.isPlain && provided?.tls)
     throw new Error(`${directory.secretFile} may only be used with TLS: delete it, or leave out --insecure`)
-  if (provided?.isGuessable && !(await wasUsedByCluster(provided)))
+  if (provided !== null && (await isUnfitForNewCluster(provided)))
     throw new Error(`${guessableSecretText(directory)}. Or delete the file, and this command makes one`)
   const prefix = options.isPlain ? '' : TLS_SECRET_PREFIX
   const secret = directory.readSecretWord() ?? prefix + generateSecret()
@@ -98,32 +113,57 @@ export async function foundCluster(
     : tls
   await checkNodeReachesItself({ ...listening, tls: own })
   const token = newTokenRecord()
+  createFirstNode(directory, { ...listening, tls: own }, { secret, firstTokens: [token] })
+  return directory.token(token)
+}
+
+/** Lets the first of the peers found a cluster. The node of this directory must be waiting for that. */
+export async function foundAmongPeers(
+  directory: NodeDirectory,
+  { host, addresses, logger }: Pick<Peers, 'host' | 'addresses'> & { readonly logger: Logger },
+  files: ProcessTlsCertificates | null,
+): Promise<void> {
+  if (directory.hasNode) throw new Error(`no cluster was founded: ${directory.path} has a node already`)
+  if (!existsSync(directory.secretFile))
+    throw new Error(
+      `no node waits in ${directory.path}: first start \`catenary node\` with --peers on all machines`,
+    )
+  const secret = readSecretFile(directory.secretFile)
+  const tls = files ?? (await certificatesOfClusterCa(secret, host, logger))
+  await askFirstPeerToFound({ addresses, host, secret, tls })
+}
+
+function createFirstNode(
+  directory: NodeDirectory,
+  listening: NodeListeners,
+  { secret, firstTokens }: { readonly secret: string; readonly firstTokens: TokenRecord[] },
+): void {
   directory.create(
     {
-      ...newState({ ...listening, tls: own }),
+      ...newState(listening),
       format: DIRECTORY_FORMAT_VERSION,
       cluster: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
       clusterId: null,
       number: 1,
       coordinator: 'founding',
-      coordinators: [coordinatorOfNode({ number: 1, host, ports })],
-      firstTokens: [token],
+      coordinators: [coordinatorOfNode({ ...listening, number: 1 })],
+      firstTokens,
     },
-    { secret, tls: own },
+    { secret, tls: listening.tls },
   )
-  return directory.token(token)
 }
 
-const guessableSecretText = ({ secretFile }: NodeDirectory): string =>
+const guessableSecretText = ({ secretFile }: { readonly secretFile: string }): string =>
   `${secretFile} was not made by \`catenary secret\`, and one handshake lets anybody guess a chosen secret offline. Use the output of \`echo "tls.$(catenary secret)"\``
 
 /**
- * Whether the secret's file was kept from an earlier cluster, because it has that cluster's CA. A restore
- * needs the same CA, however weak the secret is, and `health` then warns.
+ * Whether a secret can be guessed. One that was kept from an earlier cluster, with that cluster's CA, passes: a
+ * restore needs the same CA, however weak the secret is, and `health` then warns.
  */
-async function wasUsedByCluster(secret: ClusterSecret): Promise<boolean> {
+async function isUnfitForNewCluster(secret: ClusterSecret): Promise<boolean> {
+  if (!secret.isGuessable) return false
   const { ClusterCa } = await import('../../runtime/security/cluster-ca.ts')
-  return new ClusterCa(secret).pem === secret.tls?.ca
+  return new ClusterCa(secret).pem !== secret.tls?.ca
 }
 
 async function checkNewNode(
@@ -159,7 +199,8 @@ export async function prepareNodeDirectory(
   tls: ProcessTlsCertificates | null,
 ): Promise<ProcessTlsCertificates | null> {
   if (directory.hasNode) return reopen(directory, options, tls).then(() => tls)
-  const { join, say } = options
+  const { join, peers, say } = options
+  if (peers !== null) return awaitPeers(directory, { ...options, peers }, tls)
   if (join === null) {
     directory.checkEmpty()
     throw emptyDirectoryError(directory)
@@ -180,6 +221,54 @@ export async function prepareNodeDirectory(
     if (reason !== said) say(`Waiting to join: ${reason}.`)
     said = reason
   }
+}
+
+/** Waits until this node has founded a cluster on an operator's order, or has joined that of its peers. */
+async function awaitPeers(
+  directory: NodeDirectory,
+  options: NodeSetupOptions & { readonly peers: NonNullable<NodeSetupOptions['peers']> },
+  files: ProcessTlsCertificates | null,
+): Promise<ProcessTlsCertificates> {
+  const { host, logger, say } = options
+  const given = await checkNewNode(directory, options, files)
+  const secret = readSecretFile(options.peers.secretFile)
+  if (await isUnfitForNewCluster(secret)) throw new Error(guessableSecretText(options.peers))
+  let tls = files ?? (await certificatesOfClusterCa(secret, host, logger))
+  const listening = { ...given, tls }
+  await checkNodeReachesItself(listening)
+  // Commands on this machine, such as `node init`, read the secret and the CA from the directory.
+  const word = readSecretWordIn(options.peers.secretFile) ?? ''
+  directory.writeSecret(word, tls)
+  await new EmptyPeer({
+    peers: { addresses: options.peers.addresses, host, secret, tls },
+    listening,
+    found: () => createFirstNode(directory, listening, { secret: word, firstTokens: [] }),
+    join: async (token) => {
+      tls = (await joinCluster(directory, token, given, logger)) ?? tls
+    },
+    say,
+  }).run()
+  return tls
+}
+
+/**
+ * Makes sure that a node with `--peers` has the secret that it is given. It takes a new one only while the
+ * operator changes the secret of all nodes.
+ */
+export function adoptGivenSecret(
+  directory: NodeDirectory,
+  secretFile: string,
+  { isChanging }: { readonly isChanging: boolean },
+): void {
+  if (!directory.hasNode || directory.state.isRemoved) return
+  const { tls } = readSecretFile(secretFile)
+  const [given, own] = [readSecretWordIn(secretFile) ?? '', directory.readSecretWord()]
+  if (given === own) return
+  if (own !== null && !isChanging)
+    throw new Error(
+      `${secretFile} is not the secret that this node has used so far. If you are changing the secret of all nodes, give --former-secret-file`,
+    )
+  writeFileAtomically(nodeStorage, directory.secretFile, formatSecretFileText(given, tls))
 }
 
 /** Returns null if the token's file does not exist yet. */
@@ -259,8 +348,6 @@ async function reopen(
         `${path} belongs to a node with --${name} ${before}, not ${now}. If the node has moved, run \`catenary node move\` once, with the new options. A new node needs an empty directory`,
       )
   readSecretFile(directory.secretFile)
-  const loss = directory.describeLostCoordinator()
-  if (loss !== null) throw new Error(loss)
   directory.lock()
   await checkServerPortsFree({ ...options, ports, tls })
   const binding = bindingText(options.binding)
@@ -353,7 +440,7 @@ async function joinCluster(
   directory.create(
     {
       ...newState({ ...listening, tls }),
-      cluster: token.cluster,
+      cluster: verdict.cluster ?? token.cluster,
       clusterId,
       number: null,
       coordinator: 'none',

@@ -2,14 +2,13 @@
 
 import { servingMembers } from '../../protocol/chain-config.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
-import type { EnsembleReconciler } from './ensemble-reconciler.ts'
-import { ENSEMBLE_SIZE, isCoordinatorInRoster } from './ensemble-step.ts'
+import { ENSEMBLE_SIZE, type EnsembleView, isCoordinatorInRoster } from './ensemble-step.ts'
 import { serverIdForNode } from './roster.ts'
 
 /** Counts only the copies and coordinators of nodes that are registered, because the others may be dead. */
 export function redundancyText(
   { configurations, cluster }: DataServerStatus,
-  { rows, roster }: NonNullable<EnsembleReconciler['seen']>,
+  { rows, roster }: Pick<EnsembleView, 'rows' | 'roster'>,
   registered: readonly string[],
   idle: readonly number[] = [],
 ): string {
@@ -22,9 +21,10 @@ export function redundancyText(
   const live = voters
     .filter(({ number }) => !idle.includes(number))
     .filter((row) => !isCoordinatorInRoster(row, roster) || registered.includes(serverIdForNode(row.number)))
-  const size = Math.max(ENSEMBLE_SIZE, voters.length)
+  const size = Math.max(cluster?.coordinators ?? ENSEMBLE_SIZE, voters.length)
+  const mayFail = copies >= 3 && size >= 5 ? 'two nodes' : 'one node'
   if (copies >= Math.max(2, wanted) && live.length === size)
-    return `Cluster: ${copies} copies of the data, ${size} voting coordinators. Any one node may fail.`
+    return `Cluster: ${copies} copies of the data, ${size} voting coordinators. Any ${mayFail} may fail.`
   const numbers = `Cluster: ${copies} of ${wanted} copies of the data, ${live.length} of ${size} voting coordinators.`
   if (wanted === 1) return `${numbers} Not redundant: the cluster is set to keep one copy.`
   if (registered.length < ENSEMBLE_SIZE) return `${numbers} Not redundant: it needs three running nodes.`

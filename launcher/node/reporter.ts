@@ -4,6 +4,8 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
 import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../protocol/address.ts'
+import { type ChainConfig, servingMembers } from '../../protocol/chain-config.ts'
+import { desiredChainLength } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { whyServerNotSynced } from '../../server/status/readiness.ts'
@@ -42,7 +44,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
   const look = async () => {
     if (directory.state.isRemoved) return
     const status = parts.status()
-    const reason = isReady ? null : waitsFor(status)
+    const reason = isReady ? null : whyNodeServerNotSynced(status)
     if (reason !== null && performance.now() - startedMs > NOT_READY_REPORT_DELAY_MS)
       sayOnce(`Not ready yet: ${reason}.`)
     if (reason === null && !isReady) {
@@ -96,11 +98,13 @@ async function findIdleCoordinators(
 const isMember = ({ server, configurations }: DataServerStatus): boolean =>
   configurations.some(({ members }) => members.some((member) => member.server === server))
 
-/** Returns null if the server serves, or is a spare because every chain has enough members. */
-function waitsFor(status: DataServerStatus): string | null {
+/** Returns null if the server serves, or is a spare because enough members of every chain serve. */
+export function whyNodeServerNotSynced(status: DataServerStatus): string | null {
   const { configurations, cluster } = status
   const reason = whyServerNotSynced(status)
   if (reason !== null || isMember(status)) return reason
-  const isShort = configurations.some(({ members }) => members.length < (cluster?.replicationFactor ?? 0))
-  return configurations.length === 0 || isShort ? 'waiting for a place in a chain' : null
+  const isShort = (chain: ChainConfig) =>
+    cluster === null ||
+    (!chain.removed && servingMembers(chain).length < desiredChainLength(cluster, chain.chain))
+  return configurations.length === 0 || configurations.some(isShort) ? 'waiting for a place in a chain' : null
 }

@@ -7,7 +7,12 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type EnsembleConfig, parseEnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
 import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
-import { parseJsonWithSchema, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
+import {
+  parseJsonWithSchema,
+  portSchema,
+  positiveCountSchema,
+  type SchemaOutput,
+} from '../../protocol/json.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { PersistedNodeState } from './node-directory.ts'
 
@@ -17,6 +22,8 @@ const rosterSchema = v.array(
     number: positiveCountSchema,
     id: v.string(),
     host: v.string(),
+    /** With `host`, it tells the nodes of one machine apart. Release 0.3.0 does not keep it. */
+    port: v.optional(portSchema),
     isRemoved: v.optional(v.boolean()),
     /** Whether the removed node has confirmed that its directory no longer has the secret. */
     hasDeletedSecret: v.optional(v.boolean()),
@@ -74,7 +81,7 @@ export async function readEnsembleAndRoster(
  */
 export async function addToRoster(
   client: CoordinatorClient,
-  { id, host, number: own, moveIds }: Pick<PersistedNodeState, 'id' | 'host' | 'number' | 'moveIds'>,
+  { id, host, ports, number: own, moveIds }: PersistedNodeState,
 ): Promise<number> {
   const moveId = moveIds.at(-1)
   for (;;) {
@@ -89,7 +96,7 @@ export async function addToRoster(
     let next = Math.max(0, ...roster.map((node) => node.number)) + 1
     while (isTaken(next)) next += 1
     const number = known?.number ?? own ?? next
-    const record = { ...known, number, id, host, moveId }
+    const record = { ...known, number, id, host, port: ports.port, moveId }
     const data = JSON.stringify(
       known ? roster.map((node) => (node === known ? record : node)) : [...roster, record],
     )

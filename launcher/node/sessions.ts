@@ -1,13 +1,17 @@
 /** Helpers for the sessions that a node opens at the coordinators. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
+import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { foreignCoordinatorRefusal, openClusterSession } from '../../runtime/cluster-session.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 
 const RETRY_MS = 100
+const CATCH_UP_MS = 5000
 
 export const coordinatorClientAddresses = (members: readonly EnsembleMember[]): string[] =>
   members.map(({ host, clientPort }) => formatAddress({ host, port: clientPort }))
@@ -51,4 +55,18 @@ export async function withTemporarySession<Result>(
     clearTimeout(timer)
     await client.close()
   }
+}
+
+/** Counts the coordinators that answer `sync`, which they do once they have applied all that is committed. */
+export async function countWorkingCoordinators(
+  rows: readonly EnsembleConfigLine[],
+  cluster: { readonly clusterId: string | null; readonly access: CoordinatorSecurityOptions },
+): Promise<number> {
+  const answers = rows.map((row) =>
+    withTemporarySession(
+      { ...cluster, members: [configLineToEnsembleMember(row)], timeoutMs: CATCH_UP_MS },
+      (client) => client.sync(),
+    ),
+  )
+  return (await Promise.all(answers)).filter((answer) => answer !== null).length
 }

@@ -32,6 +32,7 @@ import { JOIN_HTTP_PATH } from './join-messages.ts'
 import { FIRST_USERS, NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { openNodeTls } from './node-tls.ts'
 import {
+  adoptGivenSecret,
   checkSecret,
   type NodeSetupOptions,
   portsAfterRestart,
@@ -39,7 +40,7 @@ import {
   removedNodeText,
 } from './prepare.ts'
 import { refuseIfClone, refuseIfClusterHasOtherCopy } from './refuse-clone.ts'
-import { NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
+import { NOT_READY_REPORT_DELAY_MS, startReadinessReporter, whyNodeServerNotSynced } from './reporter.ts'
 import { addToRoster, markRemovedInRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
 import { JOIN_TOKEN_TTL_MS, newTokenRecord } from './token.ts'
@@ -47,6 +48,8 @@ import { recordToken } from './token-list.ts'
 
 interface NodeOptions extends Omit<NodeSetupOptions, 'logger'>, CoordinatorChildProcessOptions {
   readonly dataPath: string
+  /** False if the Redis port serves clients of Redis Cluster. */
+  readonly isRedisProxy: boolean
   readonly zone: string
   readonly site: string | undefined
   /** Asks the caller to stop the node, because an operator has removed it. */
@@ -68,7 +71,10 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   if (site !== undefined) checkClusterNodeOrSiteName('site', site)
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
   const directory = new NodeDirectory(options.dataPath)
-  checkSecret(directory, { isChanging: options.formerSecretFile !== null })
+  directory.closeToGroup()
+  const change = { isChanging: options.formerSecretFile !== null }
+  if (options.peers !== null) adoptGivenSecret(directory, options.peers.secretFile, change)
+  checkSecret(directory, change)
   const knownTls = await openNodeTls(directory, options)
   await answerChecksDuring(directory, options, async () => {
     await waitForInodes({ path: directory.path, logger })
@@ -76,6 +82,10 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   })
   const tls = await prepareNodeDirectory(directory, options, knownTls)
   const { tlsFiles } = directory.state
+  if (options.tlsNames.length > 0 && tls?.files !== null)
+    throw new Error(
+      '--tls-names is for the certificates of the cluster’s own CA, which this node does not use',
+    )
 
   const isLoopback = (await classifyHost(host)) === 'loopback'
   if (isLoopback && isIP(host) === 0 && host !== 'localhost')
@@ -131,8 +141,9 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     port: ports.port,
     httpPort: ports['http-port'],
     posts: { [JOIN_HTTP_PATH]: admission },
+    unsynced: (status) => whyNodeServerNotSynced(status) ?? keeper.whyUnsynced,
     redisPort: ports['redis-port'],
-    redisProxy: true,
+    redisProxy: options.isRedisProxy,
     zone: options.zone,
     site,
     sessionTimeoutMs: null,
@@ -142,6 +153,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     transport: 'tcp',
     secret,
     tls: tlsFiles,
+    tlsNames: options.tlsNames,
     isNode: true,
     version: packageVersion(),
     logger,
@@ -153,7 +165,13 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   // systemd sets this variable if the output goes to its journal.
   const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
   const node = { status, client, keeper, directory, tls: tls?.dial ?? null }
-  const stopReports = startReadinessReporter({ isLoopback, showsToken, say, ...node })
+  const stopReports = startReadinessReporter({
+    ...options,
+    ...node,
+    isLoopback,
+    showsToken,
+    hasPeers: options.peers !== null,
+  })
   return {
     stop: async () => {
       stopReports()

@@ -29,7 +29,12 @@ export interface JoinToken extends TokenRecord {
   readonly caPin: string | null
   /** The http port of the node that has made the token. */
   readonly address: Address
+  /** The name in that node's certificate. Default: the host of `address`. */
+  readonly servername?: string
 }
+
+/** Whoever has the secret makes this token for itself. It needs no record, and no other token has its key. */
+export const PEER_TOKEN = { cluster: 'peers', id: '0'.repeat(12), expires: 2 ** 40 } as const
 
 export const JOIN_TOKEN_TTL_MS = 3_600_000
 export const JOIN_TOKEN_TTL_MS_MAX = 7 * 86_400_000

@@ -11,6 +11,9 @@ import { hasExpired } from './token.ts'
 export interface WelcomeOptions {
   readonly directory: NodeDirectory
   readonly isLoopback: boolean
+  /** Whether further nodes join by `--peers`, and so need no token. */
+  readonly hasPeers: boolean
+  readonly isRedisProxy: boolean
   /**
    * False for a service, whose output is kept in a log. A token is as good as the secret until it expires.
    */
@@ -19,7 +22,7 @@ export interface WelcomeOptions {
 
 /** Only the first node has the passwords, and shows one only here. */
 export function welcomeText(
-  { directory, isLoopback, showsToken }: WelcomeOptions,
+  { directory, isLoopback, hasPeers, isRedisProxy, showsToken }: WelcomeOptions,
   { cluster }: DataServerStatus,
 ): string {
   const { host, ports, number, usesTls, tlsFiles, firstTokens } = directory.state
@@ -42,21 +45,28 @@ export function welcomeText(
   const tlsOptions = tlsFiles === null ? '' : ' --tls-cert <file> --tls-key <file> --tls-ca <file>'
   const ca = tlsFiles === null ? directory.caFile : tlsFiles.ca
   const redis = formatAddress({ host, port: ports['redis-port'] })
-  return [
-    '',
+  const forNodes = [
     isLoopback
       ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
       : 'To add a node, run this on another machine:',
     `  catenary node --data ${isLoopback ? '<its directory>' : './data'} --host <its address> --join ${token}${tlsOptions}`,
     `A token expires after an hour. \`catenary node token --data ${quoteForShell(directory.path)}\` prints a new one.`,
     '',
+  ]
+  return [
+    '',
+    ...(hasPeers ? [] : forNodes),
     'Only this node has the first passwords: keep a copy elsewhere.',
     `Applications connect to this URL; the password is in ${directory.passwordFile('app')}:`,
     `  ${formatStoreUrl({ ...store, user: 'app', password })}`,
     'Later, add the other nodes to it with commas, so that applications can start while this one is down.',
-    `Redis clients without cluster mode connect to any node${usesTls && ca ? `, with the CA ${ca}` : ''}:`,
+    `Redis clients ${isRedisProxy ? 'without' : 'in'} cluster mode connect to any node${usesTls && ca ? `, with the CA ${ca}` : ''}:`,
     `  redis${usesTls ? 's' : ''}://app:${encodeURIComponent(password)}@${redis}`,
-    'To survive the loss of a node, they take all nodes as sentinels. The name of the master is `mymaster`.',
+    ...(isRedisProxy
+      ? [
+          'To survive the loss of a node, they take all nodes as sentinels. The name of the master is `mymaster`.',
+        ]
+      : []),
     '',
     ...forCommands,
   ].join('\n')

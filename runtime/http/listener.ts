@@ -24,11 +24,8 @@ interface HttpListenerOptions extends GuardedHttpOptions {
    * waits for. Default: that to `/readyz`.
    */
   readonly unsynced?: () => string | null
-  /**
-   * Returns the page for `/metrics` (Prometheus). Its code is loaded only at the first request, because it
-   * needs 5 MB of memory.
-   */
-  readonly metrics: () => Promise<MetricsPage>
+  /** The page for `/metrics` (Prometheus). */
+  readonly metrics: MetricsPage
   /** Handlers of further paths, for GET only. If the cluster requires logins, only admins may read them. */
   readonly routes?: Readonly<Record<string, RouteHandler>>
   /** Called before one of `routes` answers an admin who has logged in. */
@@ -71,7 +68,6 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
   const allowsPlain = (path: string) => CHECK_PATHS.includes(path)
   const isProtected = (path: string) =>
     logins !== null || certificates !== null || allowsPlain(path) || Object.hasOwn(posts, path)
-  let metrics: Promise<MetricsPage> | null = null
   return openGuardedHttpServer(
     { ...options, isProtected, allowsPlain },
     (request, response, { path, query, keep }) => {
@@ -90,10 +86,7 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
           .end('try /healthz, /readyz, /syncedz, /metrics or /status\n')
       const answer = (principal: Principal | null) => {
         keep()
-        if (path === '/metrics') {
-          metrics ??= options.metrics()
-          return void sendMetrics(response, metrics)
-        }
+        if (path === '/metrics') return void sendMetrics(response, options.metrics)
         if (path === '/status')
           return sendStatus(response, { version: packageVersion(), ...options.status() })
         if (principal !== null) options.onAdminRequest?.(principal, request, { path, query })
@@ -150,9 +143,8 @@ function sayWhether(response: ServerResponse, reason: string | null): void {
   response.writeHead(reason === null ? 200 : 503, PLAIN_TEXT).end(`${reason ?? 'ok'}\n`)
 }
 
-async function sendMetrics(response: ServerResponse, loading: Promise<MetricsPage>): Promise<void> {
+async function sendMetrics(response: ServerResponse, page: MetricsPage): Promise<void> {
   try {
-    const page = await loading
     const text = await page.text()
     response.writeHead(200, { 'content-type': page.contentType }).end(text)
   } catch (error) {

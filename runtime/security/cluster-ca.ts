@@ -61,19 +61,20 @@ export class ClusterCa {
   }
 
   /**
-   * Makes a new key, and its certificate for a host name or an address. `cert` also has the CA's certificate.
+   * Makes a new key, and its certificate for host names and addresses. `cert` also has the CA's certificate.
    */
-  issue(host: string): TlsOptions {
+  issue(...hosts: readonly string[]): TlsOptions {
     const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-    const name = new x509.GeneralName(
-      isIP(host) === 0 ? { dNSName: host } : { iPAddress: withoutDottedPart(host) },
+    const names = hosts.map(
+      (host) =>
+        new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: withoutDottedPart(host) }),
     )
     const notAfter = new Date(Math.floor((Date.now() + LIFETIME_MS) / 1000) * 1000)
     const own = this.#sign({ subject: nameOf('Catenary node'), publicKey, notAfter }, [
       critical(x509.id_ce_basicConstraints, new x509.BasicConstraints()),
       critical(x509.id_ce_keyUsage, new x509.KeyUsage(x509.KeyUsageFlags.digitalSignature)),
       extension(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage([x509.id_kp_serverAuth])),
-      extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName([name])),
+      extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names)),
     ])
     return { ca: this.pem, cert: own + this.pem, key: privateKey.export({ type: 'pkcs8', format: 'pem' }) }
   }

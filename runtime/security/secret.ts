@@ -12,6 +12,7 @@ const BYTES_MIN = 16
 const BYTES_MAX = 4096
 /** The file mode bits that let the group or other accounts read or write. */
 const OPEN_TO_OTHERS = 0o066
+const GROUP_READS = 0o040
 const SHOWN = '[secret]'
 /**
  * A secret that begins with this may only be used with TLS. The mark goes wherever the secret is copied, so
@@ -124,8 +125,10 @@ export class ClusterSecret {
  * const secret = readSecretFile('cluster.secret')
  */
 export function readSecretFile(path: string): ClusterSecret {
-  const { mode, text } = read(path)
-  if ((mode & OPEN_TO_OTHERS) !== 0)
+  const { mode, uid, text } = read(path)
+  // Root can give a file to a service only through its group. Kubernetes mounts a secret in this way.
+  const isGivenByRoot = uid === 0 && process.geteuid?.() !== 0
+  if ((mode & OPEN_TO_OTHERS & ~(isGivenByRoot ? GROUP_READS : 0)) !== 0)
     throw new Error(`--secret-file ${path}: other users of this machine can read it: run chmod 600 ${path}`)
   const { word, tls } = parseSecretFileText(text)
   const secret = Buffer.from(word, 'utf8')
@@ -138,9 +141,10 @@ export function readSecretFile(path: string): ClusterSecret {
   return new ClusterSecret(secret, tls)
 }
 
-function read(path: string): { readonly mode: number; readonly text: string } {
+function read(path: string): { readonly mode: number; readonly uid: number; readonly text: string } {
   try {
-    return { mode: statSync(path).mode, text: readFileSync(path, 'utf8') }
+    const { mode, uid } = statSync(path)
+    return { mode, uid, text: readFileSync(path, 'utf8') }
   } catch (error) {
     throw new Error(`--secret-file ${path} cannot be read: ${(error as Error).message}`, { cause: error })
   }

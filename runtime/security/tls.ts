@@ -42,11 +42,17 @@ type IssueCertificate = () => TlsOptions
 /**
  * Returns the certificates of a process that others reach at `host`: the operator's, or else those of the CA
  * that comes with the secret. Returns null if the process does not use TLS.
+ * @param names - further names or addresses for a certificate of that CA.
  * @throws if a file is invalid, or the secret needs TLS and there is no certificate.
  */
 export async function openProcessTls(
   files: TlsFilePaths | null,
-  { secret, host, logger }: { secret: ClusterSecret | null; host: string; logger: Logger },
+  {
+    secret,
+    host,
+    names = [],
+    logger,
+  }: { secret: ClusterSecret | null; host: string; names?: readonly string[] | undefined; logger: Logger },
 ): Promise<ProcessTlsCertificates | null> {
   if (files !== null) return ProcessTlsCertificates.of(files, logger)
   if (!secret?.tls) return null
@@ -54,17 +60,18 @@ export async function openProcessTls(
     throw new Error(
       'the cluster of this secret uses TLS: give the whole cluster.secret of a node, or --tls-cert, --tls-key and --tls-ca',
     )
-  return certificatesOfClusterCa(secret, host, logger)
+  return certificatesOfClusterCa(secret, host, logger, names)
 }
 
-/** Returns certificates for `host` from the CA that is derived from the secret. */
+/** Returns certificates for `host` and `names` from the CA that is derived from the secret. */
 export async function certificatesOfClusterCa(
   secret: ClusterSecret,
   host: string,
   logger: Logger,
+  names: readonly string[] = [],
 ): Promise<ProcessTlsCertificates> {
   const ca = new (await import('./cluster-ca.ts')).ClusterCa(secret)
-  return new ProcessTlsCertificates(() => ca.issue(host), logger)
+  return new ProcessTlsCertificates(() => ca.issue(host, ...names), logger)
 }
 
 /**

@@ -6,7 +6,7 @@ import type { Logger } from 'pino'
 import { crashOnBug } from '../../client/crash-on-bug.ts'
 import { asChainId, asServerId, type ChainId } from '../../protocol/ids.ts'
 import { SuspendDetector } from '../../protocol/suspend-detector.ts'
-import type { Address } from '../../protocol/transport.ts'
+import type { Address, Transport } from '../../protocol/transport.ts'
 import { advertisedPort, BIND_AS_ADVERTISED, type Binding, boundAddress } from '../../runtime/binding.ts'
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
@@ -23,9 +23,11 @@ import { isAnyStoreWritingToDisk } from '../../storage/lmdb/writer-thread.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
+import { TUNNEL_ID_PREFIX } from '../../transport/tunnel.ts'
 import type { DataServer } from '../data-server.ts'
 import { createMessageSender, type SentTrafficCounters } from '../network/outgoing.ts'
 import { recoverDataServer, type ServerMachine, type WiredServerOptions } from '../wiring.ts'
+import { ServerTunnels } from './tunnels.ts'
 
 interface OpenDataServerOptions extends WiredServerOptions {
   /** Returns the free disk space. Default: asks the system about the disk of the data directory. */
@@ -67,6 +69,13 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
     'a message to another server was dropped',
     LINK_LINES_PER_SECOND,
   )
+  let links: Transport | undefined
+  const tunnels = new ServerTunnels({
+    transport: () => links,
+    view: server.view,
+    coordinators: options.coordinators ?? (() => []),
+  })
+  const isTunnel = (peer: string) => secure !== null && peer.startsWith(TUNNEL_ID_PREFIX)
   const opened = await openServerTransport({
     transport,
     self: id,
@@ -76,8 +85,10 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
     secure,
     ...(certificates !== undefined && { certificates }),
     events: {
-      onPayload: server.incoming.onPayload,
+      onPayload: (from, payload, principal) =>
+        (isTunnel(from) ? tunnels : server.incoming).onPayload(from, payload, principal),
       onDown: (peer, reason, isRefused) => {
+        if (isTunnel(peer)) return tunnels.onDown(peer)
         if (server.view.knows(asServerId(peer))) linkBroke(peer, reason)
         server.onDown(peer, isRefused)
       },
@@ -87,6 +98,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
       ),
     },
   })
+  links = opened.transport
   const address = opened.address && { host: listen.host, port: advertisedPort(binding, opened.address.port) }
   server.listen(createMessageSender(opened.transport, sent, notSent, options.clusterId), address)
   return server

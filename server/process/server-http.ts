@@ -4,6 +4,7 @@ import type { Logger } from 'pino'
 import { describeActor } from '../../protocol/access.ts'
 import { formatRemoteAddress } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { advertisedPort, type Binding, boundAddress } from '../../runtime/binding.ts'
 import { type HttpListener, openHttpListener, type RouteHandler } from '../../runtime/http/listener.ts'
@@ -12,6 +13,7 @@ import type { AccessControl } from '../../runtime/security/access-control.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { backupRoute } from '../backup/backup-listener.ts'
 import type { DataServer } from '../data-server.ts'
+import { createServerMetricsPage } from '../status/metrics.ts'
 import { whyServerNotReady, whyServerNotSynced } from '../status/readiness.ts'
 import { slotUsageRoutes } from '../status/slot-usage.ts'
 
@@ -22,6 +24,8 @@ export async function openServerHttpListener(options: {
   readonly listen: Address
   readonly binding: Binding
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
+  /** The answer to `/syncedz`. Default: `whyServerNotSynced`. */
+  readonly unsynced?: ((status: DataServerStatus) => string | null) | undefined
   readonly guard: Pick<AccessControl, 'logins' | 'certificates'>
   readonly tls: ProcessTlsCertificates | null
   readonly syncTimes: LatencyHistogram
@@ -36,15 +40,12 @@ export async function openServerHttpListener(options: {
     status: () => server.status(),
     unhealthy: () => server.storageError?.message ?? null,
     unready: () => whyServerNotReady(server.status()),
-    unsynced: () => whyServerNotSynced(server.status()),
-    metrics: async () => {
-      const { createServerMetricsPage } = await import('../status/metrics.ts')
-      return createServerMetricsPage(() => ({
-        status: server.status(),
-        syncTimes,
-        certificateSeconds: tls?.secondsLeft ?? null,
-      }))
-    },
+    unsynced: () => (options.unsynced ?? whyServerNotSynced)(server.status()),
+    metrics: createServerMetricsPage(() => ({
+      status: server.status(),
+      syncTimes,
+      certificateSeconds: tls?.secondsLeft ?? null,
+    })),
     posts: options.posts,
     onAdminRequest: ({ name, member }, { socket }, { path, query }) => {
       if (path !== '/backup') return

@@ -6,6 +6,7 @@ import { asIncarnation, type Incarnation } from '../../protocol/ids.ts'
 import { lenientObjectSchema, parseJsonOrThrow, type SchemaOutput } from '../../protocol/json.ts'
 import { readTextFile, writeFileAtomically, writeFileAtomicallyAsync } from '../files/atomic-file.ts'
 import { hasWrongChecksum, withChecksum } from '../files/checked-json.ts'
+import { DamagedFilesError } from '../files/damaged-files-error.ts'
 import { joinPath } from '../files/directories.ts'
 import type { FileSystem, StorageEnvironment } from '../files/storage-environment.ts'
 import type { WalOptions } from '../wal/wal.ts'
@@ -211,10 +212,12 @@ class LockedDataDirectory implements DataDirectory {
 
 const identityText = (identity: Identity): string => `${JSON.stringify(withChecksum(identity), null, 2)}\n`
 
-function readIdentity(files: FileSystem, file: string): Identity | null {
+/** Returns null if the file does not exist. @throws {DamagedFilesError} */
+export function readIdentity(files: FileSystem, file: string): Identity | null {
   if (files.size(file) === null) return null
   const json = readTextFile(files, file)
-  const refuse = (problem: string) => new Error(`${file} is damaged: ${problem}. ${KEEP_DIRECTORY_ADVICE}`)
+  const refuse = (problem: string) =>
+    new DamagedFilesError(`${file} is damaged: ${problem}`, KEEP_DIRECTORY_ADVICE)
   if (hasWrongChecksum(json)) throw refuse('its checksum does not match')
   return parseJsonOrThrow(identitySchema, json, refuse)
 }
@@ -226,8 +229,8 @@ function readIdentity(files: FileSystem, file: string): Identity | null {
 function refuseForeignFiles(files: FileSystem, path: string): void {
   const found = files.list(path).filter((name) => !/^(lock|identity\.json\..*\.tmp|lost\+found)$/.test(name))
   if (found.length === 0) return
-  throw new Error(
-    `data directory ${path} is not empty (${found.slice(0, 3).join(', ')}) and has no identity.json. ` +
-      `If the files are another program's, name another directory. Otherwise that file is lost. ${KEEP_DIRECTORY_ADVICE}`,
+  throw new DamagedFilesError(
+    `data directory ${path} is not empty (${found.slice(0, 3).join(', ')}) and has no identity.json`,
+    `If the files are another program's, name another directory. Otherwise that file is lost. ${KEEP_DIRECTORY_ADVICE}`,
   )
 }

@@ -34,22 +34,26 @@ export function restoreUmask(): number {
  * @returns null on success, or a warning if the file system or the file's owner does not allow the change.
  */
 export function restrictToOwner(path: string): string | null {
-  try {
-    const { mode } = fs.statSync(path)
-    if ((mode & OTHERS) !== 0) fs.chmodSync(path, mode & 0o700)
-    closeContent(path)
-    return null
-  } catch (error) {
-    return `other accounts of this machine may read what is in ${path}: ${(error as Error).message}`
-  }
+  const [error] = restrict(path, fs.statSync)
+  return error === undefined
+    ? null
+    : `other accounts of this machine may read what is in ${path}: ${error.message}`
 }
 
-function closeContent(path: string): void {
-  for (const entry of fs.readdirSync(path, { withFileTypes: true })) {
-    if (!entry.isDirectory() && !entry.isFile()) continue
-    const inner = join(path, entry.name)
-    const { mode } = fs.lstatSync(inner)
-    if ((mode & OTHERS) !== 0) fs.chmodSync(inner, mode & 0o700)
-    if (entry.isDirectory()) closeContent(inner)
+/** Goes on after an error, because the root of a volume and its `lost+found` often belong to another account. */
+function restrict(path: string, stat: (path: string) => fs.Stats): Error[] {
+  const errors: Error[] = []
+  const attempt = <Result>(work: () => Result): Result | undefined => {
+    try {
+      return work()
+    } catch (error) {
+      return void errors.push(error as Error)
+    }
   }
+  const found = attempt(() => stat(path))
+  if (found === undefined || !(found.isDirectory() || found.isFile())) return errors
+  if ((found.mode & OTHERS) !== 0) attempt(() => fs.chmodSync(path, found.mode & 0o700))
+  for (const name of found.isDirectory() ? (attempt(() => fs.readdirSync(path)) ?? []) : [])
+    errors.push(...restrict(join(path, name), fs.lstatSync))
+  return errors
 }

@@ -1,21 +1,20 @@
+import { DamagedFilesError } from '../files/damaged-files-error.ts'
+
 /** Records of the log that were synced, and so may have been acknowledged, cannot be read. */
-export class WalCorruptError extends Error {
+export class WalCorruptError extends DamagedFilesError {
   readonly file: string
   readonly offset: number
-  /** What was found and where, without the advice of the message. */
-  readonly finding: string
 
   constructor(file: string, offset: number, what: string) {
-    const finding = `log segment ${file} is corrupt at byte ${offset}: ${what}`
     super(
-      `${finding}. Acknowledged records may be lost, so this process refuses to start. Keep its directory: ` +
+      `log segment ${file} is corrupt at byte ${offset}: ${what}`,
+      'Acknowledged records may be lost, so this process refuses to start. Keep its directory: ' +
         'it may hold the last copy. Do not start the process empty under the same id, because it would forget ' +
         'what it has promised. "Corrupt log" in docs/OPERATIONS.md says how to replace it.',
     )
     this.name = 'WalCorruptError'
     this.file = file
     this.offset = offset
-    this.finding = finding
   }
 }
 

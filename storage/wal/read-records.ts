@@ -1,5 +1,7 @@
 /** Reads records from the middle of a log, in the background, while the log is written. */
+
 import type { StorageEnvironment } from '../files/storage-environment.ts'
+import { WalCorruptError } from './errors.ts'
 import {
   claimedRecordBytes,
   decodeSegmentHeader,
@@ -9,6 +11,7 @@ import {
 } from './format.ts'
 import type { WalRecord } from './replay.ts'
 import type { Segment } from './segments.ts'
+import type { Wal, WalOptions } from './wal.ts'
 
 const CHUNK_BYTES = 512 * 1024
 
@@ -71,5 +74,32 @@ export async function* readRecords(
     else if (position > segmentStart && segmentAt(position)?.firstPosition === position)
       cursor = begin(position)
     else return
+  }
+}
+
+/**
+ * Reads all records that a running log has synced, as its next start would.
+ * @throws {WalCorruptError} if one of them is damaged, or any error of the file system.
+ */
+export async function checkSyncedRecords(
+  wal: Pick<Wal, 'segments' | 'syncedPosition'>,
+  { environment, owner }: Pick<WalOptions, 'environment' | 'owner'>,
+): Promise<void> {
+  const { segments, syncedPosition } = wal
+  for (const [i, segment] of segments.entries()) {
+    const end = segments[i + 1]?.firstPosition ?? syncedPosition + 1
+    let next = { position: segment.firstPosition, offset: 0 }
+    try {
+      for await (const records of readRecords(
+        { environment, owner, segmentAt: () => segment },
+        next.position,
+      ))
+        next = records.at(-1)?.next ?? next
+      if (next.position < end)
+        throw new WalCorruptError(segment.file, next.offset, `record ${next.position} cannot be read`)
+    } catch (error) {
+      // The log may have dropped this segment meanwhile.
+      if (wal.segments.some(({ number }) => number === segment.number)) throw error
+    }
   }
 }

@@ -218,7 +218,17 @@ test('the remedy for the silent coordinator of a running node is a restart of th
   const silent = coordinator({ answers: false, serves: false, state: 'does not answer: nothing in 2 s' })
   const coordinators = [coordinator({ client: 'b:1' }), coordinator({ client: 'c:1' }), silent]
   expect(describeHealthProblems(seen(three, { coordinators, nodes: [N3] }))).toEqual([
-    'coordinator n3 does not answer, although its node runs: see the node’s log, and restart it',
+    'coordinator n3 does not answer, although its node runs: if this lasts, see the node’s log, and restart it',
+  ])
+})
+
+test('a command that has only timed out calls nothing down', () => {
+  const late: ServerStatus = { server: 'n3', status: null, error: new Error('no answer') }
+  const silent = coordinator({ answers: false, serves: false, state: 'does not answer', isLate: true })
+  const more = { metadata: treeWithN3({}, []), nodes: [N3], coordinators: [silent] }
+  expect(describeHealthProblems(seen([answer('n1'), answer('n2'), late], more))).toEqual([
+    expect.stringMatching(/^the coordinators do not answer this command.* longer --timeout/),
+    expect.stringMatching(/^n3 does not answer this command, but still has its session.* longer --timeout/),
   ])
 })
 

@@ -1,16 +1,10 @@
 import { expect, test } from 'vitest'
 import { describeServer } from '../../cli/commands/node/list.ts'
-import { checkOtherCopies, requireMajority } from '../../cli/commands/node/remove.ts'
 import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { redundancyText } from '../../launcher/node/redundancy-text.ts'
+import { checkOtherCopies } from '../../launcher/node/remove-node.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { statusOfServer } from '../support/statuses.ts'
-
-test('node remove does not count a coordinator that answers, but follows no leader', () => {
-  const voter = (serves: boolean) => ({ client: 'a:1', answers: true, serves, state: '' })
-  expect(() => requireMajority('n3', [voter(true), voter(true)])).not.toThrow()
-  expect(() => requireMajority('n3', [voter(true), voter(false)])).toThrow('1 of 2 voting coordinators')
-})
 
 test('node remove does not advise to wait for a copy from a node that is down', () => {
   const config = { chain: 'c0', members: [{ server: 'n1', incarnation: 1, serving: true }], joining: null }

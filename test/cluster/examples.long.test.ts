@@ -47,10 +47,10 @@ const STARTS: Readonly<Record<string, Step>> = {
   'Three machines': nothing,
   'Separate processes': nothing,
   'Growing and shrinking': (reader) => nodes(reader, 5),
-  'Adding, draining, replacing data servers': (reader) => nodes(reader, 4),
+  'Draining a node': (reader) => nodes(reader, 4),
   'Replacing a coordinator': largeCluster,
   'All coordinators are lost': largeCluster,
-  'Two or three sites': coordinators,
+  'Two or three sites': nothing,
   'A chain is down': largeCluster,
   async 'Apache ZooKeeper as the ensemble'(reader) {
     // Our coordinators stand in for it, without their managers. apache-zookeeper.test.ts uses the real one.

@@ -139,7 +139,7 @@ test('a second cluster at the first address, with the same secret, takes no node
   expect(output).toContain(
     `another cluster answers at ${addressOf('a')} and 127.0.0.1:${ports['coordinator-port']}`,
   )
-  expect(output).toContain('n1 at 127.0.0.1 is down')
+  expect(output).toContain('n1 at 127.0.0.1 has lost its address to a node of another cluster')
 
   // While the other node is down, a node finds only the foreign coordinator.
   await Promise.all(others.map((run) => run.end('SIGKILL')))
@@ -253,12 +253,15 @@ test('node remove says that it is half done if it fails after the drain, and so 
   await expect.poll(() => problemsAt('a')).toContainEqual(expect.stringContaining('! n2 is drained'))
 })
 
-test('a restart is refused without the coordinator’s directory, or with a wrong binding or secret', async () => {
+test('a lone node waits for its coordinator’s directory, and is refused with a wrong binding or secret', async () => {
   await (await found('a')).end('SIGTERM')
   const { coordinatorPath, state } = directory('a')
   renameSync(coordinatorPath, `${coordinatorPath}.away`)
-  await refused(node('a'), 'would have forgotten its votes')
+  const waiting = node('a')
+  await waiting.says('would have forgotten its votes')
   renameSync(`${coordinatorPath}.away`, coordinatorPath)
+  await waiting.says('is ready')
+  await waiting.end('SIGTERM')
   const [otherPort] = await findFreePorts(1)
   await refused(node('a', { 'bind-ports': `${state.ports.port}:${otherPort}` }), 'cannot reach itself')
 
@@ -339,21 +342,4 @@ test('health names a CA that ends before its certificates', async () => {
 test.runIf(process.platform === 'linux')('a node whose own name is a loopback address says so', async () => {
   // The resolver reads this name as 127.0.0.1, and needs no entry in /etc/hosts for it.
   await (await found('a', { host: '127.1' })).says('The name 127.1 is a loopback address here')
-})
-
-test('the founder’s emptied coordinator takes no part, and health says what to do', async () => {
-  const a = await found('a')
-  await joined('b', 'a')
-  await (await joined('c', 'a')).says(REDUNDANT)
-  await a.end('SIGTERM')
-  const { coordinatorPath } = directory('a')
-  rmSync(coordinatorPath, { recursive: true })
-  mkdirSync(coordinatorPath)
-  const emptied = node('a')
-  await emptied.says('has forgotten its votes and takes no part')
-  await emptied.says('3 of 3 copies of the data, 2 of 3 voting coordinators')
-  await expect
-    .poll(() => problemsAt('b'))
-    .toEqual([expect.stringMatching(/^! coordinator n1 has lost the data directory.*node remove/)])
-  expect((await command('node remove n1', ['b'])).status).toBe(0)
 })

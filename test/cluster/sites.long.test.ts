@@ -1,4 +1,4 @@
-/** Runs "Two or three sites" of docs/LARGE-CLUSTERS.md on real processes, with 80 ms between the sites. */
+/** Runs sites of separate processes, with 80 ms between them. examples.long.test.ts has the runbook for nodes. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,8 +17,8 @@ interface Story {
   readonly cluster: LocalCluster
   /** Opens a client in this site. Its own links are not delayed. */
   clientIn(site: string): Promise<Client>
-  /** Types the commands of the first snippet below this text of the runbook. */
-  follow(text: string): Promise<void>
+  /** Types these commands, in which 10.0.0.1 has the ports of coordinator-1 and n1. */
+  type(...commands: string[]): Promise<void>
   /** Kills all processes of a site, and returns their names. */
   lose(site: string): Promise<string[]>
   /** Waits until the chain has these sites, head first. Then it writes a key, and reads all earlier ones. */
@@ -52,8 +52,8 @@ async function withSites(
     await tell({
       cluster,
       clientIn,
-      async follow(text) {
-        for (const command of commandsBelow(text)) await operator.type(command)
+      async type(...commands) {
+        for (const command of commands) await operator.type(command)
       },
       async lose(site) {
         await Promise.all(sites.processesIn(site).map((name) => cluster.process(name).kill()))
@@ -127,7 +127,7 @@ test(
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withSites(TWO_SITES, async (story) => {
-      const { cluster, becomes, follow } = story
+      const { cluster, becomes, type } = story
       await becomes('aab')
       await measure(story)
       const ensemble = ['--coordinator', cluster.coordinatorAddresses.join(',')]
@@ -147,15 +147,15 @@ test(
         status: 0,
       })
       expect((await membersOf(cluster)).slice(0, 2)).toEqual(['n2', 'n1'])
-      await follow('**Move the heads to another site**')
+      await type(...commandsBelow('**Move the heads to another site**'))
       await becomes('bba')
     }),
 )
 
 test('two sites: each is lost, and returns', { timeout: 2 * STORY_TIMEOUT_MS }, () =>
-  withSites(TWO_SITES, async ({ cluster, becomes, follow, lose }) => {
+  withSites(TWO_SITES, async ({ cluster, becomes, type, lose }) => {
     await becomes('aab')
-    await lose('b')
+    const lost = await lose('b')
     await becomes('aa')
     const places = [
       '--servers',
@@ -166,13 +166,25 @@ test('two sites: each is lost, and returns', { timeout: 2 * STORY_TIMEOUT_MS }, 
     await until('health names the site', async () =>
       (await catenary(['health', ...places])).stdout.includes('c0 has 0 of 1 members in site b'),
     )
-    await follow('### A site without the majority is lost')
+    for (const name of lost) cluster.process(name).start()
     await becomes('aab')
 
     await lose('a')
-    await follow('### The site with the majority is lost')
+    await cluster.process('coordinator-3').stop()
+    await type(
+      'catenary coordinator recover --force-new-cluster --force --id coordinator-3 --data ./coordinator-3',
+    )
+    cluster.process('coordinator-3').start()
     await becomes('bb')
-    await follow('**When site a is back,**')
+    for (const n of [1, 2]) {
+      const [id, ports] = [`coordinator-${n + 3}`, `10.0.0.${n}:2881:2181`]
+      await type(
+        `for name in coordinator-${n} n${n}; do mv $name $name.lost; done`,
+        `catenary coordinator --id ${id} --data ./${id} --members ${id}=${ports} --join 10.0.0.3:2181`,
+        `catenary coordinator add ${id}=${ports}`,
+      )
+      cluster.process(`n${n}`).start()
+    }
     await becomes('aab')
   }),
 )

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 
 const run = promisify(execFile)
 const ROOT = join(import.meta.dirname, '../..')
-const BASE = 'docker.io/library/node:20-slim'
+const BASE = 'docker.io/library/node:26-slim'
 const STORY_MS = 1_800_000
 const PATIENCE = { timeout: 300_000, interval: 2000 }
 
@@ -61,7 +61,7 @@ afterAll(async () => {
 test.skipIf(missing.length > 0)(
   'the compose file starts three nodes that are not root, and that survive the loss of one and a restart of all',
   async () => {
-    await compose('run', '--rm', '-T', 'n1', 'init', '--host=n1')
+    await compose('run', '--rm', '-T', 'n1', 'node', 'init', '--host=n1')
     await compose('up', '--detach')
     const untilHealthy = () => vi.waitFor(() => catenary('health'), PATIENCE)
     await untilHealthy()

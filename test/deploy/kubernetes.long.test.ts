@@ -1,55 +1,193 @@
 /**
- * Compares deploy/kubernetes with the published schemas of Kubernetes. The package `kubernetes-types` has
- * them as types, so the compiler finds unknown fields as well as values of a wrong type.
+ * Gives deploy/kubernetes to a real kube-apiserver and controller manager, runs their pods in an emulation, and
+ * follows "Kubernetes" in docs/LARGE-CLUSTERS.md. This needs root, and micromamba for the programs.
  */
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
+import { execFile, spawnSync } from 'node:child_process'
+import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { expect, onTestFailed, onTestFinished, test } from 'vitest'
+import { ControlPlane } from './control-plane.ts'
+import { EmulatedKubelet } from './emulated-kubelet.ts'
 
-const MANIFESTS = join(import.meta.dirname, '../../deploy/kubernetes')
-const COMPILER = join(import.meta.dirname, '../../node_modules/.bin/tsc')
+const ROOT = join(import.meta.dirname, '../..')
+const PATIENCE = { timeout: 180_000, interval: 500 }
+const PAGE = readFileSync(join(ROOT, 'docs/LARGE-CLUSTERS.md'), 'utf8')
+const canRun = process.getuid?.() === 0 && spawnSync('micromamba', ['--version']).error === undefined
 
-const folder = mkdtempSync(join(tmpdir(), 'catenary-kubernetes-'))
+/** Returns the commands in the first block below a text of the page. */
+const commandsBelow = (text: string): string[] =>
+  (/```sh\n(.*?)\n```/s.exec(PAGE.slice(PAGE.indexOf(text)))?.[1] ?? '')
+    .split('\n')
+    .map((line) => line.replace(/ +#.*/, ''))
 
-interface Manifest {
-  readonly apiVersion: string
-  readonly kind: string
-}
-
-beforeAll(() => {
-  writeFileSync(join(folder, 'package.json'), '{}')
-  const packages = ['kubernetes-types@1.30.0', 'yaml@2']
-  execFileSync('npm', ['install', '--no-audit', '--no-fund', ...packages], { cwd: folder, stdio: 'ignore' })
-})
-
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
-
-/** @returns the compiler's errors for a file of manifests, or an empty string if there are none. */
-function problemsOf(text: string): string {
-  const { parseAllDocuments } = createRequire(join(folder, 'package.json'))('yaml') as {
-    parseAllDocuments(yaml: string): { toJS(): Manifest }[]
-  }
-  const constants = parseAllDocuments(text).map((document, i) => {
-    const manifest = document.toJS()
-    const [group = '', version] = manifest.apiVersion.split('/')
-    const module = version === undefined ? `core/${group}` : `${group.split('.')[0]}/${version}`
-    const type = `import('kubernetes-types/${module}').${manifest.kind}`
-    return `export const manifest${i}: ${type} = ${JSON.stringify(manifest)}`
+async function startKubernetes() {
+  const folder = mkdtempSync(join(tmpdir(), 'catenary-kubernetes-'))
+  chmodSync(folder, 0o755)
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const plane = await ControlPlane.start(folder, (created) => onTestFinished(() => created.stop()))
+  const kubelet = await EmulatedKubelet.start(plane, { namespace: 'catenary', folder })
+  onTestFinished(() => kubelet.stop())
+  onTestFailed(() => {
+    for (const { pod, output } of kubelet.pods)
+      console.log(`--- ${pod.metadata.name}\n${output.slice(-3000)}`)
   })
-  writeFileSync(join(folder, 'manifests.ts'), constants.join('\n'))
-  const options = ['--noEmit', '--strict', '--skipLibCheck', '--module', 'nodenext', 'manifests.ts']
-  try {
-    return execFileSync(COMPILER, options, { cwd: folder, encoding: 'utf8' })
-  } catch (error) {
-    return (error as { readonly stdout: string }).stdout
+
+  /** Runs a line in a shell. `kubectl exec` needs a real kubelet, so the emulation takes its place. */
+  const attempt = (line: string): Promise<{ status: unknown; output: string }> => {
+    const [, pod, words] = /^kubectl exec (\S+) -- (.*)/.exec(line) ?? []
+    if (pod !== undefined) return kubelet.pod(pod).exec(['sh', '-c', words ?? ''])
+    const script = `catenary() { node dist/cli/main.js "$@"; }; ${line}`
+    return new Promise((resolve) =>
+      execFile(
+        'bash',
+        ['-c', script],
+        { cwd: ROOT, env: plane.env, timeout: 300_000 },
+        (error, out, errors) =>
+          resolve({ status: error === null ? 0 : (error.code ?? error.signal), output: out + errors }),
+      ),
+    )
   }
+  const run = async (line: string): Promise<string> => {
+    const { status, output } = await attempt(line)
+    expect(status, `${line}\n${output}`).toBe(0)
+    expect(output).not.toContain('would violate PodSecurity')
+    return output
+  }
+  return { plane, kubelet, attempt, run }
 }
 
-test.each(readdirSync(MANIFESTS))('%s has the form that Kubernetes expects', (file) => {
-  const text = readFileSync(join(MANIFESTS, file), 'utf8')
-  expect(problemsOf(text)).toBe('')
-  expect(problemsOf(text.replace('replicas: ', 'replica: '))).toContain('\'"replica"\' does not exist')
-})
+test.runIf(canRun)(
+  'a cluster of pods is founded once, and loses nothing in its runbooks',
+  { timeout: 1_200_000 },
+  async () => {
+    const { plane, kubelet, attempt, run } = await startKubernetes()
+    const runAll = async (below: string) => {
+      for (const line of commandsBelow(below)) await run(line)
+    }
+    const catenary = (words: string, pod = 'catenary-0') => `kubectl exec ${pod} -- catenary ${words}`
+    const nodes = async (): Promise<{ node: string; host: string; coordinator: string }[]> =>
+      JSON.parse(await run(catenary('node list --json')))
+    const nodeIn = async (pod: string) => (await nodes()).find(({ host }) => host.startsWith(`${pod}.`))?.node
+    const refusesToFound = async (pod: string, why: RegExp) =>
+      expect(await attempt(catenary('node init', pod))).toEqual({
+        status: 1,
+        output: expect.stringMatching(why),
+      })
+    const applicationOutput = () => kubelet.pod('application').output
+    /** Waits until these pods are new, all is well, and both clients of the application have written again. */
+    const settle = async (since: number, ...pods: string[]) => {
+      const isNew = (name: string) =>
+        kubelet.pods.indexOf(kubelet.pod(name)) >= since && kubelet.isReady(kubelet.pod(name))
+      await expect.poll(() => pods.filter(isNew), PATIENCE).toEqual(pods)
+      await expect
+        .poll(async () => (await attempt(catenary('health'))).output, PATIENCE)
+        .toContain('all is well')
+      const { length } = applicationOutput()
+      for (const text of ['native writes', 'redis writes'])
+        await expect.poll(() => applicationOutput().slice(length), PATIENCE).toContain(text)
+    }
+    const three = ['catenary-0', 'catenary-1', 'catenary-2']
+
+    // The pods wait, and found nothing by themselves.
+    await runAll('**Start the pods.**')
+    await expect.poll(() => kubelet.pods.length, PATIENCE).toBe(3)
+    for (const pod of three)
+      await expect.poll(() => kubelet.pod(pod).output, PATIENCE).toContain('all peers are empty')
+    expect(await run('kubectl exec catenary-0 -- cat /proc/1/comm')).toBe('tini\n')
+    kubelet.pod('catenary-2').signal('SIGKILL')
+    await refusesToFound('catenary-0', /not every peer has answered that it is empty\. catenary-2/)
+    await expect
+      .poll(() => kubelet.pod('catenary-2').output.split('all peers are empty'), PATIENCE)
+      .toHaveLength(3)
+    expect(kubelet.restarts.splice(0)).toEqual(['catenary-2'])
+    await runAll('**Found the cluster**')
+
+    const [password, ca] = await Promise.all(commandsBelow('**Connect applications**').map(run))
+    const { spec } = kubelet.pod('catenary-0').pod
+    const servers = three.map((pod) => `${pod}.catenary.catenary.svc.cluster.local`).join()
+    const env = Object.entries({ PASSWORD: password?.trim(), CA: ca, SERVERS: servers })
+    const container = {
+      ...{
+        name: 'application',
+        image: 'catenary',
+        command: ['node'],
+        args: ['test/deploy/pod-application.mjs'],
+      },
+      env: env.map(([name, value]) => ({ name, value })),
+      securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+    }
+    await plane.call('POST', 'namespaces/catenary/pods', {
+      metadata: { name: 'application' },
+      spec: {
+        securityContext: spec.securityContext,
+        automountServiceAccountToken: false,
+        containers: [container],
+      },
+    })
+    await expect.poll(() => kubelet.pods.length, PATIENCE).toBe(4)
+    await settle(0, ...three)
+    const clusterId = async () =>
+      JSON.parse(await run('kubectl exec catenary-0 -- cat /data/node.json')).clusterId
+    const founded = await clusterId()
+
+    // All pods stop at once, and return at new addresses. Then everything is applied again.
+    let since = kubelet.pods.length
+    await run(
+      'kubectl scale statefulset catenary --replicas 0 && kubectl wait --for=delete pod -l app.kubernetes.io/name=catenary --timeout=2m',
+    )
+    await run('kubectl apply -k deploy/kubernetes')
+    await settle(since, ...three)
+    await refusesToFound('catenary-1', /has a node already/)
+
+    // The pod that has founded the cluster loses its volume. Nobody runs a command of ours.
+    since = kubelet.pods.length
+    for (const line of commandsBelow('**A volume is lost.**')) await run(line)
+    await expect.poll(() => kubelet.pods.length, PATIENCE).toBe(since + 1)
+    await expect.poll(() => kubelet.pod('catenary-0').pid, PATIENCE).not.toBeNull()
+    await refusesToFound('catenary-0', /no cluster was founded|no node waits/)
+    await settle(since, 'catenary-0')
+    expect([await nodeIn('catenary-0'), await clusterId()]).toEqual(['n4', founded])
+
+    await runAll('**Grow.**')
+    await settle(0, 'catenary-3', 'catenary-4')
+    expect((await nodes()).filter(({ coordinator }) => /leader|follower/.test(coordinator))).toHaveLength(5)
+    const names = { n6: await nodeIn('catenary-4'), n5: await nodeIn('catenary-3') }
+    for (const line of commandsBelow('**Shrink.**'))
+      await run(line.replace(/\bn[56]\b/, (name) => names[name as keyof typeof names] ?? ''))
+    await settle(0, ...three)
+    expect(await nodes()).toHaveLength(3)
+    expect(kubelet.restarts.filter((pod) => !/-[34]$/.test(pod))).toEqual([])
+
+    // In a rolling update, a pod that says that it is ready has a coordinator that takes part.
+    since = kubelet.pods.length
+    const early: string[] = []
+    const watchProbes = async (pod: string) => {
+      await expect
+        .poll(() => kubelet.pods.indexOf(kubelet.pod(pod)), { ...PATIENCE, interval: 50 })
+        .toBeGreaterThanOrEqual(since)
+      const ask = (port: number) =>
+        fetch(`http://${kubelet.pod(pod).address}:${port}/syncedz`).then(
+          (response) => response.text(),
+          String,
+        )
+      await expect.poll(() => ask(8001), { ...PATIENCE, interval: 50 }).toBe('ok\n')
+      if ((await ask(9001)) !== 'ok\n') early.push(pod)
+    }
+    await Promise.all([runAll('**Update.**'), ...three.map(watchProbes)])
+    await settle(since, ...three)
+    expect(early).toEqual([])
+
+    await run('kubectl delete pod application')
+    expect(
+      applicationOutput()
+        .match(/^\w+: \d+ acknowledged, .*/gm)
+        ?.sort(),
+    ).toEqual([
+      expect.stringMatching(/^native: \d{3,} acknowledged, 0 lost$/),
+      expect.stringMatching(/^redis: \d{3,} acknowledged, 0 lost$/),
+    ])
+    expect(applicationOutput()).not.toMatch(/certificate|altnames/)
+    expect(await clusterId()).toBe(founded)
+  },
+)

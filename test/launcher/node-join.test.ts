@@ -1,9 +1,14 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { parseEnsembleConfigLines } from '../../coordinator/znodes/ensemble-rows.ts'
-import { chooseEnsembleReconcileAction, type LocalNodeInfo } from '../../launcher/node/ensemble-step.ts'
+import {
+  chooseEnsembleReconcileAction,
+  type EnsembleView,
+  type LocalNodeInfo,
+} from '../../launcher/node/ensemble-step.ts'
 import { authenticateJoinRequest, buildJoinRequest } from '../../launcher/node/join-messages.ts'
 import { DEFAULT_NODE_PORTS } from '../../launcher/node/node-directory.ts'
 import { formatJoinToken, newTokenRecord, parseJoinToken } from '../../launcher/node/token.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 
 const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
@@ -84,21 +89,34 @@ describe('the exchange of a token', () => {
 })
 
 describe('the next step of a node', () => {
-  const roster = [1, 2, 3, 4].map((number) => ({ number, id: `${number}`, host: `h${number}` }))
+  const roster = [1, 2, 3, 4, 5].map((number) => ({ number, id: `${number}`, host: `h${number}` }))
   /** In `ensemble`, `1 2?` means that coordinator 1 votes and coordinator 2 is a learner. */
   function step(
     ensemble: string,
     number: number,
-    coordinator: LocalNodeInfo['coordinator'],
-    host = `h${number}`,
+    coordinator: LocalNodeInfo['coordinator'] | 'lost',
+    { host = `h${number}`, ...more }: Partial<EnsembleView & { host: string }> = {},
   ) {
-    const rows = ensemble.split(' ').map(([n, learns]) => {
+    const lines = ensemble.split(' ').map(([n, learns]) => {
       return `server.${n}=h${n}:2881:3881:${learns ? 'observer' : 'participant'};h${n}:2181`
     })
-    const node = { number, host, ports: DEFAULT_NODE_PORTS, coordinator }
-    const next = chooseEnsembleReconcileAction(parseEnsembleConfigLines(rows.join(',')) ?? [], roster, node)
+    const rows = parseEnsembleConfigLines(lines.join(',')) ?? []
+    const registered = roster.map((node) => `n${node.number}`)
+    const next = chooseEnsembleReconcileAction(
+      { rows, roster, options: { protocolVersion }, registered, drained: [], ...more },
+      {
+        number,
+        host,
+        ports: DEFAULT_NODE_PORTS,
+        coordinator: coordinator === 'lost' ? 'member' : coordinator,
+        hasLostCoordinator: coordinator === 'lost',
+      },
+    )
+    if (next?.type === 'remove') return `remove ${next.number}`
     return next?.type === 'promote' ? `promote ${next.learners.map((row) => row.number)}` : next?.type
   }
+  const protocolVersion = SUPPORTED_PROTOCOL_VERSIONS.newest
+  const wanting = (coordinators: 3 | 5) => ({ options: { protocolVersion, coordinators } })
 
   test.each([
     ['1', 2, 'none', 'add'],
@@ -109,7 +127,10 @@ describe('the next step of a node', () => {
     ['1 2? 3?', 4, 'none', undefined],
     ['1 2', 4, 'none', 'add'],
     ['1 2', 3, 'member', 'retire'],
-    ['1 2', 3, 'removed', undefined],
+    ['1 2', 3, 'removed', 'retire'],
+    ['1 2 3', 3, 'lost', 'remove 3'],
+    ['1 2', 3, 'lost', 'retire'],
+    ['1 2 3 8 9', 3, 'member', undefined],
     ['1 2? 9?', 2, 'member', undefined],
     ['1 2? 3? 9?', 3, 'member', 'promote 2,3'],
   ] as const)(
@@ -119,7 +140,35 @@ describe('the next step of a node', () => {
     },
   )
 
-  test('adds no coordinator at the address of another', () => {
-    expect(step('1 2', 4, 'none', 'h2')).toBeUndefined()
+  test.each([
+    [5, '1 2 3', 4, 'none', 'add'],
+    [5, '1 2 3 4?', 4, 'member', undefined],
+    [5, '1 2 3 4? 5?', 4, 'member', 'promote 4,5'],
+    [5, '1 2? 3?', 2, 'member', 'promote 2,3'],
+    [5, '1 2? 3? 4?', 2, 'member', 'promote 2,3'],
+    [3, '1 2 3 4 5', 1, 'member', 'remove 5'],
+    [3, '1 2? 3 4', 1, 'member', 'remove 2'],
+    [3, '1 2 3 9', 1, 'member', 'remove 3'],
+  ] as const)(
+    'towards %i voters, in %s, node %i with the coordinator %s: %s',
+    (count, ensemble, number, role, expected) => {
+      expect(step(ensemble, number, role, wanting(count))).toBe(expected)
+    },
+  )
+
+  test('removes the coordinator of a node that is down first', () => {
+    expect(step('1 2 3 4 5', 1, 'member', { ...wanting(3), registered: ['n1', 'n3', 'n4', 'n5'] })).toBe(
+      'remove 2',
+    )
+  })
+
+  test('adds no coordinator at the address of another, or while the node is drained', () => {
+    expect(step('1 2', 4, 'none', { host: 'h2' })).toBeUndefined()
+    expect(step('1 2', 4, 'none', { drained: ['n4'] })).toBeUndefined()
+  })
+
+  test('renews no coordinator while a member of 0.3.0 could take it for the former one', () => {
+    expect(step('1 2 3', 3, 'lost', { options: {} })).toBeUndefined()
+    expect(step('1 2', 3, 'removed', { options: {} })).toBeUndefined()
   })
 })

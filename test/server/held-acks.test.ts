@@ -66,7 +66,7 @@ test('a backup has the write', async () => {
     status: () => server.status(),
     unhealthy: () => null,
     unready: () => null,
-    metrics: async () => ({ contentType: 'text/plain', text: async () => '' }),
+    metrics: { contentType: 'text/plain', text: async () => '' },
     routes: { '/backup': backupRoute({ server, clusterId: 'memory', logger }) },
   })
   onTestFinished(() => http.close())

@@ -28,14 +28,8 @@ export class Operator {
   }
 
   async type(command: string): Promise<void> {
-    const [, verb, unit] = /^systemctl (start|stop|restart) catenary-\w+@(\S+)$/.exec(command) ?? []
-    if (unit === undefined) {
-      const here = this.#withLocalAddresses(command)
-      return keepsRunning(here) ? this.#startJob(here) : this.#run(here)
-    }
-    // Like systemctl, return as soon as the process has started, without waiting until it is ready.
-    if (verb !== 'start') await this.#cluster.process(unit).stop()
-    if (verb !== 'stop') this.#cluster.process(unit).start()
+    const here = this.#withLocalAddresses(command)
+    return keepsRunning(here) ? this.#startJob(here) : this.#run(here)
   }
 
   /** Ends the commands that run in the background. */

@@ -50,7 +50,7 @@ export async function startSoloTarget({ secret }: { readonly secret: string | nu
     status: () => solo.server.status(),
     unhealthy: () => null,
     unready: () => null,
-    metrics: async () => ({ contentType: 'text/plain', text: () => Promise.resolve('') }),
+    metrics: { contentType: 'text/plain', text: () => Promise.resolve('') },
   })
   const directory = fs.mkdtempSync(join(tmpdir(), 'catenary-fuzz-'))
   const data = openDataDirectory({ path: join(directory, COORDINATOR), kind: 'coordinator', id: COORDINATOR })

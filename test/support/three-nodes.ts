@@ -62,7 +62,7 @@ export class ThreeNodes {
   }
 
   #start(name: string, more = {}): Run {
-    const run = node(name, ...this.#place(name, more))
+    const run = node(name, ...this.#place(name, { 'tls-names': 'catenary.test', ...more }))
     this.#runs.set(name, run)
     return run
   }

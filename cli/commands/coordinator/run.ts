@@ -1,14 +1,18 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
 import { crashOnBug } from '../../../client/crash-on-bug.ts'
 import { DEFAULT_PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
+import type { CoordinatorProcess } from '../../../coordinator/process/coordinator-process.ts'
 import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limits.ts'
 import type { ZookeeperListenerSettings } from '../../../coordinator/process/options.ts'
+import type { CoordinatorReport } from '../../../coordinator/process/status.ts'
 import {
   DEFAULT_ENABLED_ADMIN_COMMANDS,
   FOUR_LETTER_WORDS,
 } from '../../../coordinator/zookeeper/four-letter-words.ts'
 import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/frames.ts'
 import { checkBoundPorts } from '../../../runtime/binding.ts'
+import { DamagedFilesError } from '../../../storage/files/damaged-files-error.ts'
 import { defineCommand } from '../../command.ts'
 import { parseEnsembleMembers } from '../../coordinators/ensemble-members.ts'
 import { bindOptions, parseBindOptions } from '../../options/bind-options.ts'
@@ -55,6 +59,7 @@ const options = {
   moved: { ...flagOption('The addresses in --members are newer than those in the log'), hidden: true },
   // A node always passes this.
   closed: { ...flagOption('Serve applications only if the setting zookeeper-apps says so'), hidden: true },
+  'tls-names': { ...stringOption('The --tls-names of the node'), hidden: true },
   'http-port': numberOptionWithDefault(
     9001,
     'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one',
@@ -151,6 +156,7 @@ export const runCoordinatorCommand = defineCommand({
         limits: limitsOf(args),
         secret: readSecretOption(args),
         tls: parseServerTlsOptions(args),
+        tlsNames: splitCommaList(args['tls-names'] ?? ''),
         formerSecret: readFormerSecretOption(args),
         join: args.join === undefined ? null : splitCommaList(args.join),
         manager,
@@ -163,11 +169,29 @@ export const runCoordinatorCommand = defineCommand({
         start: (onFailure) => startCoordinatorProcess({ ...settings, onFailure }),
         onFatal: crashOnBug,
       })
+      if (args.closed) await reportToNode(restarts)
       await restarts.running
       return restarts
     })
   },
 })
+
+const REPORT_EVERY_MS = 250
+
+/** Begins to tell the node, which is the parent process, how its coordinator is. */
+async function reportToNode(restarts: { readonly running: Promise<CoordinatorProcess> }): Promise<void> {
+  const send = (report: CoordinatorReport) =>
+    new Promise((resolve) => (process.send === undefined ? resolve(null) : process.send(report, resolve)))
+  const report = () =>
+    restarts.running.then(
+      (running) => send(running.report()),
+      (error) => error instanceof DamagedFilesError && send({ unsynced: error.finding, loss: error.finding }),
+    )
+  await report()
+  void (async () => {
+    for (; ; await report()) await sleep(REPORT_EVERY_MS, null, { ref: false })
+  })()
+}
 
 const INT32_MAX = 0x7fffffff
 

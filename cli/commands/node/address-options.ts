@@ -1,4 +1,5 @@
 /** The options that say where a node keeps its data and listens. */
+
 import type { InferredOptionTypes } from 'yargs'
 import {
   DEFAULT_NODE_PORTS,
@@ -6,11 +7,13 @@ import {
   type NodePorts,
 } from '../../../launcher/node/node-directory.ts'
 import type { NodeAddressOptions } from '../../../launcher/node/prepare.ts'
-import { unbracketedHost } from '../../../protocol/address.ts'
+import { parseHostPort, unbracketedHost } from '../../../protocol/address.ts'
+import type { Address } from '../../../protocol/transport.ts'
 import { bindOptions, parseBindOptions } from '../../options/bind-options.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
 import { numberOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
+import { splitCommaList } from '../../options/shared-options.ts'
 
 const port = (name: keyof NodePorts, describe: string) =>
   ({
@@ -40,4 +43,20 @@ export function parseNodeAddressOptions(
   if (args.data === '') throw new UsageError('--data: name a directory')
   for (const name of NODE_PORT_OPTION_NAMES) requireIntegerInRange(args[name] ?? 0, `--${name}`, 0, 65_535)
   return { host: unbracketedHost(args.host), ports: args, binding: parseBindOptions(args) }
+}
+
+/** Reads `--peers`. A peer without a port has the same http port as this node. @throws {UsageError} */
+export function parsePeers(args: {
+  readonly peers: string
+  readonly 'http-port'?: number | undefined
+}): Address[] {
+  const { peers, 'http-port': port = DEFAULT_NODE_PORTS['http-port'] } = args
+  if (port === 0) throw new UsageError('--peers needs an --http-port that the peers know, so not 0')
+  const addresses = splitCommaList(peers).map((peer) => {
+    const address = parseHostPort(peer, port)
+    if (address === null) throw new UsageError(`--peers: "${peer}" is not like host or host:httpPort`)
+    return address
+  })
+  if (addresses.length === 0) throw new UsageError('--peers: name at least one peer')
+  return addresses
 }

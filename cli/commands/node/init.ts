@@ -1,19 +1,22 @@
 import { pino } from 'pino'
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
 import { openNodeTls } from '../../../launcher/node/node-tls.ts'
-import { foundCluster } from '../../../launcher/node/prepare.ts'
+import { foundAmongPeers, foundCluster } from '../../../launcher/node/prepare.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption } from '../../options/option-kinds.ts'
+import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { printToStderr, printToStdout } from '../../output/print.ts'
-import { nodeAddressOptions, parseNodeAddressOptions } from './address-options.ts'
+import { nodeAddressOptions, parseNodeAddressOptions, parsePeers } from './address-options.ts'
 
 export const initNodeCommand = defineCommand({
   command: 'init',
   describe: 'Create a cluster: prepare the directory of its first node, and print the token for the others',
   options: {
     ...nodeAddressOptions,
+    peers: stringOption(
+      'The --peers of nodes that run and wait, this machine’s among them. The first of them founds the cluster, if all answer that they are empty',
+    ),
     insecure: flagOption(
       'Create a cluster without TLS. Anyone who can read its network traffic gets all data and all rights',
     ),
@@ -31,6 +34,14 @@ export const initNodeCommand = defineCommand({
     const directory = new NodeDirectory(args.data)
     const options = { ...address, isPlain: args.insecure, logger: pino({ level: 'silent' }) }
     const tls = files && (await openNodeTls(directory, { ...options, tls: files }))
+    if (args.peers !== undefined) {
+      if (args.insecure) throw new UsageError('nodes with --peers always use TLS: leave out --insecure')
+      const addresses = parsePeers({ ...args, peers: args.peers })
+      await foundAmongPeers(directory, { ...options, addresses }, tls)
+      return printToStderr(
+        'A new cluster was created. The nodes join it now: `catenary health` shows when they have.',
+      )
+    }
     const token = await foundCluster(directory, options, tls)
     directory.close()
     const kind = args.insecure ? 'without encryption ' : ''

@@ -35,7 +35,10 @@ export const listNodesCommand = defineCommand({
           node: name,
           host,
           data: describeServer(metadata, name),
-          coordinator: describeCoordinator(seen.find((one) => one.client === coordinator)),
+          coordinator: describeCoordinator(
+            seen.find((one) => one.client === coordinator),
+            metadata.servers.has(name),
+          ),
         }))
       if (args.json) printJson(rows)
       else printToStdout(formatTable(['node', 'host', 'data', 'coordinator'], rows.map(Object.values)))
@@ -56,8 +59,8 @@ export function describeServer(metadata: ClusterMetadata, server: string): strin
   return serves.length === 0 ? 'joining' : `serves ${count}, is joining others`
 }
 
-function describeCoordinator(seen: CoordinatorProbeResult | undefined): string {
+function describeCoordinator(seen: CoordinatorProbeResult | undefined, hasSession: boolean): string {
   if (seen === undefined) return 'none'
-  if (!seen.answers) return 'down'
+  if (!seen.answers) return hasSession ? 'does not answer' : 'down'
   return seen.state === 'observer' ? 'learner, no vote' : seen.state
 }

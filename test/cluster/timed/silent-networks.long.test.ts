@@ -6,7 +6,7 @@ import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
 import { readTrimmedFile } from '../../../launcher/node/node-directory.ts'
 import { joinTokenIn } from '../../support/join-token.ts'
-import { startNameServer } from '../../support/name-server.ts'
+import { namesIn, startNameServer } from '../../support/name-server.ts'
 import { clientOf, directory, init, node, REDUNDANT, type Run, root, useNodes } from '../../support/nodes.ts'
 import { NamespaceNetwork } from '../../torture/network.ts'
 
@@ -123,7 +123,7 @@ test('writes go on when a node dies, and lookups of its name hang', async () => 
   const network = await openNetwork()
   const addresses = new Map(NODES.map((name) => [name, network.site(name).host]))
   const nameServer = network.site('clients').host
-  const socket = await startNameServer(nameServer, addresses)
+  const socket = await startNameServer(nameServer, namesIn(addresses))
   onTestFinished(() => void socket.close())
   const file = join(root, 'resolv.conf')
   writeFileSync(file, `nameserver ${nameServer}\noptions timeout:30 attempts:5\n`)

@@ -11,7 +11,7 @@ async function listener(more: Partial<Parameters<typeof openHttpListener>[0]> = 
     status: () => ({}),
     unhealthy: () => null,
     unready: () => null,
-    metrics: () => Promise.reject(new Error('no metrics')),
+    metrics: { contentType: 'text/plain', text: () => Promise.reject(new Error('no metrics')) },
     routes: { '/backup': (_, response) => response.end('all data') },
     ...more,
   })

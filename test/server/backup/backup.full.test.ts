@@ -87,7 +87,7 @@ async function start(name: string, clusterId: string, chains = 2, logger = SILEN
     status: () => server.status(),
     unhealthy: () => null,
     unready: () => null,
-    metrics: async () => ({ contentType: 'text/plain', text: async () => '' }),
+    metrics: { contentType: 'text/plain', text: async () => '' },
     routes: { '/backup': backupRoute({ server, clusterId, logger }) },
   })
   const registration = {

@@ -12,7 +12,7 @@ beforeAll(async () => {
     status: () => ({ well: true }),
     unhealthy: () => problem,
     unready: () => null,
-    metrics: async () => ({ contentType: 'text/plain', text: async () => '' }),
+    metrics: { contentType: 'text/plain', text: async () => '' },
   })
 })
 afterAll(() => listener.close())
@@ -76,7 +76,7 @@ test('who keeps all connections open does not keep out who asks and goes', async
     status: () => ({}),
     unhealthy: () => null,
     unready: () => null,
-    metrics: async () => ({ contentType: 'text/plain', text: () => new Promise<string>(() => {}) }),
+    metrics: { contentType: 'text/plain', text: () => new Promise<string>(() => {}) },
   })
   // One address may use half of the listener's connections, which is two here. This request takes one of
   // them, because its answer never finishes.

@@ -1,0 +1,80 @@
+/**
+ * Lets a command work through one forwarded port, as that of `kubectl port-forward` or `ssh -L`. The cluster's
+ * processes name addresses that this machine does not reach, so the forwarded server connects to them for us.
+ */
+
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { surveyServers } from '../../client/connect.ts'
+import { parseStoreUrl } from '../../client/url.ts'
+import { formatAddress, parseHostPort } from '../../protocol/address.ts'
+import type { Address } from '../../protocol/transport.ts'
+import { dialRoute, dialSocket } from '../../transport/dial-socket.ts'
+import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
+import { TUNNEL_ID_PREFIX, Tunnel } from '../../transport/tunnel.ts'
+import { type ClusterTarget, nativePortCredentials, toConnectOptions } from './target.ts'
+
+const SURVEY_MS = 3000
+const DIRECT_MS = 1500
+
+const decided = new Map<string, Promise<void>>()
+
+/**
+ * Sends all later TLS connections of this process through the target's server, if that is given as one address
+ * which it does not advertise, and none of the advertised ones can be reached. It asks once for each address.
+ */
+export function useForwardedPortIfNeeded(target: ClusterTarget): Promise<void> {
+  const { profile } = target
+  const [given, ...others] = profile === null ? target.servers : parseStoreUrl(profile.url).servers
+  if (given === undefined || others.length > 0 || target.nativeTls === null || target.transport !== 'tcp')
+    return Promise.resolve()
+  const decision = decided.get(given) ?? decide(target, given)
+  decided.set(given, decision)
+  return decision
+}
+
+async function decide(target: ClusterTarget, given: string): Promise<void> {
+  // A profile knows the advertised addresses, which saves a login.
+  const known = target.profile?.servers.filter((address) => address !== given) ?? []
+  if (await reachesAny(known.flatMap((address) => parseHostPort(address) ?? []))) return
+  const options = toConnectOptions({ ...target, servers: [given] })
+  const [map] = (await surveyServers(options, Math.min(SURVEY_MS, target.timeoutMs))).values()
+  const advertised = Object.values(map?.addresses ?? {})
+  const forwarded = parseHostPort(given)
+  if (forwarded === null || advertised.length === 0 || advertised.map(formatAddress).includes(given)) return
+  if (await reachesAny(advertised)) return
+  dialRoute.open = (address) =>
+    formatAddress(address) === given ? undefined : openTunnel(target, { forwarded, address })
+}
+
+async function reachesAny(addresses: readonly Address[]): Promise<boolean> {
+  const sockets = addresses.map((address) => dialSocket(address, null))
+  const signal = AbortSignal.timeout(DIRECT_MS)
+  const connects = sockets.map((socket) => once(socket, 'connect', { signal }))
+  const isReached = await Promise.any(connects).then(Boolean, () => false)
+  for (const socket of sockets) socket.on('error', () => {}).destroy()
+  return isReached
+}
+
+function openTunnel(
+  target: ClusterTarget,
+  { forwarded, address }: Record<'forwarded' | 'address', Address>,
+): Tunnel {
+  const PEER = '@forwarded'
+  const credentials = nativePortCredentials(target)
+  const tunnel = new Tunnel((payload) => transport.send(PEER, payload))
+  tunnel.allowHalfOpen = false // as with a socket, the end of the target closes the connection
+  const transport = openTcpClientTransport({
+    self: TUNNEL_ID_PREFIX + randomBytes(8).toString('hex'),
+    cluster: target.cluster,
+    ...(credentials && { credentials }),
+    ...(target.nativeTls && { tls: target.nativeTls }),
+    events: {
+      onPayload: (_, payload) => tunnel.onPayload(payload),
+      onDown: (_, reason) => void tunnel.destroy(new Error(reason)),
+    },
+  })
+  transport.setAddress(PEER, forwarded)
+  transport.send(PEER, Buffer.from(formatAddress(address)))
+  return tunnel.once('close', () => void transport.close())
+}

@@ -1,0 +1,12 @@
+# "Kubernetes" in docs/LARGE-CLUSTERS.md has the commands. Write your image and your number of nodes here.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources: [services.yaml, statefulset.yaml]
+labels:
+  - pairs: { app.kubernetes.io/name: catenary }
+    includeSelectors: true
+images:
+  - { name: catenary, newName: registry.example/catenary, newTag: 0.3.0 }
+# Keep this at the number that you scale to, or the next `kubectl apply` undoes that.
+replicas:
+  - { name: catenary, count: 3 }

@@ -1,0 +1,114 @@
+/**
+ * Lets nodes that all have the secret and the same list of peers find each other without tokens, as the pods
+ * of a StatefulSet must (docs/architecture/nodes.md). They send the messages of a join.
+ */
+import { isIP } from 'node:net'
+import { formatAddress } from '../../protocol/address.ts'
+import type { Address } from '../../protocol/transport.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { asError } from '../../runtime/as-error.ts'
+import type { ClusterSecret } from '../../runtime/security/secret.ts'
+import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
+import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
+import { lookUpName } from '../../transport/name-lookup.ts'
+import { outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
+import { exchangeJoinMessages } from './ask-to-join.ts'
+import type { JoinDecision } from './join-messages.ts'
+import { deriveTokenKey, type JoinToken, PEER_TOKEN } from './token.ts'
+
+/** What a node needs to ask its peers. */
+export interface Peers {
+  /** Their http ports. A name stands for all of its addresses. */
+  readonly addresses: readonly Address[]
+  readonly host: string
+  readonly secret: ClusterSecret
+  readonly tls: ProcessTlsCertificates
+}
+
+export interface PeerAnswer {
+  /** The peer's address, for messages. */
+  readonly peer: string
+  /** Its answer, or why there is none. */
+  readonly verdict: JoinDecision
+  /** A token for a join through this peer. Absent if its name has no address. */
+  readonly token?: JoinToken
+}
+
+/** A node that has a cluster may take five seconds to say that it does not reach the coordinators. */
+const ANSWER_MS = 8000
+
+/** Asks every address of every peer whether it is empty, or else for its cluster. That changes nothing there. */
+export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
+  const ofName = async ({ host, port }: Address): Promise<PeerAnswer[]> => {
+    const found = await lookUpName(host).catch(() => [])
+    const peer = formatAddress({ host, port })
+    if (found.length === 0) return [{ peer, verdict: { problem: 'this name has no address' } }]
+    return Promise.all(
+      found.map(async ({ address }) => {
+        const token = peerToken(peers, { host: address, port }, host)
+        const verdict = await ask(peers, token, { timeoutMs: ANSWER_MS })
+        return { peer: found.length === 1 ? peer : `${peer} at ${address}`, verdict, token }
+      }),
+    )
+  }
+  return (await Promise.all(peers.addresses.map(ofName))).flat()
+}
+
+/**
+ * Asks the first peer to found a cluster. It does so only if every peer answers that it is empty. No other
+ * peer ever founds one, so two of these calls cannot both succeed.
+ *
+ * @throws if it has not done so.
+ */
+export async function askFirstPeerToFound(peers: Peers): Promise<void> {
+  const [first] = peers.addresses
+  if (first === undefined) throw new Error('--peers names no peer')
+  const verdict = await ask(peers, peerToken(peers, first, first.host), {
+    founds: true,
+    timeoutMs: 3 * ANSWER_MS,
+  })
+  if ('hasFounded' in verdict) return
+  throw new Error(`no cluster was founded: ${describeAnswer({ peer: formatAddress(first), verdict })}`)
+}
+
+export const describeAnswer = ({ peer, verdict }: PeerAnswer): string =>
+  'problem' in verdict
+    ? `${peer}: ${verdict.problem}`
+    : `${peer} ${'isEmpty' in verdict ? 'is empty' : 'belongs to a cluster'}`
+
+const peerToken = ({ secret, tls }: Peers, address: Address, name: string): JoinToken => ({
+  ...PEER_TOKEN,
+  key: deriveTokenKey(secret, PEER_TOKEN),
+  usesTls: true,
+  caPin: tls.files === null ? clusterCaFingerprint(tls.ca ?? '') : null,
+  address,
+  ...(isIP(name) === 0 && { servername: name }),
+})
+
+async function ask(
+  { host, tls }: Peers,
+  token: JoinToken,
+  { founds, timeoutMs }: { readonly founds?: true; readonly timeoutMs: number },
+): Promise<JoinDecision> {
+  // Without ports, the peer does not dial back.
+  const application = {
+    host,
+    ports: [],
+    challenge: '',
+    answer: '',
+    protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
+    ...(founds && { founds }),
+  }
+  try {
+    const reply = await exchangeJoinMessages(token, application, { tls, timeoutMs })
+    if (typeof reply !== 'string') return reply
+    return {
+      problem:
+        reply === 'busy'
+          ? 'it belongs to a cluster, and does not reach the coordinators'
+          : 'it is not a node with this secret',
+    }
+  } catch (error) {
+    return { problem: outboundTlsFailureText(asError(error)) }
+  }
+}

@@ -1,0 +1,154 @@
+/** A node looks after its coordinator, and five nodes may all run one. */
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { submitDrainOrder } from '../../launcher/cluster/manager-orders.ts'
+import { withTemporarySession } from '../../launcher/node/sessions.ts'
+import {
+  clientOf,
+  command,
+  directory,
+  found,
+  node,
+  REDUNDANT,
+  type Run,
+  rolesAt,
+  sessionAt,
+  tokenOf,
+  useNodes,
+} from '../support/nodes.ts'
+
+useNodes()
+
+/** Starts the nodes a, b, c and so on, which get the names n1, n2, n3. */
+async function startNodes(count: number): Promise<Record<string, Run>> {
+  const runs: Record<string, Run> = { a: await found('a') }
+  for (const name of [...'bcde'].slice(0, count - 1)) {
+    runs[name] = node(name, { join: await tokenOf('a') })
+    await runs[name].says('is ready')
+  }
+  await runs['a']?.says(REDUNDANT)
+  return runs
+}
+
+const voters = (...numbers: number[]) => numbers.map((number) => `${number} participant`)
+const untilVoters = (through: string, ...numbers: number[]) =>
+  expect.poll(async () => (await rolesAt(through))?.sort(), { timeout: 120_000 }).toEqual(voters(...numbers))
+const health = async (through: string) => (await command('health', [through])).output
+const untilHealthy = (through: string) => expect.poll(() => health(through)).toContain('all is well')
+const idOf = (path: string) => JSON.parse(readFileSync(join(path, 'identity.json'), 'utf8')).dataId
+
+function flipBitInLog(name: string): void {
+  const folder = join(directory(name).coordinatorPath, 'wal')
+  const file = join(folder, readdirSync(folder).sort()[0] ?? '')
+  const start = readFileSync(file).subarray(0, 300)
+  start.writeUInt8(start.readUInt8(299) ^ 1, 299)
+  writeFileSync(file, start, { flag: 'r+' })
+}
+
+test('a node replaces a coordinator that is damaged while it runs or is stopped, emptied or deleted', async () => {
+  const runs = await startNodes(3)
+  const client = await clientOf(['a', 'b', 'c'])
+  await client.put('key', 'value')
+  const heals = async (
+    name: string,
+    damage: (path: string) => void,
+    { isStopped }: { isStopped: boolean },
+  ) => {
+    const { coordinatorPath, serverPath, path, state } = directory(name)
+    const before = { coordinator: idOf(coordinatorPath), server: idOf(serverPath) }
+    if (isStopped) await runs[name]?.end('SIGTERM')
+    damage(coordinatorPath)
+    if (isStopped) runs[name] = node(name)
+    await runs[name]?.says('This node replaces its coordinator')
+    await expect.poll(() => idOf(coordinatorPath)).not.toBe(before.coordinator)
+    await expect.poll(() => probe(name)).toBe('ok\n')
+    await untilVoters(name, 1, 2, 3)
+    await untilHealthy(name)
+    expect([directory(name).state.number, idOf(serverPath)]).toEqual([state.number, before.server])
+    return {
+      before,
+      aside: () => readdirSync(join(path, 'aside')).map((one) => idOf(join(path, 'aside', one))),
+    }
+  }
+
+  const running = await heals('a', () => flipBitInLog('a'), { isStopped: false })
+  expect(running.aside()).toEqual([running.before.coordinator])
+  const stopped = await heals('b', () => flipBitInLog('b'), { isStopped: true })
+  expect(stopped.aside()).toEqual([stopped.before.coordinator])
+  const remove = (path: string) => rmSync(path, { recursive: true })
+  await heals('c', (path) => [remove(path), mkdirSync(path)], { isStopped: true })
+  await heals('a', remove, { isStopped: true })
+
+  // All three coordinators are new by now, and have the whole tree.
+  await Promise.all(Object.values(runs).map((run) => run.end('SIGKILL')))
+  await Promise.all(['a', 'b', 'c'].map((name) => node(name).says(REDUNDANT)))
+  expect((await (await clientOf(['b'])).get('key'))?.text()).toBe('value')
+})
+
+function probe(name: string): Promise<string> {
+  const { host, ports } = directory(name).state
+  return fetch(`http://${host}:${ports['http-port']}/syncedz`).then((response) => response.text(), String)
+}
+
+test('a damaged coordinator keeps working while the others have no majority, and health names it', async () => {
+  const runs = await startNodes(3)
+  await runs['c']?.end('SIGKILL')
+  const before = idOf(directory('a').coordinatorPath)
+  flipBitInLog('a')
+  await expect.poll(() => health('b')).toContain('! coordinator n1 has damaged files')
+  await expect.poll(() => probe('a')).toContain('its coordinator: log segment')
+  expect(await command('settings --silence-timeout 2000', ['a'])).toMatchObject({ status: 0 })
+  expect(idOf(directory('a').coordinatorPath)).toBe(before)
+  node('c')
+  await expect.poll(() => idOf(directory('a').coordinatorPath)).not.toBe(before)
+  await untilHealthy('a')
+})
+
+test('a node gets its coordinator back when an interrupted removal is undone', async () => {
+  const runs = await startNodes(3)
+  await withTemporarySession(sessionAt('a'), async (client) => {
+    await submitDrainOrder(client, 'n3', 'at-once')
+    await client.reconfig({ leaving: '3' })
+  })
+  await runs['c']?.says('was removed from the ensemble')
+  await expect
+    .poll(() => health('a'))
+    .toContain('! n3 runs no coordinator: it starts one unless it is drained')
+  await untilVoters('a', 1, 2)
+  expect(await command('chain add n3', ['a'])).toMatchObject({ status: 0 })
+  await untilVoters('a', 1, 2, 3)
+  await untilHealthy('a')
+})
+
+test('five nodes with five voters survive the loss of any two, and go back to three', async () => {
+  const runs = await startNodes(5)
+  const names = Object.keys(runs)
+  expect(await command('scale --coordinators 4', names)).toMatchObject({ status: 2 })
+  expect(await command('scale --coordinators 5 --wait', names)).toMatchObject({ status: 0 })
+  await runs['a']?.says('Any two nodes may fail')
+  const client = await clientOf(names)
+  const keys: string[] = []
+  for (const pair of names.flatMap((one, i) => names.slice(i + 1).map((other) => [one, other]))) {
+    const others = names.filter((name) => !pair.includes(name))
+    await client.put(`before ${pair}`, 'value')
+    await Promise.all(pair.map((name) => runs[name]?.end('SIGKILL')))
+    await client.put(`during ${pair}`, 'value')
+    keys.push(`before ${pair}`, `during ${pair}`)
+    expect(await client.getMany(keys)).not.toContain(null)
+    await withTemporarySession(sessionAt(others[0] ?? ''), (session) =>
+      session.create(`/${pair.join('')}`, null),
+    )
+    for (const name of pair) runs[name] = node(name)
+    await expect.poll(() => Promise.all(names.map(probe))).toEqual(names.map(() => 'ok\n'))
+  }
+
+  // The coordinator of a node that is down leaves first.
+  await runs['b']?.end('SIGKILL')
+  await expect.poll(() => health('a')).toContain('n2 at 127.0.0.1 is down')
+  expect(await command('scale --coordinators 3 --wait', ['a'])).toMatchObject({ status: 0 })
+  await untilVoters('a', 1, 3, 4)
+  await node('b').says('was removed from the ensemble')
+  expect(await command('scale --coordinators 5 --wait', ['a'])).toMatchObject({ status: 0 })
+  await untilHealthy('b')
+})

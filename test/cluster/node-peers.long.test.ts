@@ -1,0 +1,194 @@
+/** Nodes with `--peers`, and how clients reach nodes under other addresses. The pods have a test of their own. */
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { chmodSync, cpSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { connect as connectTls } from 'node:tls'
+import { expect, test } from 'vitest'
+import { findFreePorts } from '../../launcher/free-ports.ts'
+import { generateSecret } from '../../runtime/security/secret.ts'
+import {
+  caOf,
+  clientOf,
+  command,
+  directory,
+  found,
+  init,
+  node,
+  PROGRAM,
+  passwordOf,
+  REDUNDANT,
+  Run,
+  refused,
+  root,
+  tokenOf,
+  useNodes,
+} from '../support/nodes.ts'
+import { NODE_NAMES, ThreeNodes } from '../support/three-nodes.ts'
+
+useNodes()
+
+/** Returns the options of the peers a, b and c. */
+async function peerOptions() {
+  const ports = await findFreePorts(6)
+  const secretFile = join(root, 'secret')
+  writeFileSync(secretFile, `tls.${generateSecret()}`, { mode: 0o600 })
+  const peers = ports
+    .slice(0, 3)
+    .map((port) => `127.0.0.1:${port}`)
+    .join()
+  const placeOf = (name: string) => {
+    const i = NODE_NAMES.indexOf(name)
+    return { peers, 'http-port': ports[i] ?? 0, port: ports[i + 3] ?? 0 }
+  }
+  return {
+    secretFile,
+    start: (name: string) => node(name, { ...placeOf(name), 'secret-file': secretFile }),
+    initAt: (name: string) => init(name, placeOf(name)),
+  }
+}
+
+test('of two commands at once, one founds the cluster, and none does after that', async () => {
+  const { start, initAt, secretFile } = await peerOptions()
+  await refused(initAt('a'), 'no node waits')
+  const runs = ['a', 'b'].map(start)
+  await Promise.all(runs.map((run) => run.says('Waiting to join')))
+  await refused(initAt('b'), 'not every peer has answered that it is empty')
+  runs.push(start('c'))
+  await Promise.all(runs.map((run) => run.says('all peers are empty')))
+  expect((await Promise.all(['b', 'c'].map((name) => initAt(name).status))).sort()).toEqual([0, 1])
+  await Promise.all(runs.map((run) => run.says(REDUNDANT)))
+  expect(runs[0]?.output).not.toContain('--join')
+  await (await clientOf(NODE_NAMES)).put('key', 'value')
+  const { clusterId } = directory('a').state
+
+  // All stop, and the first peer loses its directory. It neither founds a cluster, nor removes anything alone.
+  await Promise.all(runs.map((run) => run.end('SIGKILL')))
+  renameSync(join(root, 'a'), join(root, 'old'))
+  const empty = start('a')
+  await empty.says('Waiting to join')
+  await refused(initAt('a'), 'not every peer has answered that it is empty')
+  const others = ['b', 'c'].map(start)
+  await empty.says('n1 had this address, and has lost its directory')
+  await empty.says(REDUNDANT)
+  expect(directory('a').state).toMatchObject({ number: 4, clusterId })
+  expect((await command('get key', ['a'])).output).toBe('value\n')
+
+  // The old directory returns in place of the new one, and takes no part.
+  await empty.end('SIGKILL')
+  rmSync(join(root, 'a'), { recursive: true })
+  cpSync(join(root, 'old'), join(root, 'a'), { recursive: true })
+  const old = start('a')
+  expect([await old.status, old.output]).toEqual([0, expect.stringContaining('n1 was removed')])
+  await refused(start('a'), 'n1 was removed')
+
+  await others[0]?.end('SIGTERM')
+  writeFileSync(secretFile, `tls.${generateSecret()}`)
+  await refused(start('b'), 'is not the secret that this node has used')
+})
+
+test('an empty peer does not remove the node that may have the last copy', async () => {
+  const { start, initAt } = await peerOptions()
+  const runs = NODE_NAMES.map(start)
+  await Promise.all(runs.map((run) => run.says('all peers are empty')))
+  expect(await initAt('a').status).toBe(0)
+  await Promise.all(runs.map((run) => run.says(REDUNDANT)))
+  expect(await command('scale --replicas 1 --yes --wait', ['a'])).toMatchObject({ status: 0 })
+  const listed: { node: string; data: string }[] = JSON.parse(
+    (await command('node list --json', ['a'])).output,
+  )
+  const holder = listed.find(({ data }) => data === 'serves c0')?.node
+  const index = NODE_NAMES.findIndex((name) => `n${directory(name).state.number}` === holder)
+  const name = NODE_NAMES[index] ?? ''
+  await runs[index]?.end('SIGKILL')
+  renameSync(join(root, name), join(root, 'old'))
+  await start(name).says(`Waiting to join: ${holder} may have the last copy of c0`)
+  expect(directory(name).hasNode).toBe(false)
+})
+
+test('a node starts after its files were opened to the group, and beside the variables of a Service', async () => {
+  await (await found('a')).end('SIGTERM')
+  const { secretFile } = directory('a')
+  chmodSync(secretFile, 0o660)
+  const links = 'export CATENARY_PORT=tcp://10.96.0.7:6379 CATENARY_REDIS_PORT=tcp://10.96.0.8:6379'
+  const run = new Run(['node', '--data', directory('a').path, '--host', '127.0.0.1'], links)
+  await run.says('is ready')
+  expect(statSync(secretFile).mode & 0o777).toBe(0o600)
+  await run.end('SIGTERM')
+  chmodSync(secretFile, 0o644)
+  await refused(node('a'), 'other users of this machine can read it')
+})
+
+test('the certificates of both processes have the further names', async () => {
+  expect(await init('a').status).toBe(0)
+  await refused(node('a', { 'tls-names': 'no name' }), '--tls-names: "no name" is neither', 2)
+  await node('a', { 'tls-names': 'store.example,*.pods.example,192.0.2.7' }).says('is ready')
+  const { ports } = directory('a').state
+  const handshake = (port: number, servername: string) => {
+    const socket = connectTls({ host: '127.0.0.1', port, servername, ...caOf('a') })
+    return once(socket, 'secureConnect')
+      .then(() => socket.getPeerX509Certificate()?.checkIP('192.0.2.7'), String)
+      .finally(() => socket.destroy())
+  }
+  for (const port of [ports['redis-port'], ports['coordinator-port']]) {
+    expect(await handshake(port, 'store.example')).toBe('192.0.2.7')
+    expect(await handshake(port, 'a.pods.example')).toBe('192.0.2.7')
+    expect(await handshake(port, 'other.example')).toContain('altnames')
+  }
+})
+
+test('copies leave a machine that has two when there is another, and health names what is left', async () => {
+  await found('a')
+  const join = await tokenOf('a')
+  for (const name of ['b', 'c']) await node(name, { join }).says('is ready')
+  const health = async () => (await command('health', ['a'])).output
+  await expect.poll(health).toMatch(/All copies of the data are on one machine\.\nall is well/)
+  await node('d', { join, host: '127.0.0.2' }).says('is ready')
+  await expect.poll(health).toMatch(/! c0 has 2 of its 3 copies on the machine 127.0.0.1.*\n1 to look at/)
+  await node('e', { join, host: '127.0.0.3' }).says('is ready')
+  await expect.poll(health).toContain('all is well')
+})
+
+test('health tells a node of another cluster from one that is down', async () => {
+  await found('a')
+  const join = await tokenOf('a')
+  await node('b', { join }).says('is ready')
+  const c = node('c', { join })
+  await c.says(REDUNDANT)
+  await c.end('SIGKILL')
+  await found('other', directory('c').state.ports)
+  await expect
+    .poll(async () => (await command('health', ['a'])).output)
+    .toContain('! n3 at 127.0.0.1 has lost its address to a node of another cluster')
+})
+
+test.runIf(process.getuid?.() === 0)('commands work through one forwarded port', async () => {
+  const nodes = await ThreeNodes.start()
+  await nodes.untilServing(NODE_NAMES)
+  // The commands run in a network namespace that reaches nothing. A Unix socket leads from its port 7001 to c.
+  const [socket, value, backup] = ['socket', 'value', 'backup'].map((name) => join(root, 'a', name))
+  const forward = (from: string, to: string) =>
+    `net.createServer((near) => stream.pipeline(near, net.connect(${to}), near, () => {})).listen(${from})`
+  new Run(
+    [forward(`'${socket}'`, `${directory('c').state.ports.port}, '${nodes.hostOf('c')}'`)],
+    ':',
+    '--eval',
+  )
+  writeFileSync(value ?? '', randomBytes(500_000).toString('hex'))
+  const asApp = `--url catenarys://app:${passwordOf('app')}@127.0.0.1`
+  const script = `
+    ip link set lo up
+    "$0" --eval "${forward('7001', `'${socket}'`)}" &
+    trap "kill $!" EXIT
+    catenary() { "$0" ${PROGRAM} "$@"; }
+    for key in 1 2 3 4 5; do catenary put $key - ${asApp} < ${value}; done
+    catenary get 3 ${asApp} | cmp -n 1000000 - ${value}
+    catenary login catenarys://admin@127.0.0.1 --password-file ${directory('a').passwordFile('admin')}
+    catenary health --timeout 20s
+    catenary node list
+    catenary backup ${backup}
+    catenary backup verify ${backup}`
+  const run = new Run([], 'exec unshare --net bash -ec "$2" "$1"', script)
+  expect(await run.status, run.output).toBe(0)
+  expect(run.output).toMatch(/all is well.*n3 .* serves c0/s)
+})
