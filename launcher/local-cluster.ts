@@ -1,4 +1,4 @@
-/** Runs a whole cluster as child processes on loopback, for `startStore`, the demo, tests and benchmarks. */
+/** Runs separate coordinators and servers as child processes, for `startStore`, experiments and tests. */
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

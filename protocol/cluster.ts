@@ -51,8 +51,8 @@ export interface ClusterOptions {
    */
   readonly placement?: SitePlacement
   /**
-   * How many nodes run a coordinator. If it is absent, three do, and no node removes a further coordinator that
-   * an operator has added.
+   * How many nodes run a coordinator. If it is absent, three do, and no node removes a further coordinator
+   * that an operator has added.
    */
   readonly coordinators?: (typeof COORDINATOR_COUNTS)[number]
   readonly durability: Durability

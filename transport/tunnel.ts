@@ -5,7 +5,9 @@
 import { Duplex } from 'node:stream'
 import { FrameError } from '../protocol/frame.ts'
 
-/** A connection under an id with this prefix carries a tunnel. Its first payload is the target, `host:port`. */
+/**
+ * A connection under an id with this prefix carries a tunnel. Its first payload is the target, `host:port`.
+ */
 export const TUNNEL_ID_PREFIX = 'tunnel-'
 
 /** The first byte of each later payload. An `end` is followed by the text of an error, or by nothing. */

@@ -3,6 +3,7 @@
  * lost.
  */
 
+import { once } from 'node:events'
 import { existsSync, mkdtempSync, readdirSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -10,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import cliProgress from 'cli-progress'
 import { type Client, connect } from '../../client/index.ts'
-import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
+import { type LocalNodes, startLocalNodes } from '../../launcher/local-nodes.ts'
 import { resolvePackageFilePath } from '../../launcher/package-file.ts'
 import type { RunningLabServer } from '../../learn/page/serve/open-lab.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -52,18 +53,18 @@ export async function runDemo(options: DemoOptions): Promise<number> {
       `--data: ${options.data} is not empty, and the demo needs a new cluster for its count`,
     )
   const directory = options.data ?? mkdtempSync(join(tmpdir(), 'catenary-demo-'))
-  let cluster: LocalCluster | null = null
+  let cluster: LocalNodes | null = null
   let lab: RunningLabServer | null = null
   let busy: string | null = 'the demo breaks things by itself until it has printed its result'
-  const interrupted = new Promise<void>((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve())
-  })
+  const stop = new AbortController()
+  const interrupted = once(stop.signal, 'abort')
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => stop.abort())
   try {
     printToStdout(`${DEMO_INTRODUCTION_TEXT}\n`)
     printToStdout(`Data and logs: ${directory}${options.data === null ? ' (removed at the end)' : ''}`)
     const entry = resolvePackageFilePath('dist/cli/main.js')
-    cluster = await prepareLocalCluster({ directory, entry, redis: 'cluster' })
-    for (const process of cluster.processes) process.start()
+    const wordsOf = () => ['--log-level=info']
+    cluster = await startLocalNodes({ directory, entry, count: 3, wordsOf, signal: stop.signal })
     const cities = (await loadCities()).slice(0, options.cities)
     await cluster.untilWhole()
     lab = await serveDemoWebPage(cluster, () => busy)
@@ -80,22 +81,25 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     busy = null
     if (!options.exit) await interrupted
     return verdict.lost === 0 && verdict.duplicated === 0 && verdict.wrongReads === 0 ? 0 : 1
+  } catch (error) {
+    if (stop.signal.aborted) return EXIT_CODE_INTERRUPTED
+    throw error
   } finally {
     await lab?.close()
-    await cluster?.stop()
-    if (options.data === null) await rm(directory, { recursive: true, force: true })
+    await Promise.all(cluster?.nodes.map((node) => (options.data === null ? node.kill() : node.stop())) ?? [])
+    if (options.data === null) await rm(directory, { recursive: true, force: true, maxRetries: 5 })
   }
 }
 
-async function story(cluster: LocalCluster, cities: readonly CityRecord[]): Promise<DemoVerdict> {
-  const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
-  printToStdout(`Started a chain of 3 servers, ${members.join(' -> ')}, and 3 coordinators that repair it.`)
-  const open = () => connect({ servers: cluster.clientServers, timeoutMs: 20_000 })
+async function story(cluster: LocalNodes, cities: readonly CityRecord[]): Promise<DemoVerdict> {
+  const members = (await cluster.members()).map(({ name }) => name)
+  printToStdout(`Started 3 nodes with TLS. They form the chain ${members.join(' -> ')}, and repair it.`)
+  const open = () => connect({ ...cluster.connectOptions, timeoutMs: 20_000 })
   const clients = await Promise.all([open(), ...Array.from({ length: CLIENTS - 1 }, open)])
   try {
     await importCities(clients, cities)
     printToStdout(
-      `Stored ${formatCount(cities.length)} cities from GeoNames, each on the disks of all 3 servers.`,
+      `Stored ${formatCount(cities.length)} cities from GeoNames, each on the disks of all 3 nodes.`,
     )
     const load = new DemoWorkload(clients, cities)
     load.start(PAIRS_PER_CLIENT)

@@ -2,7 +2,8 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import { type LocalNode, signalIfAlive } from '../../launcher/local-node.ts'
+import type { LocalNodes } from '../../launcher/local-nodes.ts'
 import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
 import { flipBitInStore } from './flip-bit.ts'
 
@@ -13,7 +14,7 @@ export interface DemoFault {
   suffer(): Promise<string | undefined>
 }
 
-const SERVER_DOWN_MS = 1000
+const NODE_DOWN_MS = 1000
 /** This is longer than leases and sessions last, so the servers really go on without coordinators. */
 const COORDINATORS_DOWN_MS = 4000
 const SLOWER_TIMES = 20
@@ -30,62 +31,77 @@ const BALANCE = 'balance=1000'
 const BALANCE_BYTES = 32 * 1024
 
 /** Chooses one fault after another, each from the chain as the fault before has left it. */
-export async function* generateDemoFaults(cluster: LocalCluster, client: Client): AsyncGenerator<DemoFault> {
+export async function* generateDemoFaults(cluster: LocalNodes, client: Client): AsyncGenerator<DemoFault> {
   const memberAt = async (position: number) => {
-    const member = (await cluster.chain())?.members.at(position)
-    if (member === undefined) throw new Error(`the chain is incomplete; logs are in ${cluster.logDirectory}`)
-    return member.server
+    const member = (await cluster.members()).at(position)
+    if (member === undefined) throw new Error(`the chain is incomplete; logs are in ${cluster.directory}`)
+    return member
   }
   for (const [role, position] of Object.entries({ tail: -1, head: 0 })) {
-    const name = await memberAt(position)
-    yield { what: `kill -9 the ${role}, ${name}`, suffer: () => kill(cluster, [name], SERVER_DOWN_MS) }
+    const node = await memberAt(position)
+    yield { what: `kill -9 the ${role}, ${node.name}`, suffer: () => kill(cluster, node) }
   }
-  const coordinators = cluster.coordinators.map(({ name }) => name)
-  yield { what: 'kill -9 all coordinators', suffer: () => kill(cluster, coordinators, COORDINATORS_DOWN_MS) }
+  yield { what: 'freeze all coordinators', suffer: () => freezeCoordinators(cluster) }
   const [witness, slow] = [await memberAt(0), await memberAt(1)]
   yield {
-    what: `make ${slow} ${SLOWER_TIMES} times slower`,
+    what: `make ${slow.name} ${SLOWER_TIMES} times slower`,
     suffer: () => throttle(cluster, { slow, witness }),
   }
   const damaged = await memberAt(1)
-  yield { what: `flip a bit on ${damaged}'s disk`, suffer: () => flipBit(cluster, damaged, client) }
+  yield { what: `flip a bit on ${damaged.name}'s disk`, suffer: () => flipBit(cluster, damaged, client) }
 }
 
 /** Flips a bit of a value in a member's file, and reads that key until the member has repaired it. */
-async function flipBit(cluster: LocalCluster, name: string, client: Client): Promise<string> {
-  const store = join(cluster.dataDirectory(name), 'chains', 'c0')
+async function flipBit(cluster: LocalNodes, node: LocalNode, client: Client): Promise<string> {
+  const store = join(node.directory.serverPath, 'chains', 'c0')
   await client.put('balance', BALANCE.padEnd(BALANCE_BYTES))
   const isRepaired = async () => {
     const read = (await client.get('balance'))?.text().trimEnd()
     if (read !== BALANCE) throw new Error(`${BALANCE} was read as ${read}`)
-    return (await cluster.serverStatus(name))?.damage?.repairs === 1
+    return (await node.status())?.damage?.repairs === 1
   }
   const wasFlipped = await becomes(async () => flipBitInStore(store, BALANCE, BALANCE.indexOf('1')), 60_000)
   if (!wasFlipped || !(await becomes(isRepaired, REPAIRED_WITHIN_MS)))
-    throw new Error(`${name} was not repaired; logs are in ${cluster.logDirectory}`)
+    throw new Error(`${node.name} was not repaired; logs are in ${cluster.directory}`)
   await cluster.untilWhole()
-  return `Its ${BALANCE} became 9000, which nobody read. ${name} got that row from another server.`
+  return `Its ${BALANCE} became 9000, which nobody read. ${node.name} got that row from another node.`
 }
 
-async function kill(cluster: LocalCluster, names: readonly string[], downMs: number): Promise<undefined> {
-  await Promise.all(names.map((name) => cluster.process(name).kill()))
-  await sleep(downMs)
-  for (const name of names) cluster.process(name).start()
-  if (!(await becomes(async () => (await cluster.manager()) !== null, 60_000)))
-    throw new Error(`the coordinators did not come back; logs are in ${cluster.logDirectory}`)
+/** Kills the data server and the coordinator of a node. */
+async function kill(cluster: LocalNodes, node: LocalNode): Promise<undefined> {
+  await node.kill()
+  await sleep(NODE_DOWN_MS)
+  node.start()
+  await cluster.untilWhole()
+}
+
+/** A killed coordinator would be started again by its node at once. */
+async function freezeCoordinators(cluster: LocalNodes): Promise<undefined> {
+  const pids = cluster.nodes.flatMap(({ coordinatorPid }) => coordinatorPid ?? [])
+  const thaw = () => {
+    for (const pid of pids) signalIfAlive(pid, 'SIGCONT')
+  }
+  process.once('exit', thaw) // a frozen coordinator would not notice that its node has ended
+  for (const pid of pids) signalIfAlive(pid, 'SIGSTOP')
+  await sleep(COORDINATORS_DOWN_MS)
+  thaw()
+  process.off('exit', thaw)
+  const hasManager = async () =>
+    (await cluster.findCoordinator(({ manager }) => manager?.leads === true)) !== null
+  await cluster.until('the coordinators have a manager', hasManager)
   await cluster.untilWhole()
 }
 
 /** Slows a member down until the coordinators have removed it from the chain, as `witness` reports it. */
 async function throttle(
-  cluster: LocalCluster,
-  { slow, witness }: { slow: string; witness: string },
+  cluster: LocalNodes,
+  { slow, witness }: Record<'slow' | 'witness', LocalNode>,
 ): Promise<string> {
-  const { pid } = cluster.process(slow)
-  if (pid === null) throw new Error(`${slow} has stopped; logs are in ${cluster.logDirectory}`)
+  const { pid, name } = slow
+  if (pid === null) throw new Error(`${name} has stopped; logs are in ${cluster.directory}`)
   const isOut = async () => {
-    const [chain] = (await cluster.serverStatus(witness))?.configurations ?? []
-    return chain?.members.every(({ server }) => server !== slow) ?? false
+    const [chain] = (await witness.status())?.configurations ?? []
+    return chain?.members.every(({ server }) => server !== name) ?? false
   }
   const startedMs = performance.now()
   const cure = throttleProcess(pid, { times: SLOWER_TIMES, runMs: RUN_MS })
@@ -93,8 +109,8 @@ async function throttle(
   const seconds = Math.round((performance.now() - startedMs) / 1000)
   await cluster.untilWhole()
   return wasRemoved
-    ? `The coordinators removed ${slow} after ${seconds} s, and took it back when it had recovered.`
-    : `The coordinators kept ${slow} for all ${seconds} s. They do that if the others are slow, too.`
+    ? `The coordinators removed ${name} after ${seconds} s, and took it back when it had recovered.`
+    : `The coordinators kept ${name} for all ${seconds} s. They do that if the others are slow, too.`
 }
 
 async function becomes(condition: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {

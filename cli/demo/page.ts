@@ -1,42 +1,46 @@
-/** The demo's page: its processes, live, with buttons that kill them. */
+/** The demo's page: its nodes, live, with buttons that kill them. */
 
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import type { LocalNodes } from '../../launcher/local-nodes.ts'
 import {
   type LabServerOptions,
   type RunningLabServer,
   startLabServer,
 } from '../../learn/page/serve/open-lab.ts'
 import { collectHealthForLiveView } from '../commands/health.ts'
-import { resolveClusterTarget } from '../target/target.ts'
+import { toHttpCredentials } from '../target/discover-cluster.ts'
+import { nativePortCredentials, resolveClusterTarget } from '../target/target.ts'
 
 const PORT = 8300
 
 /** @param busy - returns the reason why the user may not kill a process now, or null if the user may. */
 export async function serveDemoWebPage(
-  cluster: LocalCluster,
+  cluster: LocalNodes,
   busy: () => string | null,
 ): Promise<RunningLabServer> {
   const names = new Map(
-    [...cluster.coordinators, ...cluster.servers].map(({ name }) => [
-      `${cluster.host(name)}:${cluster.httpPort(name)}`,
-      name,
-    ]),
+    cluster.nodes.flatMap((node) =>
+      (['coordinator-http-port', 'http-port'] as const).map((port) => [node.addressOf(port), node.name]),
+    ),
   )
+  const target = resolveClusterTarget({
+    timeout: '3s',
+    servers: cluster.connectOptions.servers.join(','),
+    'secret-file': cluster.node('n1').directory.secretFile,
+  })
+  const access = toHttpCredentials({ ...target, ticket: null, silence: null })
   const options: Omit<LabServerOptions, 'port'> = {
-    watch: { addresses: [...names.keys()], names },
-    health: () =>
-      collectHealthForLiveView(
-        resolveClusterTarget({
-          timeout: '3s',
-          servers: cluster.clientServers.join(','),
-          coordinator: cluster.coordinatorAddresses.join(','),
-        }),
-      ),
+    watch: {
+      addresses: [...names.keys()],
+      names,
+      credentials: nativePortCredentials(target) ?? {},
+      ...access,
+    },
+    health: ({ coordinators }) => collectHealthForLiveView({ ...target, likelyCoordinators: coordinators }),
     controls: {
       busy,
-      processes: () => cluster.processes.map(({ name, isRunning }) => ({ name, runs: isRunning })),
-      kill: (name) => cluster.process(name).kill(),
-      restart: async (name) => cluster.process(name).start(),
+      processes: () => cluster.nodes.map(({ name, pid }) => ({ name, runs: pid !== null })),
+      kill: (name) => cluster.node(name).kill(),
+      restart: async (name) => cluster.node(name).start(),
     },
   }
   try {

@@ -2,7 +2,7 @@
 
 import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import type { LocalNodes } from '../../launcher/local-nodes.ts'
 import { formatShortDuration } from '../output/print.ts'
 import type { DemoVerdict } from './verify.ts'
 import type { FaultImpactOnRequests } from './workload.ts'
@@ -39,21 +39,22 @@ export function formatDemoVerdict({
     lines.push(`${unknown} increments got no answer, so they may or may not have been applied.`)
   return `${lines.join('\n')}
 
-Each killed process was started again, and caught up before the next fault. All
-processes shared this machine (CPU cores: ${availableParallelism()}), so the times are not a benchmark.`
+Each killed node was started again, and caught up before the next fault. All
+nodes shared this machine (CPU cores: ${availableParallelism()}), so the times are not a benchmark.`
 }
 
 /** Lists what to try with the demo's cluster while it runs. */
 export function formatDemoSuggestions(
-  cluster: LocalCluster,
+  cluster: LocalNodes,
   { page, key }: { page: string; key: string },
 ): string {
-  const address = `--url ${formatStoreUrl({ servers: cluster.clientServers })}`
-  return `The cluster runs until you press Ctrl-C. Watch it, and kill servers yourself:
+  const { app: password } = cluster.logins
+  const url = formatStoreUrl({ servers: cluster.connectOptions.servers, user: 'app', password, tls: {} })
+  return `The cluster runs until you press Ctrl-C. Watch it, and kill nodes yourself:
   ${page}
 Read a city, in another terminal:
-  npx catenary get '${key}' ${address}
-  redis-cli -c -p ${cluster.redisPort('n1')} get '${key}'`
+  npx catenary get '${key}' --url ${url}
+  redis-cli -u redis://app:${password}@${cluster.node('n1').addressOf('redis-port')} get '${key}'`
 }
 
 export const DEMO_NEXT_STEPS_TEXT = `Start a store for your own application:

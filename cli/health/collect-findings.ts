@@ -78,7 +78,8 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
 /** Returns the addresses at which a server of another cluster, or of an older generation, answers. */
 async function findForeignAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
   if (target.clusterId === undefined || target.transport !== 'tcp' || target.servers.length < 2) return []
-  // Without the id, the survey waits for all addresses. With our CA, it also finds servers with another secret.
+  // Without the id, the survey waits for all addresses. With our CA, it also finds servers with another
+  // secret.
   const fingerprint = clusterCaFingerprint(target.tls?.ca ?? '')
   const nativeTls = fingerprint === null ? target.nativeTls : { fingerprint }
   const { clusterId: _, ...options } = toConnectOptions({ ...target, nativeTls })

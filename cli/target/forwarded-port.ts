@@ -1,6 +1,7 @@
 /**
- * Lets a command work through one forwarded port, as that of `kubectl port-forward` or `ssh -L`. The cluster's
- * processes name addresses that this machine does not reach, so the forwarded server connects to them for us.
+ * Lets a command work through one forwarded port, as that of `kubectl port-forward` or `ssh -L`. The
+ * cluster's processes name addresses that this machine does not reach, so the forwarded server connects to
+ * them for us.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -20,8 +21,9 @@ const DIRECT_MS = 1500
 const decided = new Map<string, Promise<void>>()
 
 /**
- * Sends all later TLS connections of this process through the target's server, if that is given as one address
- * which it does not advertise, and none of the advertised ones can be reached. It asks once for each address.
+ * Sends all later TLS connections of this process through the target's server, if that is given as one
+ * address which it does not advertise, and none of the advertised ones can be reached. It asks once for each
+ * address.
  */
 export function useForwardedPortIfNeeded(target: ClusterTarget): Promise<void> {
   const { profile } = target

@@ -1,6 +1,8 @@
 /** Catenary as a system to compare. All its protocols use the same logs, disks and client. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
+import { startLocalNodes } from '../../launcher/local-nodes.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
@@ -64,7 +66,53 @@ export function createCatenarySystemUnderTest(
     },
     missing: async () =>
       missingBuildOutputMessage(ENTRY) ?? (deployed === 'nats' ? missingOrOutdatedNatsMessage() : null),
-    start: (options) => start(flavour, options, hosts),
+    start(options) {
+      // Nodes have no options for other machines, relayed links or slow disks.
+      const isPlain = hosts === null && options.relayedClients === undefined && !options.hasSlowDisk
+      return deployed === 'tcp' && isPlain ? startNodes(options) : start(flavour, options, hosts)
+    },
+  }
+}
+
+/** Starts the store as it is shipped: nodes with all their defaults, and so with TLS and logins. */
+async function startNodes(options: SystemUnderTestOptions): Promise<RunningSystemUnderTest> {
+  const { directory, replicas, chains = 1, signal } = options
+  const durability = CATENARY_DURABILITY_BY_LEVEL[options.durability]
+  const cluster = await startLocalNodes({
+    directory,
+    entry: buildOutputPath(ENTRY),
+    count: replicas,
+    wordsOf: (name) => [`--zone=${name}`],
+    settings: [
+      ['scale', '--replicas', `${replicas}`, '--yes'],
+      ['settings', '--durability', durability.store, '--yes'],
+    ],
+    signal,
+  })
+  try {
+    if (chains > 1) await cluster.command('scale', '--chains', `${chains}`, '--wait')
+    await cluster.untilWhole(replicas)
+  } catch (error) {
+    await cluster.kill()
+    throw error
+  }
+  const statuses = () => Promise.all(cluster.nodes.map((node) => node.status()))
+  const flags = ['catenary node, with TLS', `--durability ${durability.store}`]
+  const client = CATENARY_CLIENT_DESCRIPTION
+  return {
+    record: {
+      kind: 'catenary',
+      version: packageVersion(),
+      replicas,
+      durability: durability.says,
+      flags,
+      client,
+    },
+    servers: cluster.nodes.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
+    members: async () => servingMembersInOrder(await statuses()),
+    replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
+    target: (place) => catenaryLoadTargetSpec({ connect: cluster.connectOptions }, place),
+    stop: () => cluster.kill(),
   }
 }
 

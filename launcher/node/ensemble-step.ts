@@ -54,7 +54,8 @@ export function chooseEnsembleReconcileAction(
   const own = rows.find(
     (row) => row.number === node.number && (hasMoved || hasPortConflictWithNode(node, row)),
   )
-  // A node's next coordinator differs from the former one only in the id of its directory (raft/directories.ts).
+  // A node's next coordinator differs from the former one only in the id of its directory
+  // (raft/directories.ts).
   const mayRenew = !mayGoBackToRelease03(options)
   if (node.coordinator === 'removed') return mayRenew && own === undefined ? { type: 'retire' } : null
   // An observer that an operator has added belongs to no node. It is neither counted nor promoted.

@@ -211,8 +211,8 @@ export class NodeDirectory {
   }
 
   /**
-   * Moves the coordinator's directory into `aside/` durably, and returns its new path. Returns null if there is
-   * no such directory.
+   * Moves the coordinator's directory into `aside/` durably, and returns its new path. Returns null if there
+   * is no such directory.
    */
   setCoordinatorAside(): string | null {
     if (!existsSync(this.coordinatorPath)) return null
@@ -225,8 +225,8 @@ export class NodeDirectory {
   }
 
   /**
-   * Takes back the rights that Kubernetes gives a group whenever it mounts the volume (`fsGroup`). A secret that
-   * everybody could read is left as it is, so that the start reports it.
+   * Takes back the rights that Kubernetes gives a group whenever it mounts the volume (`fsGroup`). A secret
+   * that everybody could read is left as it is, so that the start reports it.
    */
   closeToGroup(): void {
     const mode = statSync(this.secretFile, { throwIfNoEntry: false })?.mode ?? 0

@@ -37,7 +37,9 @@ export interface PeerAnswer {
 /** A node that has a cluster may take five seconds to say that it does not reach the coordinators. */
 const ANSWER_MS = 8000
 
-/** Asks every address of every peer whether it is empty, or else for its cluster. That changes nothing there. */
+/**
+ * Asks every address of every peer whether it is empty, or else for its cluster. That changes nothing there.
+ */
 export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
   const ofName = async ({ host, port }: Address): Promise<PeerAnswer[]> => {
     const found = await lookUpName(host).catch(() => [])

@@ -73,7 +73,10 @@ export interface NodeAddressOptions {
 export interface NodeSetupOptions extends NodeAddressOptions {
   /** The token, or a file that has it or will have it. A directory that has a node needs neither. */
   readonly join: { readonly token: string } | { readonly file: string } | null
-  /** In place of `join`: the http ports of the other nodes, and the file with the secret that all of them have. */
+  /**
+   * In place of `join`: the http ports of the other nodes, and the file with the secret that all of them
+   * have.
+   */
   readonly peers: { readonly addresses: readonly Address[]; readonly secretFile: string } | null
   /** A file in which the node keeps a valid token, or null. */
   readonly tokenFile: string | null
@@ -157,8 +160,8 @@ const guessableSecretText = ({ secretFile }: { readonly secretFile: string }): s
   `${secretFile} was not made by \`catenary secret\`, and one handshake lets anybody guess a chosen secret offline. Use the output of \`echo "tls.$(catenary secret)"\``
 
 /**
- * Whether a secret can be guessed. One that was kept from an earlier cluster, with that cluster's CA, passes: a
- * restore needs the same CA, however weak the secret is, and `health` then warns.
+ * Whether a secret can be guessed. One that was kept from an earlier cluster, with that cluster's CA, passes:
+ * a restore needs the same CA, however weak the secret is, and `health` then warns.
  */
 async function isUnfitForNewCluster(secret: ClusterSecret): Promise<boolean> {
   if (!secret.isGuessable) return false

@@ -24,7 +24,8 @@ export interface NodeRemoval {
 }
 
 /**
- * Drains a node, removes its coordinator, and marks it as removed. The call may be repeated after any failure.
+ * Drains a node, removes its coordinator, and marks it as removed. The call may be repeated after any
+ * failure.
  * @throws if the node may have the last copy of a chain, or the other coordinators would have no majority.
  */
 export async function removeNode(client: CoordinatorClient, removal: NodeRemoval): Promise<void> {

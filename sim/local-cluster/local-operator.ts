@@ -1,6 +1,5 @@
 /**
- * Sends operator commands to the manager of a local cluster. The demo, the torture test and the benchmarks
- * use it.
+ * Sends operator commands to the manager of a local cluster. The comparison and tests use it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'

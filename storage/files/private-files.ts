@@ -40,7 +40,9 @@ export function restrictToOwner(path: string): string | null {
     : `other accounts of this machine may read what is in ${path}: ${error.message}`
 }
 
-/** Goes on after an error, because the root of a volume and its `lost+found` often belong to another account. */
+/**
+ * Goes on after an error, because the root of a volume and its `lost+found` often belong to another account.
+ */
 function restrict(path: string, stat: (path: string) => fs.Stats): Error[] {
   const errors: Error[] = []
   const attempt = <Result>(work: () => Result): Result | undefined => {

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { type Client, connect } from '../../client/index.ts'
 import { medianOrZero } from '../../compare/statistics.ts'
 import { buildOutputPath } from '../../compare/systems/built-files.ts'
-import { startLocalCluster } from '../../launcher/local-cluster.ts'
+import { startLocalNodes } from '../../launcher/local-nodes.ts'
 import { formatFactor, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
 import { inSlices, warmUp } from './slices.ts'
 
@@ -61,14 +61,10 @@ async function compare(clients: readonly [Client, Client], other: Other, outstan
 
 const rounds = Number(process.argv[2] ?? 5)
 const directory = mkdtempSync(join(tmpdir(), 'catenary-cached-reads-'))
-const cluster = await startLocalCluster({
-  directory,
-  entry: buildOutputPath('cli/main.js'),
-  logLevel: 'warn',
-})
+const cluster = await startLocalNodes({ directory, entry: buildOutputPath('cli/main.js'), count: 3 })
 try {
-  const servers = cluster.clientServers
-  const [plain, caching] = [await connect({ servers }), await connect({ servers, cache: true })]
+  const options = cluster.connectOptions
+  const [plain, caching] = [await connect(options), await connect({ ...options, cache: true })]
   for (let n = 0; n < HOT_KEYS; n++) await plain.put(`hot:${n}`, VALUE)
   for (const [name, other] of Object.entries(MIXES)) {
     for (const outstanding of [1, 64]) {

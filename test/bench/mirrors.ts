@@ -5,6 +5,7 @@
  *
  *     npm run bench mirrors -- [rounds]
  */
+
 import { fork, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -13,10 +14,11 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { createClient } from 'redis'
+import type { ConnectOptions } from '../../client/connect.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { medianOrZero } from '../../compare/statistics.ts'
 import { buildOutputPath } from '../../compare/systems/built-files.ts'
-import { startLocalCluster } from '../../launcher/local-cluster.ts'
+import { startLocalNodes } from '../../launcher/local-nodes.ts'
 import { formatFactor, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
 import { inSlices, warmUp } from './slices.ts'
 
@@ -28,20 +30,19 @@ const SLICE_MS = 500
 
 /** What the second process holds. Each mirror has a client of its own, and each client 1,000 watches. */
 interface Holding {
-  readonly servers: readonly string[]
+  readonly store: ConnectOptions
   readonly prefix: string
   readonly mirrors: number
   readonly watches: number
 }
 
 /** Runs in the second process. It reads through its first ten mirrors, and reports the counts when asked. */
-async function hold({ servers, prefix, mirrors, watches }: Holding): Promise<void> {
-  const open = async () =>
-    (await connect({ servers: [...servers] })).view(prefix).mirror({ timeoutMs: 60_000 })
+async function hold({ store, prefix, mirrors, watches }: Holding): Promise<void> {
+  const open = async () => (await connect(store)).view(prefix).mirror({ timeoutMs: 60_000 })
   const opened = []
   for (let n = 0; n < mirrors; n++) opened.push(await open())
   for (let n = 0; n < watches; n += 1000) {
-    const client = await connect({ servers: [...servers] })
+    const client = await connect(store)
     const some = Array.from({ length: 1000 }, (_, i) => client.watch(`idle:${n + i}:`))
     for (const watch of some) void watch.next()
     await Promise.all(some.map((watch) => watch.ready()))
@@ -134,13 +135,13 @@ async function writeMs(client: Client, prefix: string): Promise<number> {
   return medianOrZero(times)
 }
 
-async function compareWrites(client: Client, servers: readonly string[]): Promise<void> {
+async function compareWrites(client: Client, store: ConnectOptions): Promise<void> {
   const measure = (prefix: string) => writeMs(client, prefix)
   await warmUp(['other:'], SLICE_MS, (prefix) => rateOf((n) => client.put(prefix + nameOf(n), VALUE), 8))
   for (const mirrors of [0, 10, 100, 1000]) {
     // A thousand copies of 10,000 keys would not fit into one process.
     const prefix = mirrors > 10 ? 'few:' : 'flag:'
-    await whileHolding({ servers, prefix, mirrors, watches: 0 }, async (stats) => {
+    await whileHolding({ store, prefix, mirrors, watches: 0 }, async (stats) => {
       await medians([prefix], measure)
       const [beside = 0, other = 0] = await medians([prefix, 'other:'], measure)
       console.log(
@@ -162,11 +163,11 @@ async function compareWrites(client: Client, servers: readonly string[]): Promis
   }
 }
 
-async function compareWatches(clients: readonly Client[], servers: readonly string[]): Promise<void> {
+async function compareWatches(clients: readonly Client[], store: ConnectOptions): Promise<void> {
   const measure = (client: Client) => rateOf((n) => client.put(`other:${nameOf(n)}`, VALUE), 64)
   await warmUp(clients, SLICE_MS, measure)
   for (const watches of [0, 10_000])
-    await whileHolding({ servers, prefix: '', mirrors: 0, watches }, async () => {
+    await whileHolding({ store, prefix: '', mirrors: 0, watches }, async () => {
       await medians(clients, measure)
       const [beside = 0, without = 0] = await medians(clients, measure)
       console.log(
@@ -178,23 +179,20 @@ async function compareWatches(clients: readonly Client[], servers: readonly stri
 async function main(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-mirrors-'))
   const start = (name: string) =>
-    startLocalCluster({
-      directory: join(directory, name),
-      entry: buildOutputPath('cli/main.js'),
-      logLevel: 'warn',
-    })
-  const clusters = [await start('first')]
+    startLocalNodes({ directory: join(directory, name), entry: buildOutputPath('cli/main.js'), count: 3 })
+  const first = await start('first')
+  const clusters = [first]
   try {
-    const servers = clusters[0]?.clientServers ?? []
-    const client = await connect({ servers })
+    const store = first.connectOptions
+    const client = await connect(store)
     for (let n = 0; n < KEYS; n += 1000)
       await Promise.all(NAMES.slice(n, n + 1000).map((name) => client.put(`flag:${name}`, VALUE)))
     await compareReads(client, directory)
-    await compareWrites(client, servers)
+    await compareWrites(client, store)
     const second = await start('second')
     clusters.push(second)
-    const clients = [client, await connect({ servers: second.clientServers })]
-    await compareWatches(clients, servers)
+    const clients = [client, await connect(second.connectOptions)]
+    await compareWatches(clients, store)
     await Promise.all(clients.map((each) => each.close()))
   } finally {
     for (const cluster of clusters) await cluster.kill()

@@ -173,7 +173,8 @@ test('what cannot be understood ends with status 2 and says what would be', asyn
 test('nobody there: status 1, and what to do', async () => {
   const store = await catenary(['get', 'k', '--servers', NOBODY, '--timeout', '200ms'])
   expect(store).toMatchObject({ status: 1, stdout: '' })
-  expect(store.stderr).toMatch(/none of the servers .* has answered.*--url.*catenary dev/s)
+  expect(store.stderr).toMatch(/none of the servers .* has answered.*Are they running.*--url/s)
+  expect(store.stderr).not.toContain('catenary dev')
   const ensemble = await catenary(['znode', 'ls', '/', '--coordinator', NOBODY, '--timeout', '200ms'])
   expect(ensemble).toMatchObject({ status: 1, stdout: '' })
   expect(ensemble.stderr).toMatch(/none of the coordinators .* has answered.*--coordinator/s)

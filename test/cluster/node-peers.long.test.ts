@@ -1,4 +1,6 @@
-/** Nodes with `--peers`, and how clients reach nodes under other addresses. The pods have a test of their own. */
+/**
+ * Nodes with `--peers`, and how clients reach nodes under other addresses. The pods have a test of their own.
+ */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { chmodSync, cpSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -62,7 +64,8 @@ test('of two commands at once, one founds the cluster, and none does after that'
   await (await clientOf(NODE_NAMES)).put('key', 'value')
   const { clusterId } = directory('a').state
 
-  // All stop, and the first peer loses its directory. It neither founds a cluster, nor removes anything alone.
+  // All stop, and the first peer loses its directory. It neither founds a cluster, nor removes anything
+  // alone.
   await Promise.all(runs.map((run) => run.end('SIGKILL')))
   renameSync(join(root, 'a'), join(root, 'old'))
   const empty = start('a')
@@ -165,7 +168,8 @@ test('health tells a node of another cluster from one that is down', async () =>
 test.runIf(process.getuid?.() === 0)('commands work through one forwarded port', async () => {
   const nodes = await ThreeNodes.start()
   await nodes.untilServing(NODE_NAMES)
-  // The commands run in a network namespace that reaches nothing. A Unix socket leads from its port 7001 to c.
+  // The commands run in a network namespace that reaches nothing. A Unix socket leads from its port 7001 to
+  // c.
   const [socket, value, backup] = ['socket', 'value', 'backup'].map((name) => join(root, 'a', name))
   const forward = (from: string, to: string) =>
     `net.createServer((near) => stream.pipeline(near, net.connect(${to}), near, () => {})).listen(${from})`

@@ -1,4 +1,6 @@
-/** Runs sites of separate processes, with 80 ms between them. examples.long.test.ts has the runbook for nodes. */
+/**
+ * Runs sites of separate processes, with 80 ms between them. examples.long.test.ts has the runbook for nodes.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

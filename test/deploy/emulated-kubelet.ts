@@ -1,6 +1,6 @@
 /**
- * Does the work of the scheduler, the kubelets and the DNS of a Kubernetes cluster, for one namespace. It runs
- * the pods that the real controllers create, and reports their probes back. Each pod gets a new address.
+ * Does the work of the scheduler, the kubelets and the DNS of a Kubernetes cluster, for one namespace. It
+ * runs the pods that the real controllers create, and reports their probes back. Each pod gets a new address.
  */
 import { execFileSync } from 'node:child_process'
 import type { Socket } from 'node:dgram'

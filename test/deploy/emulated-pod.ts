@@ -1,7 +1,7 @@
 /**
- * Runs the container of a pod in namespaces of its own, as its manifest and Containerfile describe it: with the
- * image's entrypoint as process 1, another user, a read-only root, and the pod's volumes. The image's files are
- * this checkout and this machine's programs.
+ * Runs the container of a pod in namespaces of its own, as its manifest and Containerfile describe it: with
+ * the image's entrypoint as process 1, another user, a read-only root, and the pod's volumes. The image's
+ * files are this checkout and this machine's programs.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { mkdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'

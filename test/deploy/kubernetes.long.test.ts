@@ -1,6 +1,6 @@
 /**
- * Gives deploy/kubernetes to a real kube-apiserver and controller manager, runs their pods in an emulation, and
- * follows "Kubernetes" in docs/LARGE-CLUSTERS.md. This needs root, and micromamba for the programs.
+ * Gives deploy/kubernetes to a real kube-apiserver and controller manager, runs their pods in an emulation,
+ * and follows "Kubernetes" in docs/LARGE-CLUSTERS.md. This needs root, and micromamba for the programs.
  */
 import { execFile, spawnSync } from 'node:child_process'
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -75,7 +75,9 @@ test.runIf(canRun)(
         output: expect.stringMatching(why),
       })
     const applicationOutput = () => kubelet.pod('application').output
-    /** Waits until these pods are new, all is well, and both clients of the application have written again. */
+    /**
+     * Waits until these pods are new, all is well, and both clients of the application have written again.
+     */
     const settle = async (since: number, ...pods: string[]) => {
       const isNew = (name: string) =>
         kubelet.pods.indexOf(kubelet.pod(name)) >= since && kubelet.isReady(kubelet.pod(name))

@@ -1,5 +1,5 @@
-// An application in a pod. It writes numbered keys with the native client, and with ioredis through the Service.
-// At SIGTERM it reads back every acknowledged key, and prints the counts.
+// An application in a pod. It writes numbered keys with the native client, and with ioredis through the
+// Service. At SIGTERM it reads back every acknowledged key, and prints the counts.
 import { setTimeout as sleep } from 'node:timers/promises'
 import Redis from 'ioredis'
 import { connect } from '../../dist/client/index.mjs'

@@ -1,6 +1,14 @@
 /** Computes the cost of faults from the recorded operations. */
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
-import type { InjectedFault } from './faults.ts'
+
+/** A fault that was injected. Its times are on the history recorder's clock. */
+export interface InjectedFault {
+  readonly kind: string
+  readonly what: string
+  readonly fromUs: number
+  /** The time at which the fault ended. The cluster may need longer to recover. */
+  readonly toUs: number
+}
 
 /** Whether an operation, or the event of its call, only reads. */
 export const isRead = ({ input }: { readonly input: { readonly f: string } }): boolean =>

@@ -6,7 +6,6 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import type { ProcessHost } from '../../launcher/local-cluster.ts'
-import type { PartitionDirection } from './faults.ts'
 import { runSystemCommand } from './system-command.ts'
 
 /** Addresses that are reserved for tests of networks (RFC 2544). */
@@ -19,6 +18,9 @@ const PRIORITIES = 32_765
 const NAME = /^catenary-(\d+)-/
 
 const ip = (...args: string[]) => runSystemCommand('ip', args)
+
+/** `in`: packets to the victim vanish. `out`: packets from it vanish. */
+export type PartitionDirection = 'both' | 'in' | 'out'
 
 /** Undoes a change. Calling it more than once does no harm. */
 export type UndoFault = () => Promise<void>

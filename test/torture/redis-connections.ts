@@ -16,6 +16,7 @@ export interface RedisConnection {
 }
 
 export interface SentinelLogin {
+  /** The Redis ports of all nodes. */
   readonly sentinels: readonly Address[]
   readonly username: string
   readonly password: string
@@ -23,15 +24,28 @@ export interface SentinelLogin {
 }
 
 /** Connects ioredis as a client of Redis Cluster, which reads at all replicas. */
-export const connectIoredisCluster = (listeners: readonly Address[]): RedisConnection =>
+export const connectIoredisCluster = ({
+  sentinels,
+  username,
+  password,
+  ca,
+}: SentinelLogin): RedisConnection =>
   overIoredis(
-    new Cluster([...listeners], {
+    new Cluster([...sentinels], {
       scaleReads: 'all',
       slotsRefreshInterval: 1000,
       enableOfflineQueue: false,
       retryDelayOnFailover: 0,
       retryDelayOnClusterDown: 0,
-      redisOptions: { autoResendUnfulfilledCommands: false },
+      // Each node's certificate has its name, so the client must not dial its address instead.
+      dnsLookup: (name, done) => done(null, name),
+      redisOptions: {
+        username,
+        password,
+        tls: { ca },
+        socketTimeout: 2000,
+        autoResendUnfulfilledCommands: false,
+      },
     }),
   )
 

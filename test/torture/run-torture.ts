@@ -1,7 +1,6 @@
 /** The terminal interface of the torture test: progress, a table, a verdict and an exit status. */
 
 import { clearLine, cursorTo } from 'node:readline'
-import { UsageError } from '../../cli/options/parse-values.ts'
 import {
   createInterruptAbortSignal,
   EXIT_CODE_INTERRUPTED,
@@ -11,7 +10,24 @@ import {
 import { truncateLongWords } from '../../sim/checker/explain/text.ts'
 import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { failedOrUnknownPartitions } from './checker.ts'
-import { TortureRefusal, type TortureResult, type TortureTalk } from './torture.ts'
+import type { FaultImpactStats } from './fault-impact.ts'
+
+export interface TortureTalk {
+  say(text: string): void
+  progress(text: string): void
+  /** Aborts the run. The torture then cleans up and throws. */
+  readonly signal: AbortSignal
+}
+
+export interface TortureResult {
+  readonly figures: readonly FaultImpactStats[]
+  /** Null if the history was not checked, because a power cut was allowed to lose writes. */
+  readonly checked: LinearizabilityVerdict | null
+  /** Problems besides the history, such as a logged bug, or a cluster that does not recover. */
+  readonly problems: readonly string[]
+  /** The folder of the logs and the other files, or null if none are kept. */
+  readonly out: string | null
+}
 
 const UNKNOWN = 3
 const NOT_CHECKED =
@@ -43,7 +59,7 @@ export async function runTorture(
       screen.say('stopped; every process has ended')
       return EXIT_CODE_INTERRUPTED
     }
-    throw error instanceof TortureRefusal ? new UsageError(error.message) : error
+    throw error
   }
 }
 

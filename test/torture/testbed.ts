@@ -1,83 +1,106 @@
-/** Finds out which faults this machine allows, and prepares the networks and disks that they need. */
-import { mkdirSync, mkdtempSync } from 'node:fs'
+/**
+ * Finds out what this machine allows, and gives the nodes networks, names and disks of their own if it can.
+ */
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { ProcessHost } from '../../launcher/local-cluster.ts'
+import { findFreeNodePorts } from '../../launcher/local-nodes.ts'
+import { DEFAULT_NODE_PORTS } from '../../launcher/node/node-directory.ts'
+import { namesIn, startNameServer } from '../support/name-server.ts'
 import { BootIds } from './boot-ids.ts'
 import { FaultableDisk } from './disk.ts'
-import type { TortureFaultKind } from './faults.ts'
+import { Machine } from './machine.ts'
 import { NamespaceNetwork } from './network.ts'
+import { hasOwnMounts, hideNamespaces } from './own-mounts.ts'
+import { runSystemCommand } from './system-command.ts'
+
+const LABELS = ['a', 'b', 'c', 'd']
 
 export interface Testbed {
-  /** Faults that this machine does not allow, with the reasons. */
-  readonly refused: ReadonlyMap<TortureFaultKind, string>
+  readonly machines: readonly Machine[]
+  /** What this machine does not allow, with the reasons. */
+  readonly refused: ReadonlyMap<'network' | 'disks', string>
   readonly network: NamespaceNetwork | null
+  /** The addresses that the name server knows, by machine. */
+  readonly addresses: Map<string, string>
   readonly disks: ReadonlyMap<string, FaultableDisk>
   readonly bootIds: BootIds | null
-  /** Where each process runs. */
-  site(name: string): ProcessHost
   close(): Promise<void>
 }
 
 interface TestbedOptions {
   readonly directory: string
-  readonly names: readonly string[]
-  readonly faults: readonly TortureFaultKind[]
-  readonly transport: string
+  readonly logDirectory: string
+  readonly entry: string
+  /** Further options of the nodes. */
+  readonly words: readonly string[]
 }
 
-/**
- * Prepares the networks and disks that the wanted faults need. It does not throw if this machine does not
- * allow a fault, but lists that fault in `refused`.
- */
-export async function prepareTestbed(options: TestbedOptions): Promise<Testbed> {
-  const refused = new Map<TortureFaultKind, string>()
-  const tryFor = async <Made>(
-    kinds: readonly TortureFaultKind[],
-    make: () => Promise<Made>,
-  ): Promise<Made | null> => {
-    if (!options.faults.some((fault) => kinds.includes(fault))) return null
-    try {
-      return await make()
-    } catch (error) {
-      for (const kind of kinds) refused.set(kind, (error as Error).message)
-      return null
-    }
+/** It does not throw if this machine does not allow networks or disks, but lists them in `refused`. */
+export async function prepareTestbed({
+  directory,
+  logDirectory,
+  entry,
+  words,
+}: TestbedOptions): Promise<Testbed> {
+  const refused = new Map<'network' | 'disks', string>()
+  const orNull = (what: 'network' | 'disks') => (error: Error) => {
+    refused.set(what, error.message)
+    return null
   }
-  const network = await tryFor(['partition', 'slow'], () => openNetwork(options))
-  const machines = await tryFor(['disk-full', 'power-cut'], () => openDisks(options))
-  const { disks, bootIds } = machines ?? { disks: new Map<string, FaultableDisk>(), bootIds: null }
-  return {
-    refused,
-    network,
-    disks,
-    bootIds,
-    site: (name) => {
-      const { host, launcher } = network?.site(name) ?? { host: '127.0.0.1', launcher: [] }
-      return { host, launcher: [...(bootIds?.launcher(name) ?? []), ...launcher] }
-    },
-    close: async () => {
-      for (const disk of disks.values()) await disk.close()
-      network?.close()
-    },
+  const addresses = new Map<string, string>()
+  const { network = null, nameServer } =
+    (await openNetwork(directory, addresses).catch(orNull('network'))) ?? {}
+  const made = await openDisks(directory, network).catch(orNull('disks'))
+  const { disks = new Map<string, FaultableDisk>(), bootIds = null } = made ?? {}
+  const freePorts = await findFreeNodePorts(LABELS.length)
+  const machines = LABELS.map((label, i) => {
+    const logFile = join(logDirectory, `${label}.log`)
+    writeFileSync(logFile, '')
+    const site = network?.site(label)
+    return new Machine(label, network, {
+      path: join(directory, label, 'data'),
+      logFile,
+      entry,
+      words,
+      host: site === undefined ? '127.0.0.1' : `${label}.test`,
+      address: site?.host ?? '127.0.0.1',
+      ports: (site === undefined && freePorts[i]) || DEFAULT_NODE_PORTS,
+      launcher: [...(bootIds?.launcher(label) ?? []), ...(site?.launcher ?? [])],
+    })
+  })
+  const close = async () => {
+    await Promise.all(machines.map((machine) => machine.kill()))
+    for (const disk of disks.values()) await disk.close()
+    nameServer?.close()
+    network?.close()
   }
+  return { machines, refused, network, addresses, disks, bootIds, close }
 }
 
-function openNetwork({ names, transport }: TestbedOptions): Promise<NamespaceNetwork> {
-  if (transport === 'tcp') return NamespaceNetwork.open(names)
-  throw new Error(`over ${transport} the links between processes are the broker's`)
+async function openNetwork(directory: string, addresses: Map<string, string>) {
+  if (!hasOwnMounts()) throw new Error('it needs root on Linux, and the right to mount')
+  await hideNamespaces()
+  const network = await NamespaceNetwork.open(LABELS)
+  for (const label of LABELS) addresses.set(label, network.site(label).host)
+  const { host } = network.site('clients')
+  const nameServer = await startNameServer(host, namesIn(addresses))
+  writeFileSync(join(directory, 'resolv.conf'), `nameserver ${host}\n`)
+  await runSystemCommand('mount', ['--bind', join(directory, 'resolv.conf'), '/etc/resolv.conf'])
+  return { network, nameServer }
 }
 
-async function openDisks({ directory, names }: TestbedOptions) {
+async function openDisks(directory: string, network: NamespaceNetwork | null) {
+  if (network === null) throw new Error('it needs network namespaces')
   const images = join(directory, 'disks')
   mkdirSync(images, { recursive: true })
   await tryOneDisk()
-  const paths = new Map(names.map((name) => [name, join(directory, name)]))
+  const paths = new Map(LABELS.map((label) => [label, join(directory, label)]))
   const bootIds = await BootIds.open(join(images, 'boot-ids'), paths)
   const disks = new Map<string, FaultableDisk>()
-  for (const [name, path] of paths)
-    disks.set(name, await FaultableDisk.open(path, join(images, `${name}.img`)))
+  for (const [label, path] of paths)
+    disks.set(label, await FaultableDisk.open(path, join(images, `${label}.img`)))
   return { disks, bootIds }
 }
 

@@ -1,292 +1,284 @@
 /**
- * The torture test: runs clients and faults against a cluster of real processes, and checks the recorded
- * history.
+ * The torture: README's cluster under faults, with clients whose history is checked (docs/TORTURE.md). After
+ * a quarter of the time, a rolling upgrade begins. In the last two thirds of a long run, one node is not
+ * restarted, and is measured after each round.
  */
-import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
+import { UsageError } from '../../cli/options/parse-values.ts'
+import { formatShortDuration } from '../../cli/output/print.ts'
+import { formatMedianAndRange, medianAndRange } from '../../compare/statistics.ts'
+import { LocalNodes } from '../../launcher/local-nodes.ts'
 import type { Durability } from '../../protocol/cluster.ts'
-import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
 import { writeHistoryFile } from '../../sim/write-history.ts'
+import { buildNextRelease } from '../support/next-release.ts'
+import { Backups } from './backups.ts'
 import { checkHistory } from './checker.ts'
 import { newHistory, timeUs } from './clock.ts'
-import { computeFaultImpact, type FaultImpactStats } from './fault-impact.ts'
-import { TORTURE_FAULT_KINDS, type TortureFaultKind } from './faults.ts'
+import { ExpiringKeys } from './expiring-keys.ts'
+import { computeFaultImpact } from './fault-impact.ts'
+import { afterWarmUp, formatUsage, growingQuantities, sampleUsage, type UsageSample } from './growth.ts'
 import { writeDoubtfulParts } from './history-file.ts'
-import { TortureNemesis } from './nemesis.ts'
-import { findBugsInProcessOutput } from './process-output.ts'
-import { connectIoredisCluster } from './redis-connections.ts'
-import { planFaults } from './schedule.ts'
+import { checkLastingKeys, writeLastingKeys } from './lasting-keys.ts'
+import { type Machines, untilFullStrength } from './machine.ts'
+import { FAULT_KINDS, type FaultTargets, MACHINE_FAULTS, type MachineFaultKind } from './machine-faults.ts'
+import { drawLongRun, type LongRunRecord } from './picture.ts'
+import {
+  connectIoredisCluster,
+  connectIoredisSentinel,
+  connectNodeRedisSentinel,
+} from './redis-connections.ts'
+import { Rounds } from './rounds.ts'
+import type { TortureResult, TortureTalk } from './run-torture.ts'
 import { prepareTestbed, type Testbed } from './testbed.ts'
 import { TortureWorkload } from './workload.ts'
 
-export interface TortureOptions {
+interface TortureOptions {
   /** The `catenary` program. */
   readonly entry: string
   readonly durationMs: number
   readonly seed: number
-  /**
-   * The faults to inject, or null for all that this machine allows. It is an error to name a fault that the
-   * machine does not allow.
-   */
-  readonly faults: readonly TortureFaultKind[] | null
+  /** Null means all that this machine allows. It is an error to name a fault that it does not allow. */
+  readonly faults: readonly MachineFaultKind[] | null
   readonly clients: number
-  readonly coordinators: number
-  readonly servers: number
-  readonly chains: number
-  readonly transport: string
   readonly durability: Durability
-  /**
-   * Directory for the history. If null, the history is written only if something is wrong, and to a temporary
-   * directory.
-   */
+  readonly redis: 'sentinel' | 'cluster'
+  /** The folder for the logs and the history. If null, they are kept only if something is wrong. */
   readonly out: string | null
   /** The command that is written into the history. */
   readonly command: string
 }
 
-export interface TortureTalk {
-  say(text: string): void
-  progress(text: string): void
-  /** Aborts the run. The torture then cleans up and throws. */
-  readonly signal: AbortSignal
-}
-
-export interface TortureResult {
-  readonly figures: readonly FaultImpactStats[]
-  /** Null if the history was not checked, because a power cut was allowed to lose writes. */
-  readonly checked: LinearizabilityVerdict | null
-  /**
-   * Problems besides the history: processes that ended unexpectedly, keys that cannot be read, a cluster that
-   * does not recover.
-   */
-  readonly problems: readonly string[]
-  /** Directory of the logs and the other files; null: nothing was written. */
-  readonly out: string | null
-}
-
-/** Thrown if this machine cannot run the torture test with the requested options. */
-export class TortureRefusal extends Error {
-  constructor(message: string) {
-    super(message)
-    this.name = 'TortureRefusal'
-  }
-}
-
-const SESSION_TIMEOUT_MS = 2000
-const REPLICATION_MAX = 3
-const WHOLE_TIMEOUT_MS = 90_000
-const PROGRESS_MS = 500
-/** Longest pause between two operations of one client. */
-const PAUSE_MS = 8
-/**
- * In a run that is longer than this, clients pause longer between operations. That limits the memory, because
- * all recorded operations are kept until they are checked.
- */
-const FULL_RATE_MS = 5 * 60_000
-/** How long the clients keep working after the last fault has ended. */
-const AFTERMATH_MS = 1500
+/** The longest pause of a client. It grows with the run, because all operations are kept until the check. */
+const pauseMsMaxFor = (durationMs: number) => Math.max(8, durationMs / 36_000)
+/** A group of keys is read for the last time, and deleted, when it is this old. */
+const KEYS_LIVE_MS = 180_000
+const CALM_MS = [2000, 8000] as const
+/** Growth is checked only in a node that can run this long, of which the first half is its warm-up. */
+const STEADY_MS_MIN = 20 * 60_000
 
 export async function runTortureTest(options: TortureOptions, talk: TortureTalk): Promise<TortureResult> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-torture-'))
-  let testbed: Testbed | null = null
-  const remove = () => rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
-  try {
-    testbed = await prepareTestbed({
-      directory,
-      names: namesOf(options),
-      faults: options.faults ?? TORTURE_FAULT_KINDS,
-      transport: options.transport,
-    })
-    process.on('exit', remove) // registered last, so the disks are unmounted before it runs
-    talk.signal.throwIfAborted()
-    const faults = allowedFaults(options, testbed, talk)
-    return await onTestbed(options, { directory, testbed, faults }, talk)
-  } finally {
-    await testbed?.close()
-    process.off('exit', remove)
-    remove()
+  const out = options.out ?? mkdtempSync(join(tmpdir(), 'catenary-torture-out-'))
+  const logDirectory = join(out, 'logs')
+  mkdirSync(logDirectory, { recursive: true })
+  const words = ['--log-level=info', ...(options.redis === 'cluster' ? ['--no-redis-proxy'] : [])]
+  const testbed = await prepareTestbed({ directory, logDirectory, entry: options.entry, words })
+  const history = newHistory()
+  const { record, problems } = await onMachines(
+    options,
+    { testbed, directory, logDirectory },
+    history,
+    talk,
+  ).finally(async () => {
+    await testbed.close()
+    rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
+  })
+  const { events } = history
+  const mayLoseWrites =
+    options.durability !== 'sync' && record.faults.some(({ kind }) => kind === 'power-cut')
+  if (!mayLoseWrites) talk.say(`checking ${history.operations} operations`)
+  const checked = mayLoseWrites ? null : await checkHistory(events, talk)
+  const result = { figures: computeFaultImpact(events, record.faults, record), checked, problems }
+  if (
+    options.out === null &&
+    problems.length === 0 &&
+    (checked?.conclusion ?? 'linearizable') === 'linearizable'
+  ) {
+    rmSync(out, { recursive: true })
+    return { ...result, out: null }
   }
+  writeFileSync(join(out, 'long-run.svg'), drawLongRun(record))
+  writeHistoryFile(join(out, 'history.ndjson'), events, { seed: options.seed, command: options.command })
+  if (checked !== null) writeDoubtfulParts(out, events, checked, options)
+  return { ...result, out }
 }
-
-/** Names of the processes, as `prepareLocalCluster` gives them. */
-const namesOf = ({ coordinators, servers }: TortureOptions) => [
-  ...Array.from({ length: coordinators }, (_, i) => `coordinator-${i + 1}`),
-  ...Array.from({ length: servers }, (_, i) => `n${i + 1}`),
-]
 
 function allowedFaults(
   { faults }: TortureOptions,
   { refused }: Testbed,
-  { say }: TortureTalk,
-): TortureFaultKind[] {
-  for (const [kind, reason] of refused) {
-    if (faults?.includes(kind)) throw new TortureRefusal(`--faults ${kind}: not here: ${reason}`)
-    if (faults === null) say(`without ${kind}: ${reason}`)
-  }
-  return (faults ?? TORTURE_FAULT_KINDS).filter((kind) => !refused.has(kind))
-}
-
-interface Stage {
-  readonly directory: string
-  readonly testbed: Testbed
-  readonly faults: readonly TortureFaultKind[]
-}
-
-async function onTestbed(options: TortureOptions, stage: Stage, talk: TortureTalk): Promise<TortureResult> {
-  const { chains, servers, coordinators, transport, entry, durability } = options
-  const cluster = await prepareLocalCluster({
-    directory: stage.directory,
-    entry,
-    coordinators,
-    servers,
-    chains,
-    transport,
-    durability,
-    replication: Math.min(REPLICATION_MAX, servers),
-    sessionTimeoutMs: SESSION_TIMEOUT_MS,
-    redis: 'cluster',
-    site: stage.testbed.site,
-  })
-  const end = () => void cluster.kill()
-  talk.signal.addEventListener('abort', end)
-  try {
-    for (const process of cluster.processes) process.start()
-    await untilWhole(cluster, talk.signal)
-    talk.say(
-      `${coordinators} coordinators and ${servers} servers with ${chains} chains are up; faults: ${stage.faults.join(', ')}; seed ${options.seed}`,
-    )
-    return await checked(options, cluster, await suffered(options, stage, cluster, talk), talk)
-  } catch (error) {
-    talk.signal.throwIfAborted() // errors are expected after an abort
-    const out = options.out ?? mkdtempSync(join(tmpdir(), 'catenary-torture-out-'))
-    cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
-    throw new Error(`the torture could not be ended: ${(error as Error).message}; all logs: ${out}`, {
-      cause: error,
-    })
-  } finally {
-    talk.signal.removeEventListener('abort', end)
-    await cluster.kill()
-  }
-}
-
-interface Suffered {
-  readonly history: HistoryRecorder
-  readonly nemesis: TortureNemesis
-  readonly problems: string[]
-  readonly whole: { readonly fromUs: number; readonly toUs: number }
-}
-
-/**
- * The main phase of a run: clients work during the faults, the cluster heals and recovers, and every key is
- * read.
- */
-async function suffered(
-  options: TortureOptions,
-  { testbed, faults }: Stage,
-  cluster: LocalCluster,
   talk: TortureTalk,
-): Promise<Suffered> {
-  const { seed, durationMs, clients, servers, coordinators, chains } = options
-  const rng = new Rng(seed)
-  const history = newHistory()
-  const plan = planFaults({
-    rng: rng.fork('plan'),
-    durationMs,
-    faults,
-    servers,
-    coordinators,
-    chains,
-    sessionTimeoutMs: SESSION_TIMEOUT_MS,
+): MachineFaultKind[] {
+  return [...new Set(faults ?? FAULT_KINDS)].filter((kind) => {
+    const { needs } = MACHINE_FAULTS[kind]
+    const reason = needs && refused.get(needs)
+    if (reason !== undefined && faults !== null) throw new UsageError(`--faults ${kind}: not here: ${reason}`)
+    if (reason !== undefined) talk.say(`without ${kind}: ${reason}`)
+    return reason === undefined
   })
-  const listeners = cluster.servers.map(({ name }) => ({
-    host: cluster.host(name),
-    port: cluster.redisPort(name),
-  }))
+}
+
+/** Founds the cluster, lets it suffer, and restores its last backup into a new one. */
+async function onMachines(
+  options: TortureOptions,
+  { testbed, directory, logDirectory }: { testbed: Testbed; directory: string; logDirectory: string },
+  history: HistoryRecorder,
+  talk: TortureTalk,
+) {
+  const { entry, durability } = options
+  const faults = allowedFaults(options, testbed, talk)
+  const nextRelease = faults.includes('upgrade') ? buildNextRelease(join(directory, 'next-release')) : entry
+  const clusterOf = (nodes: Testbed['machines']) =>
+    new LocalNodes({ directory: logDirectory, entry, nodes, signal: talk.signal })
+  const cluster = clusterOf(testbed.machines)
+  await cluster.found(
+    cluster.nodes,
+    durability === 'sync' ? [] : [['settings', '--durability', durability, '--yes']],
+  )
+  await untilFullStrength(cluster)
+  await writeLastingKeys(cluster.connectOptions)
+  const backups = new Backups(cluster, directory)
+  await backups.take()
+  talk.say(`three nodes and a spare are up at ${new Date().toISOString()}; seed ${options.seed}`)
+  const result = await suffer(
+    { ...options, faults },
+    { ...testbed, cluster, backups, nextRelease },
+    history,
+    talk,
+  )
+
+  await cluster.kill()
+  for (const machine of cluster.nodes) {
+    machine.erase()
+    machine.entry = entry
+  }
+  const restored = clusterOf(cluster.nodes.slice(0, 1))
+  await restored.found()
+  await backups.restoreInto(restored).then(
+    () => talk.say('the last backup is restored in a new cluster'),
+    (error: Error) => result.problems.push(`the last backup: ${error.message}`),
+  )
+  return result
+}
+
+/** Runs the clients and the rounds of faults, and reads every key at the end. */
+async function suffer(
+  {
+    seed,
+    durationMs,
+    clients,
+    faults,
+    redis: mode,
+  }: TortureOptions & { readonly faults: readonly MachineFaultKind[] },
+  targets: FaultTargets,
+  history: HistoryRecorder,
+  talk: TortureTalk,
+): Promise<{ record: LongRunRecord; problems: string[] }> {
+  const { cluster } = targets
+  const rng = new Rng(seed)
+  const { app: password, ca } = cluster.logins
+  const sentinels = cluster.nodes.map(({ options: { host, ports } }) => ({ host, port: ports['redis-port'] }))
+  const login = { sentinels, username: 'app', password, ca }
+  const connectIoredis = mode === 'cluster' ? connectIoredisCluster : connectIoredisSentinel
+  const redis = new Map([['ioredis', connectIoredis(login)]])
+  if (mode === 'cluster') redis.set('ioredis-2', connectIoredis(login))
+  else redis.set('node-redis', await connectNodeRedisSentinel(login))
   const load = await TortureWorkload.start({
     history,
     rng: rng.fork('load'),
-    connect: { servers: cluster.clientServers, transport: options.transport },
+    connect: cluster.connectOptions,
     clients,
-    chains,
-    redis: new Map(['ioredis-1', 'ioredis-2'].map((name) => [name, connectIoredisCluster(listeners)])),
-    pauseMsMax: PAUSE_MS * Math.max(1, durationMs / FULL_RATE_MS),
+    chains: 2,
+    redis,
+    pauseMsMax: pauseMsMaxFor(durationMs),
   })
-  const operator = new LocalClusterAdmin(cluster)
-  talk.signal.addEventListener('abort', () => void operator.close())
-  const nemesis = new TortureNemesis({
-    cluster,
-    operator,
-    testbed,
-    rng: rng.fork('victims'),
-    say: talk.say,
-  })
-  const problems: string[] = []
+  const expiring = new ExpiringKeys(connectIoredis(login), rng.fork('expiring'))
+  const writers = clients + redis.size
+  const kinds = faults.filter((kind) => kind !== 'upgrade')
+  const rounds = new Rounds({ targets, kinds, history, writers, rng: rng.fork('faults'), talk })
+  const [usage, problems]: [UsageSample[], string[]] = [[], []]
+  const retiring = new AbortController()
+  const retired = retireOldKeys(load, retiring.signal)
   const fromUs = timeUs()
-  const endsAt = performance.now() + durationMs
-  const ticker = setInterval(() => {
-    const left = Math.max(0, Math.round((endsAt - performance.now()) / 1000))
-    talk.progress(
-      `${left} s left, ${history.operations} operations, ${nemesis.inflicted.length} of ${plan.length} faults`,
-    )
-  }, PROGRESS_MS)
   try {
-    await nemesis.run(plan, durationMs, talk.signal)
-    await sleep(Math.max(0, endsAt - performance.now()), undefined, { signal: talk.signal })
-    const healedAt = performance.now()
-    await operator.untilSlotsRest().catch((error: Error) => problems.push(error.message))
-    await untilWhole(cluster, talk.signal).catch((error: Error) => problems.push(error.message))
-    talk.signal.throwIfAborted()
-    talk.say(`healed; full strength after ${((performance.now() - healedAt) / 1000).toFixed(1)} s`)
-    await sleep(AFTERMATH_MS, undefined, { signal: talk.signal })
-    await load.stop()
-    const toUs = timeUs()
+    await runRounds(rounds, cluster, { durationMs, rng, usage, upgrades: faults.includes('upgrade') }).catch(
+      (error: Error) => {
+        talk.signal.throwIfAborted()
+        problems.push(`the run has ended early: ${error.message}`)
+        talk.say(`PROBLEM: ${problems.at(-1)}`)
+      },
+    )
+    const record = { events: history.events, faults: rounds.inflicted, usage, fromUs, toUs: timeUs() }
+    retiring.abort()
+    await Promise.all([retired, load.stop(), expiring.stop()])
     if (!(await load.readBack(talk.signal))) problems.push('not every key can be read at the end')
     await load.readBackAtServers(talk.signal)
-    problems.push(...nemesis.stumbles, ...findBugsInProcessOutput(cluster, nemesis.metFullDisks))
-    return { history, nemesis, problems, whole: { fromUs, toUs } }
+    await checkLastingKeys(cluster.connectOptions).catch((error: Error) => problems.push(error.message))
+    await cluster.command('scrub').catch((error: Error) => problems.push(error.message))
+
+    const recovery = medianAndRange(rounds.recoveriesMs)
+    if (recovery !== null)
+      talk.say(
+        `${rounds.recoveriesMs.length} rounds; recovery: ${formatMedianAndRange(recovery, formatShortDuration)}`,
+      )
+    talk.say(
+      `expiring keys: ${expiring.checked.present} read before their end, ${expiring.checked.absent} after it`,
+    )
+    if (usage[0] !== undefined) {
+      const warm = afterWarmUp(usage)
+      talk.say(
+        `one node was not restarted in the last ${((record.toUs - usage[0].atUs) / 60e6).toFixed(1)} minutes`,
+      )
+      talk.say(`its use in the second half of that time:\n${formatUsage(warm)}`)
+      problems.push(...growingQuantities(warm).map((quantity) => `this grows with time: ${quantity}`))
+    }
+    return { record, problems: [...problems, ...rounds.problems, ...expiring.problems] }
   } finally {
-    clearInterval(ticker)
-    await Promise.all([load.close(), operator.close()])
+    retiring.abort()
+    await Promise.all([load.close(), expiring.stop()])
   }
 }
 
-/**
- * Waits until the cluster has fully recovered. Stops waiting if the run is aborted, because recovery may then
- * never happen.
- */
-function untilWhole(cluster: LocalCluster, signal: AbortSignal): Promise<void> {
-  const stopped = new Promise<never>((_, reject) => {
-    if (signal.aborted) reject(new Error('stopped'))
-    signal.addEventListener('abort', () => reject(new Error('stopped')), { once: true })
-  })
-  return Promise.race([cluster.untilWhole({ timeoutMs: WHOLE_TIMEOUT_MS }), stopped])
+/** Runs rounds until the time is over, and a steady node has had two thirds of it. Adds to `usage`. */
+async function runRounds(
+  rounds: Rounds,
+  cluster: Machines,
+  {
+    durationMs,
+    rng,
+    usage,
+    upgrades,
+  }: { durationMs: number; rng: Rng; usage: UsageSample[]; upgrades: boolean },
+): Promise<void> {
+  const runWhile = async (goesOn: () => boolean) => {
+    while (goesOn()) {
+      await rounds.runOne()
+      await sleep(rng.between(...CALM_MS))
+      if (rounds.steady !== null) usage.push(await sampleUsage(cluster, rounds.steady, usage.at(-1)))
+    }
+  }
+  const beganMs = performance.now()
+  await runWhile(() => performance.now() < beganMs + durationMs / 4)
+  rounds.toUpgrade = upgrades ? [...cluster.nodes] : []
+  await runWhile(() => rounds.toUpgrade.length > 0 || performance.now() < beganMs + durationMs / 3)
+  if (upgrades) await cluster.repeat(() => cluster.command('upgrade', 'finish'))
+  if ((2 * durationMs) / 3 < STEADY_MS_MIN) return runWhile(() => performance.now() < beganMs + durationMs)
+  const steady = rng.pick(cluster.nodes.filter(({ hasCoordinator }) => hasCoordinator))
+  const { pid } = steady
+  rounds.steady = steady
+  usage.push(await sampleUsage(cluster, steady))
+  const endsMs = performance.now() + (2 * durationMs) / 3
+  await runWhile(() => performance.now() < endsMs)
+  if (steady.pid !== pid) throw new Error(`${steady.label} was restarted while it was measured`)
 }
 
-async function checked(
-  options: TortureOptions,
-  cluster: LocalCluster,
-  { history, nemesis, problems, whole }: Suffered,
-  talk: TortureTalk,
-): Promise<TortureResult> {
-  await cluster.stop()
-  const { events } = history
-  const mayLoseWrites =
-    options.durability !== 'sync' && nemesis.inflicted.some(({ kind }) => kind === 'power-cut')
-  if (!mayLoseWrites) talk.say(`checking ${history.operations} operations`)
-  const verdict = mayLoseWrites ? null : await checkHistory(events, talk)
-  const isClean = (verdict === null || verdict.conclusion === 'linearizable') && problems.length === 0
-  const out = options.out ?? (isClean ? null : mkdtempSync(join(tmpdir(), 'catenary-torture-out-')))
-  if (out !== null) {
-    mkdirSync(out, { recursive: true })
-    writeHistoryFile(join(out, 'history.ndjson'), events, { seed: options.seed, command: options.command })
-    if (verdict !== null) writeDoubtfulParts(out, events, verdict, options)
-    cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
+/** Keeps the amount of data the same, until the signal. */
+async function retireOldKeys(load: TortureWorkload, signal: AbortSignal): Promise<void> {
+  const counts: { atMs: number; groups: number }[] = []
+  try {
+    for (;;) {
+      await sleep(1000, undefined, { signal })
+      counts.push({ atMs: performance.now(), groups: load.groupCount })
+      const old = counts.findLast(({ atMs }) => performance.now() - atMs > KEYS_LIVE_MS)
+      // The newest groups may still be in use, if the cluster has been down all that time.
+      await load.retire(Math.max(0, (old?.groups ?? 0) - 10), signal)
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error
   }
-  return { figures: computeFaultImpact(events, nemesis.inflicted, whole), checked: verdict, problems, out }
 }

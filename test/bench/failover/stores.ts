@@ -4,7 +4,8 @@ import { resolve } from 'node:path'
 import { openLoadTarget } from '../../../compare/load/open-target.ts'
 import type { SingleRequestLoadOperation } from '../../../compare/load/target.ts'
 import type { SystemUnderTest } from '../../../compare/systems/system.ts'
-import { localClusterOf } from '../local-cluster-of.ts'
+import type { LocalNode } from '../../../launcher/local-node.ts'
+import { type LocalNodes, startLocalNodes } from '../../../launcher/local-nodes.ts'
 
 export interface Failure {
   /** A killed process closes its connections. A frozen one stays silent, like a machine that has vanished. */
@@ -40,7 +41,7 @@ export interface RunningStore {
 const VALUE = new Uint8Array(100)
 const POSITIONS = ['head', 'middle', 'tail']
 
-/** A chain of three and an idle spare, with three coordinators. Each build uses its own client. */
+/** Three nodes and an idle spare. Each build uses its own client. */
 export function buildIn(folder: string): Store {
   const built = (path: string) => resolve(folder, 'dist', path)
   return {
@@ -49,11 +50,15 @@ export function buildIn(folder: string): Store {
     has: () => true,
     async start(directory, { how, position, hasCache }) {
       const { connect }: typeof import('../../../client/index.ts') = await import(built('client/index.js'))
-      const local = await localClusterOf(folder)
-      const cluster = await local.startLocalCluster({ directory, entry: built('cli/main.js'), servers: 4 })
-      const servers = cluster.clientServers
-      const client = await connect({ servers })
-      const caching = hasCache ? await connect({ servers, cache: true }) : null
+      const cluster = await startLocalNodes({ directory, entry: built('cli/main.js'), count: 4 })
+      await cluster.untilWhole()
+      const client = await connect(cluster.connectOptions)
+      const caching = hasCache ? await connect({ ...cluster.connectOptions, cache: true }) : null
+      const victim = await placeVictim(
+        cluster,
+        POSITIONS.indexOf(position),
+        how === "killed with the coordinators' leader",
+      )
       const write = (key: string) => client.put(key, VALUE)
       return {
         read: (key) => client.get(key),
@@ -61,16 +66,7 @@ export function buildIn(folder: string): Store {
         hasReadTimes: true,
         create: write,
         write,
-        async victims() {
-          const member = (await cluster.chain())?.members[POSITIONS.indexOf(position)]
-          const names: (string | null)[] = [member?.server ?? null]
-          if (how === "killed with the coordinators' leader") names.push(await cluster.leader())
-          return names.map((name) => {
-            const pid = name === null ? null : cluster.process(name).pid
-            if (pid === null) throw new Error(`the cluster is not whole; logs are in ${cluster.logDirectory}`)
-            return pid
-          })
-        },
+        victims: async () => victim.pids,
         async stop() {
           await Promise.all([client.close(), caching?.close()])
           await cluster.kill()
@@ -78,6 +74,21 @@ export function buildIn(folder: string): Store {
       }
     },
   }
+}
+
+/**
+ * Rotates the chain until the node at this position has, or has not, the coordinators' leader. Returns it.
+ */
+async function placeVictim(cluster: LocalNodes, position: number, hasLeader: boolean): Promise<LocalNode> {
+  for (let rotations = 0; rotations < 6; rotations++) {
+    const members = await cluster.members()
+    const leader = await cluster.findCoordinator(({ role }) => role === 'leader')
+    const victim = members[position]
+    if (victim !== undefined && (victim === leader) === hasLeader) return victim
+    await cluster.command('chain', 'move-head', 'c0', '--to', members[1]?.name ?? '')
+    await cluster.untilWhole()
+  }
+  throw new Error(`the leader is not in the chain; logs are in ${cluster.directory}`)
 }
 
 /** Three members of a quorum store. Its leader stands for the head, and a follower for the middle. */

@@ -1,5 +1,5 @@
 /** Three nodes with TLS and logins in one directory, which a later run can use again. */
-import { execFile } from 'node:child_process'
+
 import { randomInt } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -7,10 +7,9 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, connect } from '../../../client/index.ts'
 import type { ControlGroups } from '../../../compare/control-groups.ts'
-import { readFileOrEmpty } from '../../../compare/process-cpu.ts'
+import { LocalNodes } from '../../../launcher/local-nodes.ts'
 import type { HostedReplicaStatus } from '../../../protocol/status.ts'
-import { joinTokenIn } from '../../support/join-token.ts'
-import { MeasuredNode, PORTS } from './measured-node.ts'
+import { MeasuredNode } from './measured-node.ts'
 import { Rows, type RowsSpec } from './rows.ts'
 
 /** All nodes and their clients share one machine. With these settings, that evicts no member. */
@@ -53,14 +52,14 @@ export class MeasuredCluster {
   /** The node that restarts, is away, and joins. */
   readonly third: MeasuredNode
   readonly backupFile: string
-  readonly #entry: string
+  readonly #operator: LocalNodes<MeasuredNode>
   readonly #savedFile: string
 
   constructor(options: ClusterOptions) {
     const { directory, build, rows, memory } = options
     mkdirSync(directory, { recursive: true })
     this.options = options
-    this.#entry = resolve(build, 'dist/cli/main.js')
+    const entry = resolve(build, 'dist/cli/main.js')
     this.#savedFile = join(directory, 'measured.json')
     this.backupFile = join(directory, 'backup')
     const network = `127.${randomInt(1, 255)}.${randomInt(255)}`
@@ -72,21 +71,15 @@ export class MeasuredCluster {
       const [name, host] = [`node${number}`, `${this.saved.network}.${number}`]
       if (memory !== null) limitMemory(memory.groups, name, memory.bytes)
       const groupFile = memory?.groups.pathOf(name, 'cgroup.procs') ?? null
-      const admin = () => this.#admin
-      return new MeasuredNode({ path: join(directory, name), host, entry: this.#entry, groupFile, admin })
+      return new MeasuredNode({ path: join(directory, name), host, entry, groupFile })
     }
     this.nodes = [node(1), node(2), node(3)]
     this.third = this.nodes[2]
+    this.#operator = new LocalNodes({ directory, entry, nodes: this.nodes, patienceMs: this.#patienceMs })
   }
 
   save(): void {
     writeFileSync(this.#savedFile, JSON.stringify(this.saved))
-  }
-
-  get #admin() {
-    const { path } = this.nodes[0]
-    const read = (name: string) => readFileOrEmpty(join(path, name))
-    return { password: read('admin.password').trim(), ca: read('ca.pem') }
   }
 
   get #firstTwo(): MeasuredNode[] {
@@ -96,18 +89,13 @@ export class MeasuredCluster {
   /** Deletes all nodes, and founds a cluster of the first two. */
   async found(): Promise<void> {
     await this.end('kill')
-    for (const { path } of this.nodes) await rm(path, { recursive: true, force: true })
-    const [first, second] = this.nodes
-    await this.#run(['node', 'init', ...first.addressWords])
-    first.start()
-    await this.untilServing([first])
-    await this.command(['settings', ...SETTINGS])
-    second.start('--join', await this.newToken())
+    for (const { options } of this.nodes) await rm(options.path, { recursive: true, force: true })
+    await this.#operator.found(this.#firstTwo, [['settings', ...SETTINGS]])
     await this.untilServing(this.#firstTwo)
   }
 
-  async newToken(): Promise<string> {
-    return joinTokenIn(await this.#run(['node', 'token', '--data', this.nodes[0].path]))
+  newToken(): Promise<string> {
+    return this.#operator.newToken(this.nodes[0])
   }
 
   /** Starts all nodes, lets the third join if it has not, and waits until all serve. */
@@ -118,10 +106,7 @@ export class MeasuredCluster {
       this.third.start('--join', await this.newToken())
     }
     await this.untilServing()
-    for (const node of this.nodes)
-      await this.until('the coordinators have caught up', () =>
-        node.passesProbe('coordinator-http-port', '/syncedz'),
-      )
+    await this.#operator.untilSynced()
   }
 
   /** Removes the third node for good, so that a new one can join. */
@@ -132,7 +117,7 @@ export class MeasuredCluster {
     await this.untilServing(this.#firstTwo)
     if (third.directory.hasNode)
       await this.command(['node', 'remove', third.name, '--yes', '--timeout', '60s'])
-    await rm(third.path, { recursive: true, force: true })
+    await rm(third.options.path, { recursive: true, force: true })
   }
 
   /**
@@ -140,7 +125,7 @@ export class MeasuredCluster {
    * writes would take as long as loading the store again.
    */
   async dropRetainedLog(): Promise<void> {
-    const folders = this.#firstTwo.map(({ path }) => join(path, 'server/wal-retained'))
+    const folders = this.#firstTwo.map(({ options }) => join(options.path, 'server/wal-retained'))
     if (!folders.some(existsSync)) return
     await Promise.all(this.#firstTwo.map((node) => node.end('stop')))
     for (const folder of folders) await rm(folder, { recursive: true, force: true })
@@ -153,9 +138,9 @@ export class MeasuredCluster {
   }
 
   connect(): Promise<Client> {
-    const { password, ca } = this.#admin
+    const { admin: password, ca } = this.#operator.logins
     return connect({
-      servers: this.#addresses,
+      servers: this.nodes.filter(({ isRunning }) => isRunning).map((node) => node.addressOf('port')),
       user: 'admin',
       password,
       tls: { ca },
@@ -169,29 +154,9 @@ export class MeasuredCluster {
     return work(client).finally(() => client.close())
   }
 
-  get #addresses(): string[] {
-    return this.nodes.filter(({ isRunning }) => isRunning).map(({ host }) => `${host}:${PORTS.port}`)
-  }
-
   /** Runs a command of `catenary` as the admin. @returns its output. @throws unless it ends with status 0. */
   command(words: readonly string[]): Promise<string> {
-    const url = `catenarys://admin@${this.#addresses.join(',')}`
-    return this.#run([...words, '--url', url, '--password-file', join(this.nodes[0].path, 'admin.password')])
-  }
-
-  #run(words: readonly string[]): Promise<string> {
-    const env = { ...process.env, XDG_CONFIG_HOME: this.options.directory }
-    return new Promise((resolve, reject) =>
-      execFile(
-        process.execPath,
-        [this.#entry, ...words],
-        { env, timeout: this.#patienceMs },
-        (error, out, err) =>
-          error === null
-            ? resolve(out)
-            : reject(new Error(`catenary ${words[0]}: ${(err + out).slice(-600)}`)),
-      ),
-    )
+    return this.#operator.command(...words)
   }
 
   get #patienceMs(): number {
@@ -229,7 +194,8 @@ export class MeasuredCluster {
   async until(what: string, holds: () => Promise<boolean>, patienceMs = this.#patienceMs): Promise<void> {
     for (const endMs = performance.now() + patienceMs; !(await holds()); await sleep(POLL_MS)) {
       const dead = this.nodes.find(({ hasDied }) => hasDied)
-      if (dead !== undefined) throw new Error(`a node has died, perhaps for its memory: see ${dead.logFile}`)
+      if (dead !== undefined)
+        throw new Error(`a node has died, perhaps for its memory: see ${dead.options.logFile}`)
       if (performance.now() > endMs) throw new Error(`waited in vain until ${what}`)
     }
   }

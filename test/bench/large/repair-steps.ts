@@ -25,7 +25,7 @@ async function restart(cluster: MeasuredCluster, how: 'stop' | 'kill'): Promise<
   await third.dropPageCache()
   const beganMs = performance.now()
   third.start()
-  await cluster.until('/healthz answers', () => third.passesProbe('http-port', '/healthz'))
+  await cluster.until('/healthz answers', () => third.isHealthy())
   const seconds = (performance.now() - beganMs) / 1000
   await cluster.untilServing()
   return seconds
@@ -75,12 +75,12 @@ async function measureAbsence({ cluster, missedBytes }: StepContext, isLogKept: 
   const missed = await cluster.withClient((client) => rows.change(client, missedBytes))
   await cluster.untilWritten()
   if (!isLogKept) await cluster.dropRetainedLog()
-  const logged = nodes.map(({ logFile }) => readFileOrEmpty(logFile).length)
+  const logged = nodes.map(({ options }) => readFileOrEmpty(options.logFile).length)
   const figures = await measure(cluster, 'steady', async () => {
     third.start()
     await cluster.untilServing()
   })
-  const logs = nodes.map(({ logFile }, i) => readFileOrEmpty(logFile).slice(logged[i])).join('')
+  const logs = nodes.map(({ options }, i) => readFileOrEmpty(options.logFile).slice(logged[i])).join('')
   const links = logs.matchAll(new RegExp(`links ${third.name} \\(.*?\\): (.*?), epoch`, 'g'))
   const isFromLog = [...links].map(([, how]) => how?.startsWith('sends entries'))
   if (isFromLog.length === 0) throw new Error('no neighbour has logged its link to the member')

@@ -1,4 +1,4 @@
-/** Starts the cluster of one side with that build's own code, and puts load on it when it is told to. */
+/** Starts the nodes of one side with that build's own code, and puts load on it when it is told to. */
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { type CpuQuotaGroups, openCpuQuotaGroups } from '../../../compare/cpu-qu
 import { LatencyHistogram } from '../../../compare/load/latencies.ts'
 import { readFileOrEmpty } from '../../../compare/process-cpu.ts'
 import { ZipfianGenerator } from '../../../compare/workload/zipfian.ts'
-import { localClusterOf } from '../local-cluster-of.ts'
+import { startLocalNodes } from '../../../launcher/local-nodes.ts'
 import { cpuUsOf } from '../slices.ts'
 import type { Figures, Order, Side } from './side.ts'
 import type { Workload } from './workloads.ts'
@@ -21,7 +21,6 @@ const FILLING_OUTSTANDING = 1024
 const side: Side = JSON.parse(process.argv[2] ?? '')
 const built = (path: string) => join(side.folder, 'dist', path)
 const { connect }: typeof import('../../../client/index.ts') = await import(built('client/index.js'))
-const { startLocalCluster } = await localClusterOf(side.folder)
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-paired-'))
 let quota: CpuQuotaGroups | null = null
@@ -31,18 +30,19 @@ process.prependListener('exit', () => quota?.close())
 process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
 for (const event of ['disconnect', 'SIGINT', 'SIGTERM']) process.on(event, () => process.exit())
 
-const cluster = await startLocalCluster({
+const cluster = await startLocalNodes({
   directory,
   entry: built('cli/main.js'),
-  coordinators: 1,
-  servers: side.replicas,
-  replication: side.replicas,
-  chains: side.chains,
-  durability: side.durability,
-  ownZones: true,
-  logLevel: 'warn',
+  count: side.replicas,
+  wordsOf: (name) => [`--zone=${name}`],
+  settings: [
+    ['scale', '--replicas', `${side.replicas}`, '--yes'],
+    ['settings', '--durability', side.durability, '--yes'],
+  ],
 })
-const options = { servers: cluster.clientServers, timeoutMs: 30_000, connectTimeoutMs: 30_000 }
+if (side.chains > 1) await cluster.command('scale', '--chains', `${side.chains}`, '--wait')
+await cluster.untilWhole(side.replicas)
+const options = { ...cluster.connectOptions, timeoutMs: 30_000, connectTimeoutMs: 30_000 }
 let clients: Client[] = []
 let filled = ''
 let step = 0
@@ -61,7 +61,7 @@ async function prepare(order: Order): Promise<Figures> {
   clients = await Promise.all(
     cpuPercent === undefined
       ? [connect(options)]
-      : cluster.servers.map(({ name }) => connect({ zone: name, readPolicy: 'nearest', ...options })),
+      : cluster.nodes.map(({ name }) => connect({ zone: name, readPolicy: 'nearest', ...options })),
   )
   await fill(order.workload)
   return {}
@@ -70,7 +70,7 @@ async function prepare(order: Order): Promise<Figures> {
 function limit({ workload: { cpuPercent } }: Order): Figures {
   if (cpuPercent === undefined) return {}
   quota = openCpuQuotaGroups()
-  for (const { name, pid } of cluster.servers) if (pid !== null) quota.limit(name, pid, cpuPercent)
+  for (const { name, pid } of cluster.nodes) if (pid !== null) quota.limit(name, pid, cpuPercent)
   return {}
 }
 
@@ -146,13 +146,13 @@ function latencyFigures(kind: string, latencies: LatencyHistogram): Figures {
 }
 
 function serversCpuUs(): number {
-  return cluster.servers.reduce((sum, { pid }) => sum + (pid === null ? Number.NaN : cpuUsOf(pid)), 0)
+  return cluster.nodes.reduce((sum, { pid }) => sum + (pid === null ? Number.NaN : cpuUsOf(pid)), 0)
 }
 
 /** Returns the largest value of a field of `/proc/PID/status` among the servers. */
 function largestMib(field: string): number {
   const pattern = new RegExp(`^${field}:\\s+(\\d+)`, 'm')
-  const kib = cluster.servers.map(({ pid }) =>
+  const kib = cluster.nodes.map(({ pid }) =>
     Number(pattern.exec(readFileOrEmpty(`/proc/${pid}/status`))?.[1]),
   )
   return Math.max(...kib) / 1024

@@ -26,8 +26,8 @@ const PROBES = 3
 const PROBE_REQUESTS = 8
 
 /** Sends inline commands. @throws if the server answers one with an error. */
-export async function fill({ port }: Server, commands: readonly string[]): Promise<void> {
-  const filled = run('redis-cli', ['-p', String(port), '--pipe', '--pipe-timeout', '0'])
+export async function fill({ words }: Server, commands: readonly string[]): Promise<void> {
+  const filled = run('redis-cli', [...words, '--pipe', '--pipe-timeout', '0'])
   filled.child.stdin?.end(`${commands.join('\r\n')}\r\n`)
   await filled
 }
@@ -61,7 +61,7 @@ export class Load {
     const [connections, pipelined] = this.isSlow ? [1, 1] : [CONNECTIONS, PIPELINED]
     const outstanding = connections * pipelined
     const each = outstanding * Math.ceil(this.#count / requests.length / outstanding)
-    const options = `-p ${this.#server.port} -c ${connections} -P ${pipelined} -n ${each} -r ${KEYS} --csv`
+    const options = `${this.#server.words.join(' ')} -c ${connections} -P ${pipelined} -n ${each} -r ${KEYS} --csv`
     const cpuBeforeUs = cpuUsOf(this.#server.pid)
     let seconds = 0
     for (const request of requests) {

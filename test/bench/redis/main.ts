@@ -1,9 +1,9 @@
 /**
- * Measures Redis commands at one replica against one redis-server, with `redis-benchmark -c 16 -P 16`, and
+ * Measures Redis commands at one node against one redis-server, with `redis-benchmark -c 16 -P 16`, and
  * prints the ratios of their rates. The servers take turns in short slices. redis-server is measured twice:
  * its second column would be 1 on a quiet machine. A build is the folder of a checkout; the default is `.`.
  *
- *     npm run bench redis -- [--rows get,hget] [--rounds 5] [--proxy] [BUILD...]
+ *     npm run bench redis -- [--rows get,hget] [--rounds 5] [BUILD...]
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -20,7 +20,7 @@ const SETTLE_MS = 6000
 
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
-  options: { rows: { type: 'string' }, rounds: { type: 'string' }, proxy: { type: 'boolean' } },
+  options: { rows: { type: 'string' }, rounds: { type: 'string' } },
 })
 
 function chosenRows(): readonly Row[] {
@@ -72,7 +72,7 @@ try {
   const redis = await startRedis(join(directory, 'redis'))
   servers.push(redis)
   for (const [i, build] of (positionals.length > 0 ? positionals : ['.']).entries())
-    servers.push(await startBuild(build, join(directory, String(i)), options.proxy === true))
+    servers.push(await startBuild(build, join(directory, String(i))))
   for (const data of new Set(rows.flatMap((row) => row.data ?? []))) {
     const commands = data()
     await Promise.all(servers.map((server) => fill(server, commands)))

@@ -5,29 +5,25 @@ import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { findFreePorts } from '../../../launcher/free-ports.ts'
-import { localClusterOf } from '../local-cluster-of.ts'
+import { startLocalNodes } from '../../../launcher/local-nodes.ts'
 
 export interface Server {
   readonly name: string
-  readonly port: number
+  /** The options with which Redis's tools reach it, and log in. */
+  readonly words: readonly string[]
   readonly pid: number
   stop(): Promise<unknown>
 }
 
-/** Starts a chain of one replica. @param build - the folder of a checkout that has been built. */
-export async function startBuild(build: string, directory: string, isProxy: boolean): Promise<Server> {
-  const built = (path: string) => resolve(build, 'dist', path)
-  const { startLocalCluster } = await localClusterOf(build)
-  const cluster = await startLocalCluster({
-    directory,
-    entry: built('cli/main.js'),
-    coordinators: 1,
-    servers: 1,
-    replication: 1,
-    redis: isProxy ? 'proxy' : 'cluster',
-  })
-  const pid = cluster.process('n1').pid ?? 0
-  return { name: build, port: cluster.redisPort('n1'), pid, stop: () => cluster.kill() }
+/**
+ * Starts one node. Its clients use no TLS, like those of the peer.
+ * @param build - the folder of a checkout that has been built.
+ */
+export async function startBuild(build: string, directory: string): Promise<Server> {
+  const cluster = await startLocalNodes({ directory, entry: resolve(build, 'dist/cli/main.js'), count: 1 })
+  const { pid, options } = cluster.node('n1')
+  const words = ['-p', `${options.ports['redis-port']}`, '--user', 'app', '-a', cluster.logins.app]
+  return { name: build, words, pid: pid ?? 0, stop: () => cluster.kill() }
 }
 
 export async function startRedis(directory: string): Promise<Server> {
@@ -46,5 +42,5 @@ export async function startRedis(directory: string): Promise<Server> {
     child.kill('SIGKILL')
     return exit
   }
-  return { name: 'redis-server', port, pid: child.pid ?? 0, stop }
+  return { name: 'redis-server', words: ['-p', `${port}`], pid: child.pid ?? 0, stop }
 }

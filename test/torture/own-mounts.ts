@@ -1,21 +1,20 @@
 /**
- * The long run gives its nodes names, so that their lookups can fail. Its clients must use the same name
+ * The torture gives its nodes names, so that their lookups can fail. Its clients must use the same name
  * server. So the whole program runs in a mount namespace in which it may replace /etc/resolv.conf.
  */
 
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { UsageError } from '../../../cli/options/parse-values.ts'
-import { runSystemCommand } from '../system-command.ts'
+import { runSystemCommand } from './system-command.ts'
 
 const MARK = 'TORTURE_HAS_OWN_MOUNTS'
 
 export const hasOwnMounts = (): boolean => process.env[MARK] === '1'
 
+export const mayHaveOwnMounts = (): boolean => spawnSync('unshare', ['-m', 'true']).status === 0
+
 /** Runs this program again in a new mount namespace. @returns its exit status. */
 export async function runAgainWithOwnMounts(): Promise<number> {
-  if (process.platform !== 'linux' || process.getuid?.() !== 0)
-    throw new UsageError('--nodes needs root on Linux')
   const child = spawn('unshare', ['-m', '--propagation', 'private', ...process.argv], {
     stdio: 'inherit',
     env: { ...process.env, [MARK]: '1' },

@@ -1,22 +1,22 @@
 /**
- * Runs the faults of the long run in rounds. A round has one fault, or two at once. It ends when the cluster
+ * Runs the faults of the torture in rounds. A round has one fault, or two at once. It ends when the cluster
  * is back at full strength, and every client works again.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { HistoryRecorder } from '../../../sim/client/history.ts'
-import type { Rng } from '../../../sim/kernel/rng.ts'
-import { timeUs } from '../clock.ts'
-import { isRead } from '../fault-impact.ts'
-import type { InjectedFault } from '../faults.ts'
-import { type UndoFault, undoAll } from '../network.ts'
-import type { TortureTalk } from '../torture.ts'
-import type { Machine } from './machine.ts'
+import type { HistoryRecorder } from '../../sim/client/history.ts'
+import type { Rng } from '../../sim/kernel/rng.ts'
+import { timeUs } from './clock.ts'
+import type { InjectedFault } from './fault-impact.ts'
+import { isRead } from './fault-impact.ts'
+import { type Machine, untilFullStrength } from './machine.ts'
 import {
   type FaultContext,
   type FaultTargets,
   MACHINE_FAULTS,
   type MachineFaultKind,
 } from './machine-faults.ts'
+import { type UndoFault, undoAll } from './network.ts'
+import type { TortureTalk } from './run-torture.ts'
 
 /** Share of the rounds that have two faults. */
 const TWO_FAULTS_SHARE = 0.35
@@ -24,15 +24,17 @@ const TWO_FAULTS_SHARE = 0.35
 const ALL_MACHINES_SHARE = 0.4
 const LASTS_MS = [300, 20_000] as const
 const SECOND_BEGINS_MS_MAX = 3000
-const RANDOM_KINDS = (Object.keys(MACHINE_FAULTS) as MachineFaultKind[]).filter((kind) => kind !== 'upgrade')
 
 /** Matches a fatal log line, or a line of a stack trace. */
 const BUG = /^(\{"level":60.*| +at .*)$/m
 const DAMAGE = /^.*"event":"damaged".*$/m
+const COORDINATOR_DAMAGE = /^.*This node replaces its coordinator.*$/m
 const COORDINATOR_ENDED = /^.*the coordinator exited.*$/m
 
 interface RoundsOptions {
   readonly targets: FaultTargets
+  /** The faults that are drawn at random. */
+  readonly kinds: readonly MachineFaultKind[]
   readonly history: HistoryRecorder
   /** Number of the clients that write. */
   readonly writers: number
@@ -66,14 +68,15 @@ export class Rounds {
   async runOne(): Promise<void> {
     const { targets, rng, talk } = this.#options
     const plan = this.#plan()
-    const untouched = targets.cluster.machines.filter(
+    const untouched = targets.cluster.nodes.filter(
       (machine) => !plan.some(({ kind, victims }) => hitsMachine(kind) && victims.includes(machine)),
     )
     const undos: UndoFault[] = []
     const shared = {
       ...targets,
       rng,
-      bystander: rng.pick(untouched.length > 0 ? untouched : targets.cluster.machines),
+      steady: this.steady,
+      bystander: rng.pick(untouched.length > 0 ? untouched : targets.cluster.nodes),
       undoLater: (undo: UndoFault) => void undos.push(undo),
       operate: <Result>(action: () => Promise<Result>) =>
         plan.length === 1 ? action() : targets.cluster.repeat(action),
@@ -83,7 +86,7 @@ export class Rounds {
         const lastsMs = rng.scale(...LASTS_MS)
         const last = () => sleep(lastsMs, undefined, { signal: talk.signal })
         await sleep(index * rng.below(SECOND_BEGINS_MS_MAX))
-        const names = hitsMachine(kind) ? ` of ${victims.map(({ name }) => name).join(', ')}` : ''
+        const names = hitsMachine(kind) ? ` of ${victims.map(({ label }) => label).join(', ')}` : ''
         const what = `${index > 0 ? '  and ' : ''}${kind}${names}`
         talk.say(what)
         const fromUs = timeUs()
@@ -102,14 +105,15 @@ export class Rounds {
 
   #plan(): Planned[] {
     const { targets, rng } = this.#options
-    const { machines } = targets.cluster
+    const machines = targets.cluster.nodes
     const upgraded = this.toUpgrade.shift()
     const kinds = [upgraded === undefined ? this.#drawKind() : 'upgrade']
     if (rng.chance(TWO_FAULTS_SHARE)) {
       // The files of at most one machine are damaged or lost at a time.
       const mayJoin = (kind: MachineFaultKind) =>
         kinds.every((first) => kind !== first && !(harmsFiles(kind) && harmsFiles(first)))
-      kinds.push(rng.pick(RANDOM_KINDS.filter(mayJoin)))
+      const seconds = this.#options.kinds.filter(mayJoin)
+      if (seconds.length > 0) kinds.push(rng.pick(seconds))
     }
     const taken = new Set<Machine>()
     return kinds.map((kind): Planned => {
@@ -128,13 +132,13 @@ export class Rounds {
   }
 
   #drawKind(): MachineFaultKind {
-    if (this.#deck.length === 0) this.#deck = this.#options.rng.shuffled(RANDOM_KINDS)
-    return this.#deck.pop() ?? 'kill'
+    if (this.#deck.length === 0) this.#deck = this.#options.rng.shuffled(this.#options.kinds)
+    return this.#deck.pop() ?? 'upgrade'
   }
 
   async #untilRecovered(): Promise<void> {
     const { targets, history, writers } = this.#options
-    await targets.cluster.untilFullStrength()
+    await untilFullStrength(targets.cluster)
     const from = history.events.length
     await targets.cluster.repeat(async () => {
       const writing = new Map<number, string>()
@@ -152,17 +156,22 @@ export class Rounds {
   /** Looks for log lines that the faults of the round do not explain. */
   #readLogs(plan: readonly Planned[]): void {
     const { targets, talk } = this.#options
-    for (const machine of targets.cluster.machines) {
-      const had = (wanted: MachineFaultKind) =>
-        plan.some(({ kind, victims }) => kind === wanted && victims.includes(machine))
+    for (const machine of targets.cluster.nodes) {
+      const had = (...wanted: MachineFaultKind[]) =>
+        plan.some(
+          ({ kind, victims }) => wanted.includes(kind) && (victims.includes(machine) || !hitsMachine(kind)),
+        )
       const log = machine.takeLog()
       const signs = [
         BUG,
+        ...(had('damaged-coordinator') ? [] : [COORDINATOR_DAMAGE]),
         ...(had('flipped-bit') ? [] : [DAMAGE]),
-        ...(had('disk-full') ? [] : [COORDINATOR_ENDED]),
+        ...(had('disk-full', 'kill-coordinator', 'kill-manager', 'damaged-coordinator')
+          ? []
+          : [COORDINATOR_ENDED]),
       ]
       for (const line of signs.flatMap((sign) => sign.exec(log)?.[0] ?? [])) {
-        this.problems.push(`${machine.name} has logged: ${line.slice(0, 500)}`)
+        this.problems.push(`${machine.label} has logged: ${line.slice(0, 500)}`)
         talk.say(`PROBLEM: ${this.problems.at(-1)}`)
       }
     }

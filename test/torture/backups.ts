@@ -1,20 +1,20 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { connect } from '../../../client/connect.ts'
+import { connect } from '../../client/connect.ts'
 import { checkLastingKeys } from './lasting-keys.ts'
-import type { NodeCluster } from './node-cluster.ts'
+import type { Machines } from './machine.ts'
 
 /** This key is written just before each backup, which must therefore contain the new value. */
 const MARK = 'backup-number'
 
-/** Takes the backups of a long run, and keeps the last one. */
+/** Takes the backups of a run of the torture, and keeps the last one. */
 export class Backups {
-  readonly #cluster: NodeCluster
+  readonly #cluster: Machines
   readonly #directory: string
   #begun = 0
   #last = 0
 
-  constructor(cluster: NodeCluster, directory: string) {
+  constructor(cluster: Machines, directory: string) {
     this.#cluster = cluster
     this.#directory = directory
   }
@@ -32,7 +32,7 @@ export class Backups {
   }
 
   /** Restores the last backup into an empty cluster. @throws if that fails, or if a key is missing there. */
-  async restoreInto(cluster: NodeCluster): Promise<void> {
+  async restoreInto(cluster: Machines): Promise<void> {
     await cluster.command('restore', this.#file(this.#last))
     await checkLastingKeys(cluster.connectOptions)
     const client = await connect(cluster.connectOptions)

@@ -1,5 +1,7 @@
-/** Draws a long run over time: the latencies of writes and reads, the faults, and one node's memory. */
-import { type AxisScale, valueAxisScale } from '../../../compare/report/scale.ts'
+/**
+ * Draws a run of the torture over time: the latencies of writes and reads, the faults, and one node's memory.
+ */
+import { type AxisScale, valueAxisScale } from '../../compare/report/scale.ts'
 import {
   GRID_COLOUR,
   SERIES_STYLES,
@@ -10,11 +12,11 @@ import {
   svgText,
   TEXT_COLOUR,
   WARNING_COLOUR,
-} from '../../../compare/report/svg.ts'
-import { medianAndRange } from '../../../compare/statistics.ts'
-import type { HistoryEvent } from '../../../sim/checker/operations.ts'
-import { isRead } from '../fault-impact.ts'
-import type { InjectedFault } from '../faults.ts'
+} from '../../compare/report/svg.ts'
+import { medianAndRange } from '../../compare/statistics.ts'
+import type { HistoryEvent } from '../../sim/checker/operations.ts'
+import type { InjectedFault } from './fault-impact.ts'
+import { isRead } from './fault-impact.ts'
 import type { UsageSample } from './growth.ts'
 import { MACHINE_FAULTS } from './machine-faults.ts'
 
@@ -54,7 +56,7 @@ export function drawLongRun(record: LongRunRecord): string {
     .ticks.map((minute) => ({ minute, at: x(fromUs + minute * MINUTE_US) }))
     .filter(({ at }) => at <= RIGHT)
   return svgDocument(
-    'Latency over the time of the long run, with its faults',
+    'Latency over the time of the torture, with its faults',
     [WIDTH, bottom + 28],
     [
       ...panel('Writes, ms', GAP, latencies(record, false), x),

@@ -1,12 +1,11 @@
 /** Measures what a node and its cluster use, and decides whether any of it grows with time. */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { formatTable } from '../../../cli/output/print.ts'
-import { medianOrZero } from '../../../compare/statistics.ts'
-import { RETAINED_LOG_FOLDER } from '../../../storage/directory/reserve.ts'
-import { timeUs } from '../clock.ts'
-import type { Machine } from './machine.ts'
-import type { NodeCluster } from './node-cluster.ts'
+import { formatTable } from '../../cli/output/print.ts'
+import { medianOrZero } from '../../compare/statistics.ts'
+import { RETAINED_LOG_FOLDER } from '../../storage/directory/reserve.ts'
+import { timeUs } from './clock.ts'
+import type { Machine, Machines } from './machine.ts'
 import { countZnodesOfRemoved } from './removed-znodes.ts'
 
 const MIB = 1024 ** 2
@@ -45,19 +44,21 @@ export type UsageSample = Readonly<Record<Quantity | 'atUs', number>>
  * writes count with their peak since the sample `before`, because the allocator keeps memory that was freed.
  */
 export async function sampleUsage(
-  cluster: NodeCluster,
+  cluster: Machines,
   machine: Machine,
   before?: UsageSample,
 ): Promise<UsageSample> {
-  const coordinator = await cluster.coordinatorStatus(machine)
-  const servers = await Promise.all(cluster.machines.map((one) => cluster.serverStatus(one)))
-  const { pid } = JSON.parse(readFileSync(join(machine.directory.coordinatorPath, 'lock'), 'utf8'))
-  const all = readdirSync(machine.dataPath, { recursive: true, encoding: 'utf8' })
+  const coordinator = await machine.coordinatorStatus()
+  const servers = (await Promise.all(cluster.nodes.map((one) => one.status()))).filter((one) => one !== null)
+  if (coordinator === null || servers.length < cluster.nodes.length)
+    throw new Error('a process does not answer')
+  const pid = machine.coordinatorPid
+  const all = readdirSync(machine.options.path, { recursive: true, encoding: 'utf8' })
   const retained = all.filter((file) => file.includes(RETAINED_LOG_FOLDER))
   const files = all.filter((file) => !retained.includes(file))
   const bytesOf = (file: string) =>
-    statSync(join(machine.dataPath, file), { throwIfNoEntry: false })?.size ?? 0
-  const own = servers[cluster.machines.indexOf(machine)]?.replicas ?? []
+    statSync(join(machine.options.path, file), { throwIfNoEntry: false })?.size ?? 0
+  const own = servers[cluster.nodes.indexOf(machine)]?.replicas ?? []
   const recentMiB = Math.max(
     own.reduce((sum, { retainedBytes = 0 }) => sum + retainedBytes, 0) / MIB,
     before?.['recent writes at their peak, MiB'] ?? 0,

@@ -2,7 +2,7 @@
  * Keys that are written once, before the first fault, and that must be there at the end and in every backup.
  * They make each join copy some megabytes, and their rows are those in which bits flip.
  */
-import { type ConnectOptions, connect } from '../../../client/connect.ts'
+import { type ConnectOptions, connect } from '../../client/connect.ts'
 
 export const LASTING_KEY_COUNT = 2000
 /** LMDB gives a value of this size pages of its own, so a flipped bit in it damages nothing else. */

@@ -1,15 +1,15 @@
-import { readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
-import type { NodeDirectory } from '../../../launcher/node/node-directory.ts'
-import { readEnsembleAndRoster, serverIdForNode } from '../../../launcher/node/roster.ts'
-import { withTemporarySession } from '../../../launcher/node/sessions.ts'
+import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
+import type { NodeDirectory } from '../../launcher/node/node-directory.ts'
+import { readEnsembleAndRoster, serverIdForNode } from '../../launcher/node/roster.ts'
+import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import {
   chainConfigPath,
   drainOrderPath,
   leaseFencePath,
   leasePath,
   replicaReportsParentPath,
-} from '../../../runtime/cluster-znodes.ts'
-import { sessionOfNode } from '../../support/node-session.ts'
+} from '../../runtime/cluster-znodes.ts'
+import { sessionOfNode } from '../support/node-session.ts'
 
 /** Counts the znodes that removed nodes and chains leave for ever (docs/PROTOCOL.md, "Znodes"). */
 export async function countZnodesOfRemoved(directory: NodeDirectory): Promise<number> {

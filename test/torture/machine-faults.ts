@@ -1,0 +1,272 @@
+/** The faults of the torture. Each function inflicts one, lets it last, and ends it. */
+
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { flipBitInStore } from '../../cli/demo/flip-bit.ts'
+import { signalIfAlive } from '../../launcher/local-node.ts'
+import type { Rng } from '../../sim/kernel/rng.ts'
+import { lastLogSegment } from '../support/torn-log.ts'
+import type { Backups } from './backups.ts'
+import { LASTING_KEY_COUNT, lastingText } from './lasting-keys.ts'
+import type { Machine, Machines } from './machine.ts'
+import type { PartitionDirection } from './network.ts'
+import { type UndoFault, undoAll } from './network.ts'
+import type { Testbed } from './testbed.ts'
+
+/** The cluster and its surroundings, on which all faults of a run work. */
+export interface FaultTargets extends Pick<Testbed, 'network' | 'addresses' | 'disks' | 'bootIds'> {
+  readonly cluster: Machines
+  readonly backups: Backups
+  /** The program of the next release. */
+  readonly nextRelease: string
+}
+
+export interface FaultContext extends FaultTargets {
+  readonly rng: Rng
+  /** The machines that the fault hits: one, or all. */
+  readonly victims: readonly [Machine, ...Machine[]]
+  /** A machine that no fault of this round hits, unless one hits all. */
+  readonly bystander: Machine
+  /** A machine whose processes no fault may restart. */
+  readonly steady: Machine | null
+  /** Waits for as long as the fault is to last. */
+  last(): Promise<void>
+  /** Runs an operator's action. Only beside another fault may it fail, and it is then repeated. */
+  operate<Result>(action: () => Promise<Result>): Promise<Result>
+  /** Undoes something only after the cluster and its clients have recovered. */
+  undoLater(undo: UndoFault): void
+}
+
+export interface MachineFault {
+  /** `processes`: the victim's server starts anew. `files`: its files are damaged or lost, too. */
+  readonly harms: 'nothing' | 'processes' | 'files'
+  /** Whether the fault hits one machine, sometimes all of them, or no particular one. */
+  readonly hits: 'one' | 'one-or-all' | 'none'
+  /** What the testbed must have. */
+  readonly needs?: 'network' | 'disks'
+  run(context: FaultContext): Promise<void>
+}
+
+const FAULTS = {
+  kill: { harms: 'processes', hits: 'one-or-all', run: kill },
+  'kill-coordinator': { harms: 'processes', hits: 'one-or-all', run: killCoordinators },
+  pause: { harms: 'nothing', hits: 'one-or-all', run: pause },
+  'power-cut': { harms: 'processes', hits: 'one-or-all', needs: 'disks', run: cutPower },
+  'flipped-bit': { harms: 'files', hits: 'one', run: flipBit },
+  'damaged-coordinator': { harms: 'files', hits: 'one', run: damageCoordinator },
+  'disk-full': { harms: 'processes', hits: 'one', needs: 'disks', run: fillDisk },
+  'forgotten-connections': { harms: 'nothing', hits: 'none', needs: 'network', run: forgetConnections },
+  'dead-name': { harms: 'processes', hits: 'one', needs: 'network', run: killWithName },
+  partition: { harms: 'nothing', hits: 'one', needs: 'network', run: partition },
+  'slow-link': { harms: 'nothing', hits: 'one', needs: 'network', run: slowLink },
+  'replaced-machine': { harms: 'files', hits: 'one', run: replace },
+  // This may leave one copy, so no other fault may harm files meanwhile.
+  scale: { harms: 'files', hits: 'none', run: scaleMembers },
+  'slot-move': { harms: 'nothing', hits: 'none', run: moveSlots },
+  'kill-manager': { harms: 'nothing', hits: 'none', run: killManagerInMove },
+  rebalance: { harms: 'nothing', hits: 'none', run: (context) => order(context, 'rebalance', '--wait') },
+  compaction: { harms: 'nothing', hits: 'none', run: (context) => order(context, 'compact') },
+  backup: { harms: 'nothing', hits: 'none', run: ({ backups, operate }) => operate(() => backups.take()) },
+  upgrade: { harms: 'processes', hits: 'one', run: upgrade },
+} as const satisfies Record<string, MachineFault>
+
+export type MachineFaultKind = keyof typeof FAULTS
+export const MACHINE_FAULTS: Readonly<Record<MachineFaultKind, MachineFault>> = FAULTS
+export const FAULT_KINDS = Object.keys(FAULTS) as MachineFaultKind[]
+
+async function kill({ victims, last }: FaultContext): Promise<void> {
+  await Promise.all(victims.map((victim) => victim.kill()))
+  await last()
+  for (const victim of victims) victim.start()
+}
+
+/** The nodes start their coordinators again by themselves. */
+async function killCoordinators({ victims, last }: FaultContext): Promise<void> {
+  for (const { coordinatorPid } of victims)
+    if (coordinatorPid !== null) signalIfAlive(coordinatorPid, 'SIGKILL')
+  await last()
+}
+
+/** Stops both processes of the victims, or only those of one kind. */
+async function pause({ victims, rng, last }: FaultContext): Promise<void> {
+  const kinds = rng.pick([
+    ['pid', 'coordinatorPid'],
+    ['pid', 'coordinatorPid'],
+    ['pid'],
+    ['coordinatorPid'],
+  ] as const)
+  const pids = victims.flatMap((victim) => kinds.flatMap((kind) => victim[kind] ?? []))
+  for (const pid of pids) signalIfAlive(pid, 'SIGSTOP')
+  await last().finally(() => pids.map((pid) => signalIfAlive(pid, 'SIGCONT')))
+}
+
+/** Cuts the links before it kills the processes, so that nobody is told that a connection has ended. */
+async function powerOff({
+  victims,
+  cluster,
+  network,
+  disks,
+  bootIds,
+  rng,
+}: FaultContext): Promise<UndoFault> {
+  const others = cluster.nodes.filter((machine) => !victims.includes(machine)).map(({ label }) => label)
+  const cuts = victims.flatMap(({ label }) => network?.cutOff(label, [...others, 'clients'], 'both') ?? [])
+  const undo = undoAll(await Promise.all(cuts))
+  await Promise.all(victims.map((victim) => victim.kill()))
+  for (const { label } of victims) {
+    await disks.get(label)?.cutPower(rng)
+    bootIds?.reboot(label)
+  }
+  return undo
+}
+
+async function cutPower(context: FaultContext): Promise<void> {
+  const connect = await powerOff(context)
+  await context.last()
+  await connect()
+  for (const victim of context.victims) victim.start()
+}
+
+/** Flips a bit in a row while the node runs, or in its log while it is down. */
+async function flipBit({ victims: [victim], cluster, rng, last }: FaultContext): Promise<void> {
+  const { serverPath } = victim.directory
+  const { replicas } = (await victim.status()) ?? { replicas: [] }
+  const stores = replicas
+    .filter(({ serving }) => serving)
+    .map(({ chain }) => join(serverPath, 'chains', chain))
+  const text = lastingText(rng.below(LASTING_KEY_COUNT))
+  if (rng.chance(0.6) && stores.some((store) => flipBitInStore(store, text, 0))) {
+    await last()
+    // Nobody reads that row. The daily scrub would find it, so this one stands for it. It ends with status 1
+    // as long as it finds something.
+    await cluster.repeat(() => cluster.command('scrub'))
+    return
+  }
+  await victim.kill()
+  flipBitInFile(lastLogSegment(serverPath), rng)
+  await last()
+  victim.start()
+}
+
+/** Flips a bit among the first records in the log of a killed coordinator. Its node then replaces it. */
+async function damageCoordinator({ victims: [victim], rng, last }: FaultContext): Promise<void> {
+  await victim.kill()
+  if (victim.hasCoordinator) flipBitInFile(lastLogSegment(victim.directory.coordinatorPath), rng, 1000)
+  await last()
+  victim.start()
+}
+
+function flipBitInFile(file: string, rng: Rng, bytesMax = Number.POSITIVE_INFINITY): void {
+  const bytes = readFileSync(file)
+  const offset = rng.below(Math.min(bytes.length, bytesMax))
+  bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << rng.below(8)), offset)
+  writeFileSync(file, bytes, { flag: 'r+', flush: true })
+}
+
+/** Another program takes all room, including the node's reserve, and gives it back. */
+async function fillDisk({ victims: [{ label }], disks, last }: FaultContext): Promise<void> {
+  await disks.get(label)?.fill()
+  await last()
+  disks.get(label)?.free()
+}
+
+async function forgetConnections({ network, last, undoLater }: FaultContext): Promise<void> {
+  if (network !== null) undoLater(await network.forgetConnections())
+  await last()
+}
+
+/** A node dies, and all lookups of its name hang until it is back. */
+async function killWithName(context: FaultContext): Promise<void> {
+  const [{ label, options }] = context.victims
+  context.addresses.delete(label)
+  await kill(context)
+  context.addresses.set(label, options.address ?? '')
+}
+
+async function partition({ victims: [victim], cluster, network, rng, last }: FaultContext): Promise<void> {
+  const peers = cluster.nodes.filter((machine) => machine !== victim).map(({ label }) => label)
+  const others = rng.pick([peers, [rng.pick(peers)], [...peers, 'clients'], ['clients']])
+  const heal = await network?.cutOff(
+    victim.label,
+    others,
+    rng.pick<PartitionDirection>(['both', 'in', 'out']),
+  )
+  await last()
+  await heal?.()
+}
+
+async function slowLink({ victims: [{ label }], network, last }: FaultContext): Promise<void> {
+  const heal = await network?.slow(label)
+  await last()
+  await heal?.()
+}
+
+/** A machine is lost for good. The operator removes its node, and lets a new one join at the same address. */
+async function replace(context: FaultContext): Promise<void> {
+  const { victims, bystander, cluster, last, operate } = context
+  const [victim] = victims
+  const { name } = victim
+  const connect = await powerOff(context)
+  victim.erase()
+  await last()
+  await operate(() => cluster.command('node', 'remove', name))
+  await connect()
+  await operate(async () => {
+    victim.start('--join', await cluster.newToken(bystander))
+    await cluster.until(
+      'a new node has joined',
+      async () => victim.pid === null || !(await victim.whyUnsynced()),
+    )
+    if (victim.pid === null) throw new Error(`the new node of ${victim.label} has not joined`)
+  })
+}
+
+async function order({ cluster, operate }: FaultContext, ...words: string[]): Promise<void> {
+  await operate(() => cluster.command(...words))
+}
+
+async function scaleMembers(context: FaultContext): Promise<void> {
+  await order(context, 'scale', '--replicas', `${context.rng.pick([1, 2, 4])}`, '--yes')
+  await context.last()
+  await order(context, 'scale', '--replicas', '3', '--wait')
+}
+
+/** Adds a second chain, moves some slots between the two, or goes back to one. */
+async function moveSlots(context: FaultContext): Promise<void> {
+  const { cluster, rng } = context
+  const chains = await cluster.repeat(async () => {
+    const owners = (await cluster.chains()).filter(({ slots }) => slots.length > 0)
+    if (owners.length === 0) throw new Error('no node names the chains')
+    return owners
+  })
+  const first = rng.below(12_000)
+  const words =
+    chains.length === 1 || rng.chance(0.5)
+      ? ['scale', '--chains', chains.length === 1 ? '2' : '1']
+      : ['slots', 'move', `${first}-${first + 2000}`, '--to', rng.pick(chains).chain]
+  await order(context, ...words, '--wait')
+}
+
+/** Kills the coordinator with the manager as soon as slots move. The operator's command may be using it. */
+async function killManagerInMove(context: FaultContext): Promise<void> {
+  const { cluster, steady } = context
+  const host = await cluster.findCoordinator(({ manager }) => manager?.leads === true)
+  let hasEnded = false
+  const killInMove = async () => {
+    while (!hasEnded && !(await cluster.chains()).some(({ moving }) => moving !== undefined)) await sleep(5)
+    if (host !== steady && host?.coordinatorPid) signalIfAlive(host.coordinatorPid, 'SIGKILL')
+  }
+  const move = moveSlots({ ...context, operate: (action) => cluster.repeat(action) }).finally(() => {
+    hasEnded = true
+  })
+  await Promise.all([move, killInMove()])
+}
+
+/** One step of a rolling upgrade to a release with new fields. The clients keep the old release. */
+async function upgrade({ victims: [victim], nextRelease }: FaultContext): Promise<void> {
+  const status = await victim.stop()
+  if (status !== 0) throw new Error(`${victim.label} has stopped with status ${status}`)
+  victim.entry = nextRelease
+  victim.start()
+}
