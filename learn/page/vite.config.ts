@@ -52,6 +52,8 @@ export default defineConfig(({ mode }) => ({
     rolldownOptions: {
       // The minifier inlines a `const` that is used once, but not a `var`.
       output: { format: 'iife', codeSplitting: false, topLevelVar: false },
+      // No code of the page reads a property only for the effect of its getter.
+      treeshake: { propertyReadSideEffects: false },
       optimization: { inlineConst: { mode: 'all', pass: 3 } },
     },
   },
