@@ -1,4 +1,5 @@
 import { CHAIN_LIMITS } from '../chain/extensions/limits.ts'
+import type { ChainLimits } from '../chain/limits.ts'
 import type { Replica } from '../chain/state.ts'
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
 import { chainIdsForCount } from '../coordinator/manager/choose/placement.ts'
@@ -203,6 +204,7 @@ export class SimCluster extends SimWorld {
   /** The id that a manager uses when it has to create the cluster. */
   clusterId = DEFAULT_SIM_CLUSTER_ID
   readonly #options: SimClusterOptions
+  readonly #limits: ChainLimits
   /** The committed history, against which weak reads are checked. */
   readonly #committed = new CommittedWritesByKey((chain, seq) =>
     (this.copies ?? this.observer.chains).committed(chain).at(seq),
@@ -229,6 +231,7 @@ export class SimCluster extends SimWorld {
       },
     })
     this.shape = shape
+    this.#limits = chainLimitsFor(shape)
     this.#options = options
     this.diskModel = { fsyncUs, slowShare: slowSyncShare }
     this.#dirtyMs = [0, (2 * shape.replicationFactor * latencyUs[0] + fsyncUs[0]) / 1000]
@@ -315,10 +318,19 @@ export class SimCluster extends SimWorld {
     })
   }
 
+  /**
+   * Gives the pages of snapshots and slot moves their real size. A small page may hold a single row, so a copy
+   * over a slow network can take longer than any time limit.
+   */
+  useRealPageSize(): void {
+    const running = this.servers.flatMap(({ replicas }) => [...(replicas?.values() ?? [])])
+    for (const limits of [this.#limits, ...running.map((replica) => replica.limits)])
+      Object.assign(limits, { snapshotPageBytes: CHAIN_LIMITS.snapshotPageBytes })
+  }
+
   /** Adds a data server with an empty disk, but does not start it. */
   addServer(): SimDataServer {
-    const { retainedBytesMax, pace, sessionTimeoutMs, durability, replication } = this.shape
-    const { codec } = this.shape
+    const { pace, sessionTimeoutMs, durability, replication, codec } = this.shape
     const { makeHost, onFailure, measured } = this.#options
     const process = this.addProcess(`n${this.servers.length + 1}`)
     const server = new SimDataServer({
@@ -343,21 +355,7 @@ export class SimCluster extends SimWorld {
         rests: this.shape.rests,
         hasFastPath: this.shape.hasFastPath,
         retainedLogBytesMax: this.shape.retainedLogBytesMax ?? 64 * 1024,
-        limits: {
-          ...CHAIN_LIMITS,
-          delegationMs: this.shape.delegationMs,
-          valueBytesMax: SIM_VALUE_BYTES_MAX,
-          retainedBytesMax,
-          // A snapshot of a few pages would end before any fault could meet it.
-          snapshotPageBytes: Math.min(CHAIN_LIMITS.snapshotPageBytes, retainedBytesMax / 20),
-          ...(retainedBytesMax < CHAIN_LIMITS.snapshotPageBytes && { snapshotPagesInFlight: 1 }),
-          busyReadsPerSecond: this.shape.busyReadsPerSecond,
-          ...(this.shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_FEW }),
-          ...(this.shape.scrubsOften && FREQUENT_SCRUB_LIMITS),
-          heartbeatMs: CHAIN_LIMITS.heartbeatMs * pace,
-          retryMs: CHAIN_LIMITS.retryMs * pace,
-          stallMs: CHAIN_LIMITS.stallMs * pace,
-        },
+        limits: this.#limits,
       },
       hooks: {
         onAppended: ({ name, process }, chain, record) =>
@@ -635,4 +633,23 @@ function kindOf(error: unknown): SimulationFailure['kind'] {
 function callsOf({ stack = '' }: Error): string {
   const start = stack.search(/^ {4}at /m)
   return start === -1 ? '' : stack.slice(start)
+}
+
+function chainLimitsFor(shape: SimClusterAndWorkloadSpec): ChainLimits {
+  const { retainedBytesMax, pace } = shape
+  return {
+    ...CHAIN_LIMITS,
+    delegationMs: shape.delegationMs,
+    valueBytesMax: SIM_VALUE_BYTES_MAX,
+    retainedBytesMax,
+    // A snapshot of a few pages would end before any fault could meet it.
+    snapshotPageBytes: Math.min(CHAIN_LIMITS.snapshotPageBytes, retainedBytesMax / 20),
+    ...(retainedBytesMax < CHAIN_LIMITS.snapshotPageBytes && { snapshotPagesInFlight: 1 }),
+    busyReadsPerSecond: shape.busyReadsPerSecond,
+    ...(shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_FEW }),
+    ...(shape.scrubsOften && FREQUENT_SCRUB_LIMITS),
+    heartbeatMs: CHAIN_LIMITS.heartbeatMs * pace,
+    retryMs: CHAIN_LIMITS.retryMs * pace,
+    stallMs: CHAIN_LIMITS.stallMs * pace,
+  }
 }

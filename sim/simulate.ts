@@ -78,6 +78,8 @@ export interface SimulationOptions {
 const BEGIN_WITHIN_S = 120
 const WHOLE_WITHIN_S = 120
 const MOVE_WITHIN_S = 20
+/** For this part of `WHOLE_WITHIN_S`, copies go on with the small pages that let faults meet them. */
+const SMALL_PAGES_S = 30
 
 /**
  * Runs a cluster under faults, heals it, and checks the results (as FoundationDB does: Zhou et al. 2021, §4).
@@ -411,7 +413,8 @@ async function live(
   const orders = plan.actions.filter(
     ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
   )
-  const withinS = WHOLE_WITHIN_S + orders.length * MOVE_WITHIN_S
+  const withinS = WHOLE_WITHIN_S - SMALL_PAGES_S + orders.length * MOVE_WITHIN_S
+  if (!(await cluster.until(isWhole, SMALL_PAGES_S))) cluster.useRealPageSize()
   if (plan.kinds.includes('wall-jump')) {
     await advanceTimeUntilOrFail(cluster, 'the chains are whole again', withinS, isWhole)
     await checkHeadsHaveRightClocks(cluster)

@@ -119,6 +119,7 @@ export class KvClientWorkload {
   #checker: WeakReadChecker | null = null
   #values = 0
   #incarnation = 0
+  #isResting = false
   #finishing = false
 
   constructor(options: WorkloadOptions) {
@@ -152,8 +153,12 @@ export class KvClientWorkload {
     }
   }
 
-  /** From now on, the pauses between operations are at least as long as `thinkMs`. */
+  /**
+   * From now on, the pauses between operations are at least as long as `thinkMs`, and only one logical client
+   * goes on. Those of a burst begin again at each restart, so there may be hundreds.
+   */
   rest(thinkMs: readonly [number, number]): void {
+    this.#isResting = true
     const [from, to] = this.#thinkMs
     this.#thinkMs = [Math.max(from, thinkMs[0]), Math.max(to, thinkMs[1])]
   }
@@ -214,7 +219,7 @@ export class KvClientWorkload {
   }
 
   #think(one: LogicalProcess): void {
-    if (this.#finishing) return
+    if (this.#finishing || (this.#isResting && one.number > 0)) return
     const [from, to] = this.#thinkMs
     const { incarnation } = one
     this.#client.process.timers.after(from + this.#rng.fraction() * (to - from), () => {
