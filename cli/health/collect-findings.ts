@@ -35,10 +35,9 @@ const HANDSHAKE_MS = 2000
 export async function collectClusterState(given: ClusterTarget): Promise<CollectedClusterState> {
   const target = await discoverCluster(given)
   const { tls } = target
-  const [{ servers, silence }, { addresses, config }, foreignAddresses] = await Promise.all([
+  const [{ servers, silence }, { addresses, config }] = await Promise.all([
     lookAtServers(target),
     fetchEnsemble(target),
-    findForeignAddresses({ ...target, servers: [...new Set([...given.servers, ...target.servers])] }),
   ])
   const seen = await Promise.all(
     addresses.map(async (address, i) => ({
@@ -63,6 +62,12 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
     nodes: await readClusterNodes(client).catch(() => []), // Apache ZooKeeper may list no members
   })
   const fromTree = hasLeader ? await withCoordinatorSession(target, {}, read).catch(() => null) : null
+  // The servers forget the address of a node that has left all chains. The node's record keeps it.
+  const recorded = (fromTree?.nodes ?? []).flatMap(({ host, port, isRemoved }) =>
+    isRemoved || port === undefined ? [] : formatAddress({ host, port }),
+  )
+  const known = [...new Set([...given.servers, ...target.servers, ...recorded])]
+  const foreignAddresses = await findForeignAddresses({ ...target, servers: known })
   return {
     chains: collectReportedChains(servers),
     servers,
