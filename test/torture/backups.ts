@@ -34,8 +34,10 @@ export class Backups {
   /** Restores the last backup into an empty cluster. @throws if that fails, or if a key is missing there. */
   async restoreInto(cluster: Machines): Promise<void> {
     await cluster.command('restore', this.#file(this.#last))
-    await checkLastingKeys(cluster.connectOptions)
-    const client = await connect(cluster.connectOptions)
+    // The backup has brought its users along.
+    const options = { ...cluster.connectOptions, password: this.#cluster.logins.app }
+    await checkLastingKeys(options)
+    const client = await connect(options)
     const mark = await client.get(MARK).finally(() => client.close())
     if (mark?.text() !== String(this.#last))
       throw new Error(`backup ${this.#last} lacks the last write before it`)
