@@ -53,6 +53,8 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
     READ_WITHIN_S,
     () => read === workloads.length,
   )
+  // A late order may have begun a slot move meanwhile, which copies parts before their root.
+  await cluster.until(() => cluster.slotsRest, READ_WITHIN_S)
   if (cluster.failure !== null) return
   try {
     cluster.observer.check()
