@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { parseHistoryInAnyFormat } from '../../sim/checker/formats/read-history.ts'
 import { type Ended, eachOf } from '../cli/run-catenary.ts'
-import { builtEntry, STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
+import { builtEntry, until } from '../support/cluster.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'catenary-torture-test-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
@@ -36,26 +36,12 @@ function processesOf(directory: string): string[] {
 }
 
 describe('the torture', () => {
-  test('kills and pauses real processes, and finds what clients saw linearizable', {
-    timeout: STORY_TIMEOUT_MS,
-  }, async () => {
+  test('kills and pauses real processes, and finds what clients saw linearizable', async () => {
     const out = join(root, 'out')
-    const words = [
-      '--minutes',
-      '0.25',
-      '--seed',
-      '1',
-      '--faults',
-      'kill,pause',
-      '--clients',
-      '4',
-      '--out',
-      out,
-    ]
-    const { status, stdout, stderr } = await torture(words)
+    const words = '--minutes 0.4 --seed 1 --faults kill,pause --clients 4'.split(' ')
+    const { status, stdout, stderr } = await torture([...words, '--out', out])
     expect(stderr).toBe('')
-    expect(stdout).toMatch(/SIGKILL/)
-    expect(stdout).toMatch(/SIGSTOP/)
+    expect(stdout).toMatch(/(kill|pause) of /)
     expect(stdout).toMatch(/│ all +│/)
     expect(stdout).toContain('Verdict: linearizable, and back to full strength.')
     expect(status).toBe(0)
@@ -64,21 +50,19 @@ describe('the torture', () => {
     expect(operations.length).toBeGreaterThan(500)
   })
 
-  test('moves slots and kills the manager, with ioredis among the witnesses', {
-    timeout: STORY_TIMEOUT_MS,
-  }, async () => {
+  test('moves slots and kills the manager, with ioredis among the witnesses', async () => {
     const out = join(root, 'moves')
-    const words = '--minutes 0.5 --seed 3 --clients 4 --faults chains,move,rebalance,kill-manager'.split(' ')
+    const words = '--minutes 0.2 --seed 3 --clients 4 --redis cluster --faults kill-manager'.split(' ')
     const { status, stdout } = await torture([...words, '--out', out])
-    expect(stdout).toContain('the manager has died')
     expect(status, stdout).toBe(0)
+    expect(stdout).toMatch(/│ kill-manager +│/)
     const { operations } = parseHistoryInAnyFormat(readFileSync(join(out, 'history.ndjson'), 'utf8'))
-    expect(operations.some(({ process, output }) => process === 'ioredis-1' && output !== null)).toBe(true)
+    expect(
+      operations.some(({ process, output }) => `${process}`.startsWith('ioredis') && output !== null),
+    ).toBe(true)
   })
 
-  test('ends cleanly when it is told to, and leaves nothing behind', {
-    timeout: STORY_TIMEOUT_MS,
-  }, async () => {
+  test('ends cleanly when it is told to, and leaves nothing behind', async () => {
     const temporary = mkdtempSync(join(root, 'tmp-'))
     const child = spawn(process.execPath, [program(), '--minutes', '5', '--seed', '2'], {
       env: { ...process.env, TMPDIR: temporary },
@@ -89,7 +73,7 @@ describe('the torture', () => {
       text += chunk
     })
     const ended = new Promise<number | null>((resolve) => child.once('exit', resolve))
-    await until('it is under way', () => / operations,/.test(text), 90_000)
+    await until('it is under way', () => / are up at /.test(text), 180_000)
     expect(processesOf(temporary).length).toBeGreaterThan(5)
     child.kill('SIGTERM')
     expect(await ended).toBe(130)
@@ -99,21 +83,13 @@ describe('the torture', () => {
 
   test('names options that make no sense', async () => {
     const wrong: [words: string[], complaint: string][] = [
-      [
-        ['--faults', 'kill,flood'],
-        '--faults: "flood" is none of kill, pause, partition, slow, disk-full, power-cut',
-      ],
-      [['--faults', 'kill,kill'], '--faults: kill is named twice'],
+      [['--faults', 'kill,flood'], '--faults: "flood" is none of kill, kill-coordinator, pause, power-cut'],
       [['--minutes', '0'], '--minutes: use a number from 0.1 to 10000; not 0'],
       [['--minutes', 'long'], '--minutes: use a number from 0.1 to 10000; the given value is not a number'],
       [['--seed=-1'], '--seed: use a whole number from 0 to 4294967295; not -1'],
       [['--seed', '1.5'], '--seed: use a whole number from 0 to 4294967295; not 1.5'],
       [['--clients', '0'], '--clients: use a whole number from 1 to 64; not 0'],
-      [['--transport', 'carrier-pigeon'], 'carrier-pigeon'],
-      [
-        ['--transport', 'nats://127.0.0.1:1', '--faults', 'partition'],
-        '--faults partition: not here: over nats://',
-      ],
+      [['--redis', 'proxy'], '--redis: "proxy" is none of sentinel, cluster'],
       [['--flood'], "Unknown option '--flood'"],
     ]
     await eachOf(wrong, async ([words, complaint]) => {

@@ -78,6 +78,7 @@ export async function runTortureTest(options: TortureOptions, talk: TortureTalk)
   ).finally(async () => {
     await testbed.close()
     rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
+    if (talk.signal.aborted && options.out === null) rmSync(out, { recursive: true, force: true })
   })
   const { events } = history
   const mayLoseWrites =
