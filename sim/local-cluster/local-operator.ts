@@ -8,13 +8,11 @@ import {
   slotMoveOrderCreateOp,
   submitChainCountOrder,
 } from '../../coordinator/manager-process/chain-orders.ts'
-import { readChainZnode } from '../../coordinator/manager-process/chain-znode.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import { servingMembers } from '../../protocol/chain-config.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { SlotMoveOrder } from '../../protocol/orders.ts'
-import { BALANCE_ORDER_PATH, CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 
 const AGAIN_MS = 500
@@ -31,10 +29,6 @@ export class LocalClusterAdmin {
     this.#client = coordinator({ servers, renewExpired: true, ...deriveZnodeAuthAndAcl(secret) })
   }
 
-  async scaleReplicas(replicationFactor: number): Promise<void> {
-    await this.#insist(() => changeClusterOptions(this.#client, () => ({ replicationFactor })))
-  }
-
   /** Decides whether the manager replaces members that make their chain slow. */
   async setDemoteSlow(demoteSlow: boolean): Promise<void> {
     await this.#insist(() => changeClusterOptions(this.#client, () => ({ demoteSlow })))
@@ -49,32 +43,12 @@ export class LocalClusterAdmin {
     await this.#insist(() => this.#client.multi([slotMoveOrderCreateOp(order)]))
   }
 
-  async rebalance(): Promise<void> {
-    await this.#insist(() => this.#client.ensurePath(BALANCE_ORDER_PATH))
-  }
-
   /** Waits until the manager has completed all requested slot moves. */
   untilSlotsRest(): Promise<void> {
     return this.#until(
       'slots are still moving',
       async () => (await this.#client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).length === 0,
     )
-  }
-
-  /** Waits until the manager has removed the surplus chains. */
-  untilChains(count: number): Promise<void> {
-    return this.#until(`the cluster does not have ${count} chains`, async () => {
-      const names = await this.#client.getChildren(CLUSTER_ZNODE_PATHS.chains)
-      const znodes = await Promise.all(names.map((chain) => readChainZnode(this.#client, chain)))
-      return znodes.filter((znode) => znode?.config?.removed !== true).length === count
-    })
-  }
-
-  untilMembers(chain: string, count: number): Promise<void> {
-    return this.#until(`${chain} does not have ${count} members`, async () => {
-      const config = (await readChainZnode(this.#client, chain))?.config
-      return config != null && servingMembers(config).length === count
-    })
   }
 
   async #until(problem: string, holds: () => Promise<boolean>): Promise<void> {
