@@ -130,7 +130,11 @@ export class LocalNode {
     try {
       const secret = readSecretFile(this.directory.secretFile)
       const options = {
-        ...{ host: address, port: ports[port], path, agent, ca: secret.tls?.ca ?? [] },
+        host: address,
+        port: ports[port],
+        path,
+        agent,
+        ca: secret.tls?.ca ?? [],
         ...(isIP(host) === 0 && { servername: host }),
         headers: { authorization: buildClusterMemberAuthHeader(secret) },
         signal: AbortSignal.timeout(ANSWER_MS),

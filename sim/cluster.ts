@@ -319,8 +319,8 @@ export class SimCluster extends SimWorld {
   }
 
   /**
-   * Gives the pages of snapshots and slot moves their real size. A small page may hold a single row, so a copy
-   * over a slow network can take longer than any time limit.
+   * Gives the pages of snapshots and slot moves their real size. A small page may hold a single row, so a
+   * copy over a slow network can take longer than any time limit.
    */
   useRealPageSize(): void {
     const running = this.servers.flatMap(({ replicas }) => [...(replicas?.values() ?? [])])

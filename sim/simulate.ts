@@ -78,7 +78,7 @@ export interface SimulationOptions {
 const BEGIN_WITHIN_S = 120
 const WHOLE_WITHIN_S = 120
 const MOVE_WITHIN_S = 20
-/** For this part of `WHOLE_WITHIN_S`, copies go on with the small pages that let faults meet them. */
+/** The part of `WHOLE_WITHIN_S` in which copies go on with the small pages that let faults meet them. */
 const SMALL_PAGES_S = 30
 
 /**

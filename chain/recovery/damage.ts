@@ -129,7 +129,7 @@ export function runUnlessDamaged(
   }
 }
 
-/** What stands in for a value of which no sound copy is left. */
+/** The stand-in for a value of which no sound copy is left. */
 export const UNKNOWN_VERSION: VersionedValue = {
   value: new Uint8Array(0),
   version: NO_SEQ,

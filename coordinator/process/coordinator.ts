@@ -45,7 +45,7 @@ export interface Coordinator {
   /** Returns the data of a znode as this member has applied it, or null. */
   localZnodeData(path: string): Uint8Array | null
   status(): CoordinatorMemberStatus
-  /** What the last check of the files has found (file-check.ts), or null if they were sound. */
+  /** The damage that the last check of the files has found (file-check.ts), or null. */
   readonly damage: string | null
   /**
    * Time from the arrival of a packet to its reply, by operation. Counted since the start, or since

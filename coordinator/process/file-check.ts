@@ -28,7 +28,7 @@ interface CoordinatorFiles {
 }
 
 export class CoordinatorFileChecker {
-  /** What the last check has found, or null. A newer snapshot may replace the damaged file. */
+  /** The damage that the last check has found, or null. A newer snapshot may replace the damaged file. */
   damage: string | null = null
   readonly #stopped = new AbortController()
 

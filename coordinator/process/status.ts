@@ -88,7 +88,7 @@ export const coordinatorStatusSchema = v.object({
   manager: v.nullable(managerStatusSchema),
 })
 
-/** What a node's coordinator tells its node, several times a second. */
+/** The report that a node's coordinator sends to its node, several times a second. */
 export interface CoordinatorReport {
   /** The reason that `/syncedz` gives, or null. */
   readonly unsynced: string | null

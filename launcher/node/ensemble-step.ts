@@ -35,7 +35,7 @@ export type LocalNodeInfo = Pick<PersistedNodeState, 'host' | 'ports' | 'coordin
   readonly hasLostCoordinator: boolean
 }
 
-/** What a node has read from the coordinators. */
+/** The state of the ensemble, as a node has read it from the coordinators. */
 export interface EnsembleView {
   readonly rows: readonly EnsembleConfigLine[]
   readonly roster: NodeRoster

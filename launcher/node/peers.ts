@@ -16,7 +16,7 @@ import { exchangeJoinMessages } from './ask-to-join.ts'
 import type { JoinDecision } from './join-messages.ts'
 import { deriveTokenKey, type JoinToken, PEER_TOKEN } from './token.ts'
 
-/** What a node needs to ask its peers. */
+/** The addresses of a node's peers, and the credentials with which it asks them. */
 export interface Peers {
   /** Their http ports. A name stands for all of its addresses. */
   readonly addresses: readonly Address[]

@@ -33,7 +33,7 @@ export interface JoinToken extends TokenRecord {
   readonly servername?: string
 }
 
-/** Whoever has the secret makes this token for itself. It needs no record, and no other token has its key. */
+/** The token that a peer derives from the secret. It needs no record, and no other token has its key. */
 export const PEER_TOKEN = { cluster: 'peers', id: '0'.repeat(12), expires: 2 ** 40 } as const
 
 export const JOIN_TOKEN_TTL_MS = 3_600_000

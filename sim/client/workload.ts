@@ -154,8 +154,8 @@ export class KvClientWorkload {
   }
 
   /**
-   * From now on, the pauses between operations are at least as long as `thinkMs`, and only one logical client
-   * goes on. Those of a burst begin again at each restart, so there may be hundreds.
+   * Makes the pauses between operations at least as long as `thinkMs`, and lets only one logical client go
+   * on. Those of a burst begin again at each restart, so there may be hundreds.
    */
   rest(thinkMs: readonly [number, number]): void {
     this.#isResting = true
