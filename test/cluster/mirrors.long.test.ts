@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { STORY_TIMEOUT_MS } from '../support/cluster.ts'
-import { addressOf, clientOf, command, httpPage, useNodes } from '../support/nodes.ts'
+import { addressOf, clientOf, useNodes } from '../support/nodes.ts'
 import { NODE_NAMES, ThreeNodes } from '../support/three-nodes.ts'
 
 useNodes()
@@ -39,14 +39,6 @@ async function ask<Body>({ port }: Instance, path: string): Promise<Body> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`)
   if (response.status === 503) throw new Error(await response.text())
   return (await response.json()) as Body
-}
-
-async function nodeOfHead(): Promise<string> {
-  for (const name of NODE_NAMES) {
-    const { server, replicas } = JSON.parse(await httpPage(name, 'http-port', '/status'))
-    if (replicas[0].members[0].server === server) return name
-  }
-  throw new Error('no node is the head')
 }
 
 test('the example has fewer than 60 lines', () => {
@@ -105,7 +97,7 @@ test('no check is stale or fails, while instances and the head are killed', PATI
   for (let round = 0; round < 7; round++) {
     const tenSeconds = sleep(10_000)
     const isFailover = round === 3
-    if (isFailover) await nodes.hit(await nodeOfHead(), 'kill')
+    if (isFailover) await (await nodes.members())[0]?.kill()
     instances[round]?.child.kill('SIGKILL')
     instances[round] = await startInstance()
     await tenSeconds
@@ -158,7 +150,7 @@ test(
     try {
       for (const step of steps) {
         frozen.child.kill('SIGSTOP')
-        await Promise.race([writing, nodes.command(step)])
+        await Promise.race([writing, nodes.command(...step.split(' '))])
         frozen.child.kill('SIGCONT')
         const hits = mirror.stats.hits
         await expect
@@ -186,11 +178,11 @@ test('a reader needs the grant read+cache, and its mirror ends with that grant',
   const stats = () => client.get('role:ann').then(() => client.cacheStats)
   await expect.poll(stats).toMatchObject({ hits: 0, refusal: expect.stringContaining('read+cache') })
 
-  await nodes.command('user grant reader read+cache:role:')
-  expect((await command('user list', NODE_NAMES)).output).toContain('read:role:, read+cache:role:')
+  await nodes.command('user', 'grant', 'reader', 'read+cache:role:')
+  expect(await nodes.command('user', 'list')).toContain('read:role:, read+cache:role:')
   await expect.poll(async () => (await stats()).hits, PATIENCE).toBeGreaterThan(0)
   const mirror = await client.view('role:').mirror()
   const closed = once(mirror, 'close')
-  await nodes.command('user revoke reader read+cache:role:')
+  await nodes.command('user', 'revoke', 'reader', 'read+cache:role:')
   expect(await closed).toMatchObject([refusal])
 })

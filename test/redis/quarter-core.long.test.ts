@@ -27,7 +27,7 @@ async function startSlowNodes(): Promise<ThreeNodes> {
   await nodes.addUser('nobody', 'no grants', [])
   const groups = openCpuQuotaGroups()
   onTestFinished(() => groups.close())
-  for (const name of NODE_NAMES) for (const pid of nodes.pidsOf(name)) groups.limit(name, pid, 25)
+  for (const name of NODE_NAMES) for (const pid of nodes.at(name).pids) groups.limit(name, pid, 25)
   return nodes
 }
 

@@ -22,7 +22,7 @@ export const REDUNDANT = 'Any one node may fail'
 
 export let root = ''
 let runs: Run[] = []
-let clients: Client[] = []
+let opened: { close(): Promise<void> }[] = []
 
 /** Gives each test of the calling file an empty folder, and ends its processes and clients afterwards. */
 export function useNodes(): void {
@@ -30,15 +30,18 @@ export function useNodes(): void {
     root = mkdtempSync(join(tmpdir(), 'catenary-nodes-'))
   })
   afterEach(async () => {
-    await Promise.all(clients.map((client) => client.close()))
+    for (const each of opened.reverse()) await each.close()
     await Promise.all(runs.map((run) => run.end('SIGKILL')))
     // A coordinator ends when it has noticed the end of its node.
     await expect.poll(() => readdirSync(root).filter(isCoordinatorRunning)).toEqual([])
     rmSync(root, { recursive: true })
     runs = []
-    clients = []
+    opened = []
   })
 }
+
+/** Closes something before the test's folder is removed. The newest is closed first. */
+export const closeAfterTest = (each: (typeof opened)[number]): void => void opened.push(each)
 
 /** A process that is stopped while it starts leaves its lock behind. */
 export function isCoordinatorRunning(name: string): boolean {
@@ -152,7 +155,7 @@ export async function clientOf(names: readonly string[], tls: { ca?: string } = 
     connectTimeoutMs: 60_000,
     tls,
   })
-  clients.push(client)
+  closeAfterTest(client)
   return client
 }
 

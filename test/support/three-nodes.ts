@@ -2,42 +2,34 @@
  * The cluster of the README, with all defaults, except that it also takes Redis connections without TLS. Each
  * node has its own network namespace, so this needs root. The calling file must call `useNodes`.
  */
-import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
+import { LocalNode } from '../../launcher/local-node.ts'
+import { LocalNodes } from '../../launcher/local-nodes.ts'
+import { DEFAULT_NODE_PORTS } from '../../launcher/node/node-directory.ts'
 import { NamespaceNetwork, type UndoFault } from '../torture/network.ts'
-import {
-  command,
-  directory,
-  httpPage,
-  init,
-  node,
-  passwordOf,
-  REDUNDANT,
-  type Run,
-  root,
-  tokenOf,
-} from './nodes.ts'
+import { closeAfterTest, directory, PROGRAM, passwordOf, root } from './nodes.ts'
 import { RedisWire } from './redis-wire.ts'
 
 export const NODE_NAMES = ['a', 'b', 'c']
-export const REDIS_PORT = 6379
+export const REDIS_PORT = DEFAULT_NODE_PORTS['redis-port']
 const PATIENCE = { timeout: 120_000, interval: 100 }
 
 /** `cut` leaves the node its clients, and `unplug` cuts those off, too. */
 export type NodeFault = 'kill' | 'freeze' | 'cut' | 'unplug'
 
-interface ChainStatus {
-  readonly epoch: number
-  readonly members: readonly { readonly server: string; readonly serving: boolean }[]
-}
-
-export class ThreeNodes {
+export class ThreeNodes extends LocalNodes {
   readonly #network: NamespaceNetwork
-  readonly #runs = new Map<string, Run>()
 
   private constructor(network: NamespaceNetwork) {
+    const nodes = NODE_NAMES.map((name) => {
+      const path = join(root, name)
+      const words = ['--tls-names=catenary.test']
+      const options = { path, logFile: `${path}.log`, entry: PROGRAM, ports: DEFAULT_NODE_PORTS, words }
+      return new LocalNode({ ...options, ...network.site(name) })
+    })
+    super({ directory: root, entry: PROGRAM, nodes })
     this.#network = network
   }
 
@@ -45,36 +37,20 @@ export class ThreeNodes {
     const network = await NamespaceNetwork.open(NODE_NAMES)
     onTestFinished(() => network.close())
     const nodes = new ThreeNodes(network)
-    expect(await init('a', ...nodes.#place('a')).status).toBe(0)
-    await nodes.#start('a').says('is ready')
-    const join = await tokenOf('a')
-    await Promise.all(['b', 'c'].map((name) => nodes.#start(name, { join }).says(REDUNDANT)))
-    await nodes.command('settings --plain-redis on')
+    closeAfterTest({ close: () => nodes.kill() })
+    await nodes.found(nodes.nodes, [['settings', '--plain-redis', 'on']])
     return nodes
   }
 
-  #place(name: string, more = {}) {
-    const { host, launcher } = this.#network.site(name)
-    return [
-      { host, 'redis-port': REDIS_PORT, 'http-port': 8001, ...more },
-      `set -- ${launcher.join(' ')} "$@"`,
-    ] as const
-  }
-
-  #start(name: string, more = {}): Run {
-    const run = node(name, ...this.#place(name, { 'tls-names': 'catenary.test', ...more }))
-    this.#runs.set(name, run)
-    return run
-  }
-
-  async command(words: string): Promise<void> {
-    expect(await command(words, NODE_NAMES)).toMatchObject({ status: 0 })
+  /** Returns the node `a`, `b` or `c`. */
+  at(name: string): LocalNode {
+    return this.nodes[NODE_NAMES.indexOf(name)] ?? expect.unreachable(`there is no node ${name}`)
   }
 
   async addUser(name: string, password: string, grants: readonly string[]): Promise<void> {
     const file = join(root, 'a', `${name}.txt`)
     writeFileSync(file, password)
-    await this.command(['user add', name, ...grants, '--password-file', file].join(' '))
+    await this.command('user', 'add', name, ...grants, '--password-file', file)
   }
 
   hostOf(name: string): string {
@@ -106,18 +82,14 @@ export class ThreeNodes {
     return NODE_NAMES.find((name) => this.hostOf(name) === host) ?? ''
   }
 
-  /** The processes of a node: its own, and that of its coordinator. */
-  pidsOf(name: string): number[] {
-    const { pid } = JSON.parse(readFileSync(join(directory(name).coordinatorPath, 'lock'), 'utf8'))
-    return [this.#runs.get(name)?.child.pid, pid]
-  }
-
   get warnings(): string {
-    return [...this.#runs]
-      .flatMap(
-        ([name, run]) => run.output.match(/^(warning|error): .*/gm)?.map((line) => `${name}: ${line}`) ?? [],
-      )
-      .join('\n')
+    const log = (name: string) => readFileSync(this.at(name).options.logFile, 'utf8')
+    return NODE_NAMES.flatMap(
+      (name) =>
+        log(name)
+          .match(/^(warning|error): .*/gm)
+          ?.map((line) => `${name}: ${line}`) ?? [],
+    ).join('\n')
   }
 
   async connect(name: string, user = 'admin', password = passwordOf('admin')): Promise<RedisWire> {
@@ -128,8 +100,8 @@ export class ThreeNodes {
   }
 
   /** Returns the chain as a node sees it. */
-  async chainAt(name: string): Promise<ChainStatus> {
-    const { epoch, members } = JSON.parse(await httpPage(name, 'http-port', '/status')).replicas[0]
+  async chainAt(name: string) {
+    const { epoch, members = [] } = (await this.at(name).status())?.replicas[0] ?? {}
     return { epoch, members }
   }
 
@@ -143,16 +115,13 @@ export class ThreeNodes {
   /** Lets a fault hit a node. @returns a function that ends it, and waits until the node serves again. */
   async hit(name: string, fault: NodeFault): Promise<UndoFault> {
     const undos: (() => unknown)[] = []
-    const pids = this.pidsOf(name)
+    const node = this.at(name)
     if (fault === 'kill') {
-      for (const pid of pids) process.kill(pid, 'SIGKILL')
-      undos.push(() => this.#start(name).says('is ready'))
+      await node.kill()
+      undos.push(() => node.start())
     } else if (fault === 'freeze') {
-      for (const pid of pids) process.kill(pid, 'SIGSTOP')
-      // A process that is still stopped after a failed test would never end.
-      const thaw = () => spawnSync('kill', ['-CONT', ...pids.splice(0).map(String)])
-      undos.push(thaw)
-      onTestFinished(() => void thaw())
+      node.signal('SIGSTOP')
+      undos.push(() => node.signal('SIGCONT'))
     } else
       for (const other of [
         ...NODE_NAMES.filter((each) => each !== name),
